@@ -83,7 +83,7 @@ for (const [name, payload] of [
     const entry = { index: ++seq, term: 1, kind: "commands", payload } as const;
     const hardState = seq === 1 ? { term: 1, vote: 1 } : null;
     const entries = [{ ...entry, checksum: entryChecksum(entry) }];
-    storage.persist([{ group: 0, seq, hardState, truncateFrom: null, compaction: null, entries, thenSend: [] }]);
+    storage.persist([{ group: 0, seq, hardState, truncateFrom: null, compaction: null, entries, sendWhenDurable: [] }]);
   });
 }
 storage.close();

@@ -137,7 +137,7 @@ for (const round of [1, 2]) {
   measure(`get ${valueBytes} B, round ${round}`, gets, () => {
     for (const request of requests) {
       results.reset();
-      store.read(request, results, { clock: null, answersBytesMax: Infinity });
+      store.read(request, results, { clock: null, responsesBytesMax: Infinity });
     }
   });
 }

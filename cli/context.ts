@@ -28,7 +28,7 @@ export interface CommandOutline {
   readonly args: Readonly<Record<string, ArgumentOutline>>;
   /** By their names in the code: `ifRev` is `--if-rev`. */
   readonly options: Readonly<Record<string, OptionOutline>>;
-  readonly examples: readonly { readonly command: string; readonly does: string }[];
+  readonly examples: readonly { readonly command: string; readonly description: string }[];
 }
 
 export interface ArgumentOutline {

@@ -4,17 +4,17 @@ import { version } from "./commands/version.ts";
 import { createContext } from "./context.ts";
 import type { Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import { globalsInContext, usesContext, withContextNamed } from "./client/contexts.ts";
+import { globalsInContext, usesContext, withContextHint } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { fullPath, helpCommand, parseCommandLine } from "./parser/command_line.ts";
 import type { Invocation } from "./parser/command_line.ts";
 import { helpPage } from "./parser/help.ts";
 import { err, out } from "./output/output.ts";
-import { withVariableNamed } from "./client/endpoints.ts";
+import { withEndpointSourceHint } from "./client/endpoints.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
-import { withConnectedHint } from "./client/suggested_commands.ts";
-import { secureRequests } from "./client/security.ts";
-import { explainedByPorts } from "./client/replicate_ports.ts";
+import { withConnectionHint } from "./client/suggested_commands.ts";
+import { configureTls } from "./client/security.ts";
+import { withPortDiagnosis } from "./client/replicate_ports.ts";
 import { hideProxyVariables } from "./process/proxy_variables.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
@@ -34,17 +34,17 @@ export async function main(runtime: Runtime): Promise<never> {
     err(report.text);
     process.exit(report.exit);
   };
-  endByDefault(fail);
+  installDefaultHandlers(fail);
   try {
     await runInvocation(parseCommandLine(argv, commands), { runtime, env, startedAt: performance.now(), json });
   } catch (error) {
-    fail(await explainedByPorts(error));
+    fail(await withPortDiagnosis(error));
   }
   process.exit(0);
 }
 
 /** Installs the default handling of signals and uncaught errors, for commands without their own listeners. */
-function endByDefault(fail: (error: unknown) => never): void {
+function installDefaultHandlers(fail: (error: unknown) => never): void {
   const events = {
     SIGINT: () => process.exit(exitOfSignal.SIGINT),
     SIGTERM: () => process.exit(exitOfSignal.SIGTERM),
@@ -58,7 +58,7 @@ function endByDefault(fail: (error: unknown) => never): void {
   }
 }
 
-interface Surroundings {
+interface ProcessContext {
   readonly runtime: Runtime;
   readonly env: Environment;
   readonly startedAt: number;
@@ -66,26 +66,29 @@ interface Surroundings {
   readonly json: boolean;
 }
 
-async function runInvocation(invocation: Invocation, around: Surroundings): Promise<void> {
+async function runInvocation(invocation: Invocation, processContext: ProcessContext): Promise<void> {
   switch (invocation.kind) {
     case "run": {
       const { command, input, globals } = invocation;
-      const isServed = command.timeLimit === "served";
-      if (command.inSpace !== true && globals.space !== undefined) throw aboutNoSpace(command.path);
-      const unmeant = { ...(isServed && { PROA_TIMEOUT: "" }), ...(command.inSpace !== true && { PROA_SPACE: "" }) };
-      const given = resolveGlobals(globals, { ...around.env, ...unmeant });
+      const isServer = command.timeLimit === "served";
+      if (command.inSpace !== true && globals.space !== undefined) throw spaceNotSupportedError(command.path);
+      const ignoredVariables = {
+        ...(isServer && { PROA_TIMEOUT: "" }),
+        ...(command.inSpace !== true && { PROA_SPACE: "" }),
+      };
+      const given = resolveGlobals(globals, { ...processContext.env, ...ignoredVariables });
       const isInContext = globals.context !== undefined || usesContext(command.path, input.options);
-      const resolved = isInContext ? globalsInContext(given, around.env, globals.context) : given;
+      const resolved = isInContext ? globalsInContext(given, processContext.env, globals.context) : given;
       const space = command.inSpace === true ? resolved.space : null;
-      const context = createContext({ ...around, commands, globals: { ...resolved, space } });
+      const context = createContext({ ...processContext, commands, globals: { ...resolved, space } });
       for (const warning of invocation.warnings) context.output.note(`proa: warning: ${warning}`);
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (command.timeLimit !== "step" && context.globals.timeoutMs !== null) {
-        const { limitTime } = await import("./process/time_limit.ts");
-        limitTime(context, around.json);
+        const { enforceTimeout } = await import("./process/time_limit.ts");
+        enforceTimeout(context, processContext.json);
       }
       if (isInContext) await warnOfShadowedNode(context);
-      await secureRequests(context);
+      await configureTls(context);
       if (context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"]) {
         const { signIn } = await import("./client/sign_in.ts");
         await signIn(context, command.path);
@@ -93,28 +96,30 @@ async function runInvocation(invocation: Invocation, around: Surroundings): Prom
       try {
         return await command.run(input, context);
       } catch (thrown) {
-        const hinted = isInContext ? withConnectedHint(thrown, context) : thrown;
-        const error = withContextNamed(hinted, context, globals.context !== undefined);
-        throw globals.endpoints === undefined ? withVariableNamed(error, around.env, resolved.context) : error;
+        const hinted = isInContext ? withConnectionHint(thrown, context) : thrown;
+        const error = withContextHint(hinted, context, globals.context !== undefined);
+        throw globals.endpoints === undefined
+          ? withEndpointSourceHint(error, processContext.env, resolved.context)
+          : error;
       }
     }
     case "version":
       return version.run(
         { args: {}, options: {} },
-        createContext({ ...around, commands, globals: resolveGlobals(invocation.globals, around.env) }),
+        createContext({ ...processContext, commands, globals: resolveGlobals(invocation.globals, processContext.env) }),
       );
     case "help":
-      out(await knownPage(invocation.path, around.env));
+      out(await requireHelpPage(invocation.path, processContext.env));
       return;
     case "missingVerb":
-      if (!around.json) err(`${await knownPage(invocation.path, around.env)}\n`);
-      throw missingVerb(invocation.path);
+      if (!processContext.json) err(`${await requireHelpPage(invocation.path, processContext.env)}\n`);
+      throw missingSubcommandError(invocation.path);
     default:
       return unreachable(invocation);
   }
 }
 
-function aboutNoSpace(path: readonly string[]): ProaError {
+function spaceNotSupportedError(path: readonly string[]): ProaError {
   return new ProaError(
     "USAGE",
     `Cannot run proa ${path.join(" ")} with --space: the command does not apply to a single space`,
@@ -124,7 +129,7 @@ function aboutNoSpace(path: readonly string[]): ProaError {
   );
 }
 
-async function knownPage(path: readonly string[], env: Environment): Promise<string> {
+async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {
   const { terminalColumns } = await import("./parser/terminal.ts");
   const page = helpPage(fullPath(path), commands, terminalColumns(env));
   if (page !== null) return page;
@@ -134,7 +139,7 @@ async function knownPage(path: readonly string[], env: Environment): Promise<str
   });
 }
 
-function missingVerb(path: readonly string[]): ProaError {
+function missingSubcommandError(path: readonly string[]): ProaError {
   const missing = path.length === 0 ? "command" : "verb";
   return new ProaError("USAGE", `Cannot run ${["proa", ...path].join(" ")}: a ${missing} is missing`, {
     hint: `see ${helpCommand(path)}`,

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Command } from "../cli/parser/command.ts";
 import { commands } from "../cli/commands/index.ts";
-import { environmentTwin, globalOptions } from "../cli/parser/global_options.ts";
+import { environmentVariableOf, globalOptions } from "../cli/parser/global_options.ts";
 import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../cli/parser/help.ts";
 import type { Row } from "../cli/parser/help_layout.ts";
 
@@ -25,7 +25,7 @@ const introduction = `# The command line
 
 function globals(): string {
   const twins = Object.keys(globalOptions).flatMap((name) => {
-    const variable = environmentTwin(name);
+    const variable = environmentVariableOf(name);
     return variable === null ? [] : [`\`${variable}\``];
   });
   return `## Global options
@@ -104,7 +104,7 @@ function verbSection(command: Command, heading: string): string {
     ...(args.length === 0 ? [] : [table("argument", args)]),
     ...(rows.length === 0 ? [] : [optionTable(rows)]),
     "Examples:",
-    examples.map(({ command: line, does }) => `    # ${does}\n    ${line}`).join("\n"),
+    examples.map(({ command: line, description }) => `    # ${description}\n    ${line}`).join("\n"),
   ].join("\n\n");
 }
 

@@ -15,15 +15,18 @@ export type {
   Condition,
   ConditionFailed,
   ConnectOptions,
-  Deleted,
-  Hanging,
+  DeleteResult,
+  DeleteResult as Deleted,
+  LeaseOptions,
+  LeaseOptions as Hanging,
   HistoryOptions,
   RangeOptions,
   ReadOptions,
   TlsFiles,
   WatchOptions,
   WatchSelection,
-  Written,
+  WriteResult,
+  WriteResult as Written,
 } from "./client/calls.ts";
 export type { Client } from "./client/client.ts";
 export { KeyValue, type Bytes, type KeyStamps } from "./client/keys/key_value.ts";

@@ -1,6 +1,6 @@
 /** The events of all nodes of a cluster, in an order that never shows an effect before its cause. */
 import type { Context } from "../context.ts";
-import { type EventsEnd, NodeEvents } from "./node_events.ts";
+import { type StreamEnd, NodeEvents } from "./node_events.ts";
 import { type ReceivedEvent, Timeline } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
@@ -18,20 +18,20 @@ export class ClusterEvents {
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
   private readonly sources = new Map<number, NodeEvents>();
   /** How each node's first response ended. */
-  private readonly ends = new Map<number, EventsEnd>();
+  private readonly ends = new Map<number, StreamEnd>();
   /** The error that ended the stream; null while more events may arrive. */
   problem: ProaError | null = null;
 
-  /** `note` receives human-readable messages about node failures. */
+  /** `notify` receives human-readable messages about node failures. */
   constructor(
     private readonly context: Context,
-    private readonly note: (text: string) => void,
+    private readonly notify: (text: string) => void,
   ) {}
 
   /** Reads the retained events of those `servers` that have not been read yet. */
   async read(servers: readonly EventServer[]): Promise<void> {
-    const unknown = new Map(servers.filter(({ id }) => !this.sources.has(id)).map((server) => [server.id, server]));
-    await Promise.all([...unknown.values()].map((server) => this.readOne(server)));
+    const newServers = new Map(servers.filter(({ id }) => !this.sources.has(id)).map((server) => [server.id, server]));
+    await Promise.all([...newServers.values()].map((server) => this.readOne(server)));
   }
 
   private async readOne({ id, service }: EventServer): Promise<void> {
@@ -42,27 +42,27 @@ export class ClusterEvents {
         this.timeline.add(event);
       },
       missed: () => {
-        this.note(`${node} has already discarded some events before the next one`);
+        this.notify(`${node} has already discarded some events before the next one`);
       },
       lost: (end) => {
         if (end.kind === "noSpace") this.problem = end.error;
-        else this.note(`${node} ${troubleOf(end)}`);
+        else this.notify(`${node} ${failureText(end)}`);
       },
-      back: () => {
-        this.note(`${node} is reachable again`);
+      reconnected: () => {
+        this.notify(`${node} is reachable again`);
       },
     });
     this.sources.set(id, source);
-    const end = await source.readKept();
+    const end = await source.readRetained();
     this.ends.set(id, end);
-    if (end.kind !== "ended") this.note(`${node} ${troubleOf(end)}`);
+    if (end.kind !== "ended") this.notify(`${node} ${failureText(end)}`);
   }
 
   /** How many nodes returned their events, and how many could not because they run an older build. */
-  get heard(): { readonly nodes: number; readonly untold: number } {
+  get responseCounts(): { readonly nodes: number; readonly unsupported: number } {
     const kinds = [...this.ends.values()].map(({ kind }) => kind);
-    const count = (wanted: EventsEnd["kind"]): number => kinds.filter((kind) => kind === wanted).length;
-    return { nodes: count("ended"), untold: count("untold") };
+    const count = (wantedKind: StreamEnd["kind"]): number => kinds.filter((kind) => kind === wantedKind).length;
+    return { nodes: count("ended"), unsupported: count("untold") };
   }
 
   /** Follows new events on all nodes that were read, until {@link stop} has been called and the nodes disconnect. */
@@ -94,7 +94,7 @@ export class ClusterEvents {
   }
 }
 
-function troubleOf(end: EventsEnd): string {
+function failureText(end: StreamEnd): string {
   switch (end.kind) {
     case "ended":
       return "has stopped";

@@ -2,7 +2,7 @@
 import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
 import { keyOf } from "../../src/client/node_status.ts";
 import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
-import { assess, replicating, unavailableText, type Verdict } from "../../src/api/cluster_health.ts";
+import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "../../src/api/cluster_health.ts";
 
 export { leaderOf } from "../../src/api/cluster_health.ts";
 
@@ -30,7 +30,7 @@ export function roleLines(reports: Survey["reports"]): readonly string[] {
 export type NodeState = "ok" | "catching_up" | "snapshot" | "cut_off" | "out_of_service" | "unreachable";
 
 /** `conflict`: the statuses cannot come from one cluster. */
-export type Health = Verdict | "conflict";
+export type Health = HealthState | "conflict";
 
 export interface NodeRow {
   readonly id: number;
@@ -73,9 +73,9 @@ export interface ClusterView {
 const lagMax = 10;
 
 /** Combines the reports. */
-export function clusterView({ reports: answers, silent }: Survey, space = "default"): ClusterView {
-  const reports = answers.filter(({ role }) => role !== "none"); // the other nodes do not host the space
-  const { verdict, leader, authority, activeVoters, alarms, unavailableSpaces } = assess(answers);
+export function clusterView({ reports: allReports, silent }: Survey, space = "default"): ClusterView {
+  const reports = allReports.filter(({ role }) => role !== "none"); // the other nodes do not host the space
+  const { verdict, leader, authority, activeVoters, alarms, unavailableSpaces } = assessHealth(allReports);
   const nodes = authority === null ? [] : rowsOf({ authority, leader, reports, alarms });
   const voters = authority?.members.voters.length ?? 0;
   const conflicts = conflictsOf(reports);
@@ -121,7 +121,7 @@ export function knownLeader(reports: readonly NodeReport[]): KnownLeader | null 
 }
 
 /** Whether a majority of the voters of `leader` report it as their leader in its term, itself included. */
-export function isAgreed(leader: NodeReport, reports: readonly NodeReport[]): boolean {
+export function hasQuorumSupport(leader: NodeReport, reports: readonly NodeReport[]): boolean {
   const { voters } = leader.members;
   const agreeing = reports.filter(
     ({ node_id, term, leader: known }) => voters.includes(node_id) && term === leader.term && known === leader.node_id,
@@ -129,24 +129,24 @@ export function isAgreed(leader: NodeReport, reports: readonly NodeReport[]): bo
   return agreeing.length > voters.length / 2;
 }
 
-interface Sources {
+interface RowSources {
   readonly alarms: readonly Alarm[];
   readonly authority: NodeReport;
   readonly leader: NodeReport | null;
   readonly reports: readonly NodeReport[];
 }
 
-function rowsOf({ authority, leader, reports, alarms }: Sources): readonly NodeRow[] {
+function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly NodeRow[] {
   const { voters, outgoing, learners } = authority.members;
   const members = new Set([...voters, ...outgoing, ...learners]);
-  const isWhole = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
-  const servers = authority.servers.filter(({ id }) => isWhole || members.has(id));
+  const isDefaultSpace = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
+  const servers = authority.servers.filter(({ id }) => isDefaultSpace || members.has(id));
   return servers.map(({ id, service }) => {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;
     const peer = leader?.peers.find((candidate) => candidate.id === id) ?? null;
     const isLeader = leader !== null && leader.node_id === id;
-    const isIgnored = leader !== null && peer?.active === true && !replicating(leader).includes(id);
-    const isOut = isIgnored || alarms.some((alarm) => alarm.node === id && stopsNode(alarm));
+    const isIgnored = leader !== null && peer?.active === true && !replicatingNodes(leader).includes(id);
+    const isOutOfService = isIgnored || alarms.some((alarm) => alarm.node === id && stopsNode(alarm));
     return {
       id,
       role: report?.role ?? null,
@@ -156,7 +156,7 @@ function rowsOf({ authority, leader, reports, alarms }: Sources): readonly NodeR
       applied: report?.applied_index ?? null,
       lag: peer?.lag ?? null,
       rtt_ms: peer?.rtt_ms ?? null,
-      state: isOut ? "out_of_service" : stateOf({ report, peer, isLeader }),
+      state: isOutOfService ? "out_of_service" : stateOf({ report, peer, isLeader }),
       version: report?.version ?? null,
     };
   });
@@ -195,7 +195,7 @@ function conflictsOf(reports: readonly NodeReport[]): readonly string[] {
 
 /** Differences in configuration that keep the nodes of one cluster from communicating. */
 function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
-  const ways = [
+  const settings = [
     {
       many: "transports",
       of: ({ transport }: NodeReport) => transport.kind,
@@ -207,13 +207,15 @@ function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
       fix: "give all the same --cluster-key-file",
     },
   ];
-  return ways.flatMap(({ many, of, fix }) => {
+  return settings.flatMap(({ many, of, fix }) => {
     const groups = Map.groupBy(
       reports.filter((report) => of(report) !== null),
       of,
     );
     if (groups.size < 2) return [];
-    const parts = [...groups].map(([way, nodes]) => `${way ?? ""} (${nodes.map(({ node_id }) => node_id).join(", ")})`);
+    const parts = [...groups].map(
+      ([value, nodes]) => `${value ?? ""} (${nodes.map(({ node_id }) => node_id).join(", ")})`,
+    );
     return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${fix}`];
   });
 }

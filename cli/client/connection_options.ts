@@ -1,13 +1,13 @@
 /** Passes the cluster, space and user of this command on to another command. Never includes a password or token. */
 import type { Context } from "../context.ts";
-import { environmentTwin } from "../parser/global_options.ts";
+import { environmentVariableOf } from "../parser/global_options.ts";
 import { connectionSettings } from "./contexts.ts";
 import { readContexts, type ConnectionSettings } from "../../src/client/contexts.ts";
 
 /** As variables, for a child process. */
 export function connectionVariables({ globals, env }: Context): Readonly<Record<string, string>> {
   const options = publicOptions(connectionSettings(globals, env));
-  return Object.fromEntries([...options].map(([name, value]) => [environmentTwin(name) ?? name, value]));
+  return Object.fromEntries([...options].map(([name, value]) => [environmentVariableOf(name) ?? name, value]));
 }
 
 /** As flags, for a printed command. Omits what the environment or the context provides. */
@@ -15,7 +15,7 @@ export function connectionFlags({ globals, env }: Context): readonly string[] {
   const { context } = globals;
   const saved = publicOptions(readContexts(env).contexts.get(context ?? "") ?? {});
   const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]) => {
-    const inherited = env[environmentTwin(name) ?? name] || saved.get(name);
+    const inherited = env[environmentVariableOf(name) ?? name] || saved.get(name);
     return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [`--${name}`, value];
   });
   return context === undefined ? flags : ["--context", context, ...flags];

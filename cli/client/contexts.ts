@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Context, Environment, Globals } from "../context.ts";
-import { WholeFile } from "../output/whole_file.ts";
+import { AtomicFile } from "../output/atomic_file.ts";
 import { serviceList } from "../parser/values.ts";
 import {
   contextsFile,
@@ -41,7 +41,7 @@ export function globalsInContext(globals: Globals, env: Environment, name: strin
 }
 
 /** Adds the context's name, and how to leave it, to an error about a certificate file that the context supplied. */
-export function withContextNamed(error: unknown, { globals, env }: Context, isNamedByFlag: boolean): unknown {
+export function withContextHint(error: unknown, { globals, env }: Context, isNamedByFlag: boolean): unknown {
   const { context: name } = globals;
   if (name === undefined || !(error instanceof ProaError) || error.code !== "TLS_FAILED") return error;
   const { ca, cert, key } = readContexts(env).contexts.get(name) ?? {};
@@ -50,9 +50,13 @@ export function withContextNamed(error: unknown, { globals, env }: Context, isNa
   if (![ca, cert, key].some(isUnreadable)) return error;
   const fix = errorCode(error.cause) === "EACCES" ? error.hint : undefined;
   const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
-  const leave = isNamedByFlag ? "omit --context" : isNamedByVariable ? "unset PROA_CONTEXT" : "proa context use --none";
+  const leaveHint = isNamedByFlag
+    ? "omit --context"
+    : isNamedByVariable
+      ? "unset PROA_CONTEXT"
+      : "proa context use --none";
   return new ProaError(error.code, `${error.message} (required by the context ${name})`, {
-    hint: `${fix ?? "restore the file"}; to leave the context: ${leave}; to delete it: proa context rm ${name}`,
+    hint: `${fix ?? "restore the file"}; to leave the context: ${leaveHint}; to delete it: proa context rm ${name}`,
     cause: error,
   });
 }
@@ -96,7 +100,7 @@ export function writeContexts(env: Environment, { current, contexts }: Contexts)
     const hint = "set XDG_CONFIG_HOME to a writable directory";
     throw new ProaError("LOCAL_RESOURCE", `Cannot create ${dirname(path)}`, { hint, cause });
   }
-  const file = new WholeFile(path);
+  const file = new AtomicFile(path);
   const content = { version: contextsVersion, current, contexts: Object.fromEntries(contexts) };
   file.append(Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
   file.commit();

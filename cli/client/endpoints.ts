@@ -7,11 +7,11 @@ import type { Context, Environment } from "../context.ts";
 
 /** The endpoints of this command, at least one. */
 export function endpointsOf(context: Context): readonly string[] {
-  return namedEndpoints(context) ?? demoServices(context.env)?.endpoints ?? defaultEndpoints;
+  return explicitEndpoints(context) ?? demoServices(context.env)?.endpoints ?? defaultEndpoints;
 }
 
 /** The endpoints from `--endpoints` or PROA_ENDPOINTS; null if neither is set. */
-export function namedEndpoints({ globals }: Pick<Context, "globals">): readonly string[] | null {
+export function explicitEndpoints({ globals }: Pick<Context, "globals">): readonly string[] | null {
   return globals.endpoints?.map(withoutScheme) ?? null;
 }
 
@@ -20,10 +20,10 @@ function withoutScheme(endpoint: string): string {
 }
 
 /** Replaces the hint to start a demo if PROA_ENDPOINTS or a context chose the endpoints: a demo would not be used. */
-export function withVariableNamed(error: unknown, env: Environment, context?: string): unknown {
-  const typed = env["PROA_ENDPOINTS"]?.trim() ?? "";
+export function withEndpointSourceHint(error: unknown, env: Environment, context?: string): unknown {
+  const envEndpoints = env["PROA_ENDPOINTS"]?.trim() ?? "";
   if (
-    (typed === "" && context === undefined) ||
+    (envEndpoints === "" && context === undefined) ||
     !(error instanceof ProaError) ||
     error.hint?.includes("proa demo") !== true
   )
@@ -31,9 +31,9 @@ export function withVariableNamed(error: unknown, env: Environment, context?: st
   const { message, tried, applied, requestId } = error;
   return new ProaError(error.code, message, {
     hint:
-      typed === ""
+      envEndpoints === ""
         ? `the context ${context ?? ""} sets these endpoints; to see the others: proa context ls`
-        : `the endpoints come from PROA_ENDPOINTS=${quoteLine([typed])}: start these nodes, or run: unset ` +
+        : `the endpoints come from PROA_ENDPOINTS=${quoteLine([envEndpoints])}: start these nodes, or run: unset ` +
           "PROA_ENDPOINTS",
     tried,
     applied,

@@ -31,7 +31,7 @@ export interface StartReport {
   readonly directory: string;
   readonly electionTimeoutMs: number;
   readonly needsCertificate: boolean;
-  readonly takesFaults: boolean;
+  readonly allowsFaults: boolean;
 }
 
 export interface DiskReport {
@@ -43,55 +43,55 @@ export interface DiskReport {
 }
 
 /**
- * Parses a response that was requested at `askedAt` and received at `answeredAt`, both from `Date.now()`. Null if it is
+ * Parses a response that was requested at `sentAt` and received at `receivedAt`, both from `Date.now()`. Null if it is
  * not a machine report.
  */
 export function parseMachineReport(
   body: Uint8Array,
-  { askedAt, answeredAt }: { readonly askedAt: number; readonly answeredAt: number },
+  { sentAt, receivedAt }: { readonly sentAt: number; readonly receivedAt: number },
 ): MachineReport | null {
   const value = parseJson(body);
   if (!isRecord(value)) return null;
   const time = Date.parse(String(value["time"]));
   if (Number.isNaN(time)) return null;
   return {
-    machine: textIn(value, "machine"),
-    host: textIn(value, "host"),
-    clockAheadMs: time - (askedAt + answeredAt) / 2,
-    clockErrorMs: (answeredAt - askedAt) / 2,
-    start: startIn(value["start"]),
-    descriptors: descriptorsIn(value["descriptors"]),
-    disk: diskIn(value["disk"]),
-    syncMs: numberIn(value, "sync_ms"),
-    certificates: certificatesIn(value["certificates"]),
+    machine: stringField(value, "machine"),
+    host: stringField(value, "host"),
+    clockAheadMs: time - (sentAt + receivedAt) / 2,
+    clockErrorMs: (receivedAt - sentAt) / 2,
+    start: parseStart(value["start"]),
+    descriptors: parseDescriptors(value["descriptors"]),
+    disk: parseDisk(value["disk"]),
+    syncMs: numberField(value, "sync_ms"),
+    certificates: parseCertificates(value["certificates"]),
   };
 }
 
-function startIn(value: unknown): StartReport | null {
+function parseStart(value: unknown): StartReport | null {
   if (!isRecord(value)) return null;
-  const [replicate, service, directory] = ["replicate", "service", "directory"].map((name) => textIn(value, name));
-  const electionTimeoutMs = numberIn(value, "election_timeout_ms");
+  const [replicate, service, directory] = ["replicate", "service", "directory"].map((name) => stringField(value, name));
+  const electionTimeoutMs = numberField(value, "election_timeout_ms");
   if (!replicate || !service || !directory || electionTimeoutMs === null) return null;
   const needsCertificate = value["needs_certificate"] === true;
-  const takesFaults = value["takes_faults"] === true;
-  return { replicate, service, directory, electionTimeoutMs, needsCertificate, takesFaults };
+  const allowsFaults = value["takes_faults"] === true;
+  return { replicate, service, directory, electionTimeoutMs, needsCertificate, allowsFaults };
 }
 
-function descriptorsIn(value: unknown): MachineReport["descriptors"] {
+function parseDescriptors(value: unknown): MachineReport["descriptors"] {
   if (!isRecord(value)) return null;
-  const [open, max] = [numberIn(value, "open"), numberIn(value, "max")];
+  const [open, max] = [numberField(value, "open"), numberField(value, "max")];
   return open === null || max === null ? null : { open, max };
 }
 
-function diskIn(value: unknown): DiskReport | null {
+function parseDisk(value: unknown): DiskReport | null {
   if (!isRecord(value)) return null;
-  const [availableBytes, sizeBytes] = [numberIn(value, "available_bytes"), numberIn(value, "size_bytes")];
+  const [availableBytes, sizeBytes] = [numberField(value, "available_bytes"), numberField(value, "size_bytes")];
   if (availableBytes === null || sizeBytes === null) return null;
-  const usedBytes = (numberIn(value, "log_bytes") ?? 0) + (numberIn(value, "snapshots_bytes") ?? 0);
-  return { fileSystem: textIn(value, "file_system"), availableBytes, sizeBytes, usedBytes };
+  const usedBytes = (numberField(value, "log_bytes") ?? 0) + (numberField(value, "snapshots_bytes") ?? 0);
+  return { fileSystem: stringField(value, "file_system"), availableBytes, sizeBytes, usedBytes };
 }
 
-function certificatesIn(value: unknown): readonly CertificateReport[] {
+function parseCertificates(value: unknown): readonly CertificateReport[] {
   return (Array.isArray(value) ? value : []).flatMap((each: unknown) => {
     if (!isRecord(each)) return [];
     const until = Date.parse(String(each["until"]));
@@ -100,12 +100,12 @@ function certificatesIn(value: unknown): readonly CertificateReport[] {
   });
 }
 
-function textIn(value: Readonly<Record<string, unknown>>, name: string): string | null {
+function stringField(value: Readonly<Record<string, unknown>>, name: string): string | null {
   const field = value[name];
   return typeof field === "string" ? field : null;
 }
 
-function numberIn(value: Readonly<Record<string, unknown>>, name: string): number | null {
+function numberField(value: Readonly<Record<string, unknown>>, name: string): number | null {
   const field = value[name];
   return typeof field === "number" ? field : null;
 }

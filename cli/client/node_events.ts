@@ -9,14 +9,14 @@ import { parseJson } from "../../src/lib/json.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 
 /** How long a node may take to respond, unless half of --timeout is longer. */
-const patienceMsMin = 2000;
+const timeoutMsMin = 2000;
 /** The delay before reconnecting to a node. Milliseconds. */
 const retryMs = 300;
 
 /**
  * How a response ended. `untold`: the node's build has no events. `noSpace`: the space does not exist, or was deleted.
  */
-export type EventsEnd =
+export type StreamEnd =
   | { readonly kind: "ended" | "untold" }
   | { readonly kind: "failed"; readonly reason: string }
   | { readonly kind: "noSpace"; readonly error: ProaError };
@@ -26,12 +26,12 @@ export interface EventListener {
   /** The node has discarded some events before the next one. */
   missed(): void;
   /** The node became unreachable, or was never reached. */
-  lost(end: EventsEnd): void;
-  back(): void;
+  lost(end: StreamEnd): void;
+  reconnected(): void;
 }
 
 export class NodeEvents {
-  private seen: string | null = null;
+  private lastEventId: string | null = null;
   private isStopped = false;
   private isLost = false;
 
@@ -42,7 +42,7 @@ export class NodeEvents {
   ) {}
 
   /** Reads the node's retained events after the last one that was read. */
-  readKept(): Promise<EventsEnd> {
+  readRetained(): Promise<StreamEnd> {
     return this.read("?follow=false");
   }
 
@@ -66,28 +66,28 @@ export class NodeEvents {
     this.isStopped = true;
   }
 
-  private async read(query: string): Promise<EventsEnd> {
-    const patienceMs = Math.max(patienceMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
-    const client = clientOf(this.context, { endpoints: [this.endpoint], deadline: performance.now() + patienceMs });
-    const headers = this.seen === null ? {} : { "last-event-id": this.seen };
-    let last: ProaError | null = null;
+  private async read(query: string): Promise<StreamEnd> {
+    const timeoutMs = Math.max(timeoutMsMin, (this.context.globals.timeoutMs ?? 0) / 2);
+    const client = clientOf(this.context, { endpoints: [this.endpoint], deadline: performance.now() + timeoutMs });
+    const headers = this.lastEventId === null ? {} : { "last-event-id": this.lastEventId };
+    let lastError: ProaError | null = null;
     const take = (body: ReadableStream<Uint8Array>): Promise<void> => {
-      if (this.isLost) this.listener.back();
+      if (this.isLost) this.listener.reconnected();
       this.isLost = false;
       return readServerEvents(body, ({ event, data }) => {
         if (event === "missed" && isGap(data)) this.listener.missed();
         else if (event === "message") this.take(data);
-        else if (event === "error") last = parseServerError(new TextEncoder().encode(data), 200);
+        else if (event === "error") lastError = parseServerError(new TextEncoder().encode(data), 200);
       });
     };
     const result = await client.ask(
       this.endpoint,
       { method: "GET", path: `/v1/events${query}`, headers, take },
-      patienceMs,
+      timeoutMs,
     );
     if (result.kind === "failed") return result;
-    const { status, body } = result.answer;
-    const error = status === 200 ? (last as ProaError | null) : parseServerError(body, status); // `take` has set it
+    const { status, body } = result.response;
+    const error = status === 200 ? (lastError as ProaError | null) : parseServerError(body, status); // `take` has set it
     if (error?.code === "NO_SPACE") return { kind: "noSpace", error };
     if (status === 200) return { kind: "ended" };
     if (status === 404) return { kind: "untold" };
@@ -97,7 +97,7 @@ export class NodeEvents {
   private take(data: string): void {
     const event = readEventJson(parseJson(new TextEncoder().encode(data)));
     if (event === null) return;
-    this.seen = event.json.id;
+    this.lastEventId = event.json.id;
     this.listener.event(event);
   }
 }

@@ -3,26 +3,26 @@ import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { exchange } from "../../src/client/http/exchange.ts";
 import { isRecord, parseJson } from "../../src/lib/json.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { ownTime } from "../../src/lib/own_time.ts";
+import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
 
 /**
- * The timeout for probing the service port, as measured by `ownTime`, and its upper bound in real time. Milliseconds.
+ * The timeout for probing the service port, as measured by `stallAwareTimeout`, and its upper bound in real time. Milliseconds.
  */
-const patienceMs = 500;
-const patienceMaxMs = 5000;
+const probeTimeoutMs = 500;
+const probeTimeoutMsMax = 5000;
 
 /**
  * Returns `error`, or a more specific error if no endpoint responded and the node at the corresponding default service
  * port reports that endpoint as its replicate port.
  */
-export async function explainedByPorts(error: unknown): Promise<unknown> {
+export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   if (!(error instanceof ProaError) || !["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code))
     return error;
   const endpoints = new Set(error.tried.flatMap((line) => /^(\S+:\d+): /.exec(line)?.[1] ?? []));
   // These are service ports; the offset port may belong to another program.
-  for (const usual of defaultEndpoints) endpoints.delete(usual);
-  const found = (await Promise.all([...endpoints].map(serviceBeside))).flatMap((service) => service ?? []);
+  for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
+  const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
   const { message, tried, applied, requestId } = error;
@@ -40,27 +40,27 @@ export async function explainedByPorts(error: unknown): Promise<unknown> {
   );
 }
 
-interface Ports {
+interface NodePorts {
   readonly id: number;
   readonly replicate: string;
   readonly service: string;
 }
 
 /** The node whose replicate port is `endpoint`, if its service port is at the default offset. */
-async function serviceBeside(endpoint: string): Promise<Ports | null> {
+async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
   const [, host = "", portText = ""] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
   const port = Number(portText);
   const service = `${host}:${String(port + servicePortOffset)}`;
   if (port + servicePortOffset > 65_535) return null;
-  const limits = { beginWithinMs: patienceMaxMs, endWithinMs: patienceMaxMs };
-  const asking = exchange(service, { method: "GET", path: "/api/status" }, limits);
-  const result = await Promise.race([asking, ownTime(patienceMs)]);
-  const status = result?.kind === "answered" ? parseJson(result.answer.body) : null;
+  const limits = { headersTimeoutMs: probeTimeoutMsMax, totalTimeoutMs: probeTimeoutMsMax };
+  const pending = exchange(service, { method: "GET", path: "/api/status" }, limits);
+  const result = await Promise.race([pending, stallAwareTimeout(probeTimeoutMs)]);
+  const status = result?.kind === "answered" ? parseJson(result.response.body) : null;
   if (!isRecord(status) || !Array.isArray(status["servers"])) return null;
   const servers: readonly unknown[] = status["servers"];
-  const isHere = servers.some(
+  const isMatch = servers.some(
     (server) =>
       isRecord(server) && server["id"] === status["node_id"] && String(server["replicate"]).endsWith(`:${portText}`),
   );
-  return isHere ? { id: Number(status["node_id"]), replicate: endpoint, service } : null;
+  return isMatch ? { id: Number(status["node_id"]), replicate: endpoint, service } : null;
 }

@@ -1,9 +1,9 @@
 /**
  * Decides whether a command uses TLS: it does with certificate files, `https://` endpoints, or a demo that uses TLS.
  */
-import { demoServices, namedEndpoints } from "./endpoints.ts";
+import { demoServices, explicitEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
-import { isNamedSecure } from "../../src/client/endpoints.ts";
+import { hasSecureScheme } from "../../src/client/endpoints.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
 
@@ -13,15 +13,15 @@ const noFiles: TlsPaths = { ca: null, cert: null, key: null };
 export function tlsPathsOf(context: Context): TlsPaths | null {
   const { globals, env } = context;
   if (globals.tls !== undefined) return globals.tls;
-  const named = namedEndpoints(context) ?? [];
+  const explicit = explicitEndpoints(context) ?? [];
   const demo = demoServices(env);
-  const isDemo = demo?.isSecure === true && named.every((endpoint) => demo.endpoints.includes(endpoint));
+  const isDemo = demo?.isSecure === true && explicit.every((endpoint) => demo.endpoints.includes(endpoint));
   if (isDemo) return demoTlsPaths(demoDirectory(env) ?? "");
-  return globals.endpoints?.some((endpoint) => isNamedSecure(endpoint) === true) === true ? noFiles : null;
+  return globals.endpoints?.some((endpoint) => hasSecureScheme(endpoint) === true) === true ? noFiles : null;
 }
 
 /** Applies the TLS settings of `context` to all requests of this process. */
-export async function secureRequests(context: Context): Promise<void> {
+export async function configureTls(context: Context): Promise<void> {
   const paths = tlsPathsOf(context);
   if (paths === null) return;
   const [{ setProcessSecurity }, { ClientFiles }] = await Promise.all([

@@ -6,7 +6,7 @@ import { askPassword } from "../input/password.ts";
 import { authorizationOf, setProcessAuthorization } from "../../src/client/credentials.ts";
 
 /** Command groups that contact no cluster, or use only public routes. They never prompt for a password. */
-const offline: ReadonlySet<string> = new Set([
+const anonymousCommands: ReadonlySet<string> = new Set([
   "version",
   "config",
   "log",
@@ -20,7 +20,7 @@ const offline: ReadonlySet<string> = new Set([
 
 /** Authenticates all requests of this process as the user in `context`. */
 export async function signIn({ globals, env }: Context, path: readonly string[]): Promise<void> {
-  if (offline.has(path[0] ?? "")) return;
+  if (anonymousCommands.has(path[0] ?? "")) return;
   const { user } = globals;
   const token = globals.token ?? env["PROA_TOKEN"]?.trim() ?? "";
   if (user === null) {
@@ -29,9 +29,9 @@ export async function signIn({ globals, env }: Context, path: readonly string[])
   }
   const colon = user.indexOf(":");
   const name = colon === -1 ? user : user.slice(0, colon);
-  const isServed = path[0] === "node" && path[1] === "start" && !process.argv.includes("--join");
-  const known = colon === -1 ? env["PROA_PASSWORD"] : user.slice(colon + 1);
-  if (known === undefined && isServed) return;
-  const password = known ?? (await askPassword(`password of ${name}: `, "PROA_PASSWORD"));
+  const isServerStart = path[0] === "node" && path[1] === "start" && !process.argv.includes("--join");
+  const givenPassword = colon === -1 ? env["PROA_PASSWORD"] : user.slice(colon + 1);
+  if (givenPassword === undefined && isServerStart) return;
+  const password = givenPassword ?? (await askPassword(`password of ${name}: `, "PROA_PASSWORD"));
   setProcessAuthorization(authorizationOf({ user: name, password }));
 }

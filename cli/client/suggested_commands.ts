@@ -21,7 +21,7 @@ export function withConnection(text: string, context: Context, omitted: readonly
 }
 
 /** The same error, with {@link withConnection} applied to its hint. */
-export function withConnectedHint(error: unknown, context: Context): unknown {
+export function withConnectionHint(error: unknown, context: Context): unknown {
   if (!(error instanceof ProaError) || error.hint === undefined) return error;
   const omitted = error.code === "FORBIDDEN" || error.code === "UNAUTHORIZED" ? ["--user"] : []; // another user must act
   const hint = withConnection(error.hint, context, omitted);

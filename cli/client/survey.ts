@@ -9,7 +9,7 @@ import type { Exchange } from "../../src/client/http/exchange.ts";
 import { isRecord, parseJson } from "../../src/lib/json.ts";
 
 /** The timeout of a status request, in milliseconds. A node responds without waiting for other nodes. */
-const patienceMs = 1000;
+const statusTimeoutMs = 1000;
 
 export interface LocatedSurvey extends Survey {
   /** The endpoint at which each node responded. */
@@ -21,18 +21,18 @@ export interface LocatedSurvey extends Survey {
  * FORBIDDEN if no node admits this user.
  */
 export async function survey(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
-  const asked = new Set(endpoints);
-  const answers = await askAll(client, endpoints);
-  const known = answers.flatMap(({ report }) => report ?? []);
-  const refusal = answers.find((reply) => reply.refusal !== null)?.refusal ?? null;
-  if (known.length === 0 && refusal !== null) throw refusal;
+  const queried = new Set(endpoints);
+  const replies = await queryAll(client, endpoints);
+  const known = replies.flatMap(({ report }) => report ?? []);
+  const rejection = replies.find((reply) => reply.rejection !== null)?.rejection ?? null;
+  if (known.length === 0 && rejection !== null) throw rejection;
   const others = known.flatMap(({ servers, node_id }) => {
     const unknown = servers.filter(
-      ({ id, service }) => id !== node_id && !known.some((report) => report.node_id === id) && !asked.has(service),
+      ({ id, service }) => id !== node_id && !known.some((report) => report.node_id === id) && !queried.has(service),
     );
     return unknown.map(({ service }) => service);
   });
-  const all = [...answers, ...(await askAll(client, [...new Set(others)]))];
+  const all = [...replies, ...(await queryAll(client, [...new Set(others)]))];
   const reports = new Map<string, NodeReport>();
   const endpointOf = new Map<NodeReport, string>();
   for (const { endpoint, report } of all) {
@@ -52,11 +52,11 @@ export async function surveyAll(client: HttpClient, endpoints: readonly string[]
   const direct = await survey(client, endpoints);
   const [relay] = direct.endpointOf.values();
   if (relay === undefined || direct.silent.length === 0) return direct;
-  const result = await client.ask(relay, { method: "GET", path: "/v1/nodes" }, patienceMs);
-  const body = result.kind === "answered" ? parseJson(result.answer.body) : null;
+  const result = await client.ask(relay, { method: "GET", path: "/v1/nodes" }, statusTimeoutMs);
+  const body = result.kind === "answered" ? parseJson(result.response.body) : null;
   const nodes = isRecord(body) && Array.isArray(body["nodes"]) ? body["nodes"].filter(isRecord) : [];
   const relayed = nodes
-    .flatMap(({ status, age_ms }) => (isNodeReport(status) && Number(age_ms) < patienceMs ? [status] : []))
+    .flatMap(({ status, age_ms }) => (isNodeReport(status) && Number(age_ms) < statusTimeoutMs ? [status] : []))
     .filter(({ node_id }) => !direct.reports.some((report) => report.node_id === node_id));
   return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
 }
@@ -67,18 +67,18 @@ export interface Reply {
   /** Why there is no report. */
   readonly reason: string;
   /** The error if the node denied access to this user. */
-  readonly refusal: ProaError | null;
+  readonly rejection: ProaError | null;
 }
 
 /** The report of the node at each endpoint, without discovering other nodes. */
-export async function askAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
-  return (await client.askEach(endpoints, { method: "GET", path: "/api/status" }, patienceMs)).map(replyOf);
+export async function queryAll(client: HttpClient, endpoints: readonly string[]): Promise<readonly Reply[]> {
+  return (await client.queryEach(endpoints, { method: "GET", path: "/api/status" }, statusTimeoutMs)).map(replyOf);
 }
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {
-  if (result.kind === "failed") return { endpoint, report: null, reason: result.reason, refusal: null };
-  const { status, body } = result.answer;
+  if (result.kind === "failed") return { endpoint, report: null, reason: result.reason, rejection: null };
+  const { status, body } = result.response;
   const report = parseNodeReport(body);
-  const refusal = status === 401 || status === 403 ? parseServerError(body, status) : null;
-  return { endpoint, report, reason: report === null ? `HTTP ${status}` : "", refusal };
+  const rejection = status === 401 || status === 403 ? parseServerError(body, status) : null;
+  return { endpoint, report, reason: report === null ? `HTTP ${status}` : "", rejection };
 }

@@ -8,19 +8,16 @@ export const version = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa version", does: "for a bug report" },
-    { command: "proa version --json", does: "for a script" },
+    { command: "proa version", description: "for a bug report" },
+    { command: "proa version --json", description: "for a script" },
   ],
   run: async (_input, { runtime, output }) => {
-    const facts = {
+    const info = {
       version: productVersion,
       runtime: runtime.name,
       runtime_version: runtime.version,
       platform: `${process.platform}-${process.arch}`,
     };
-    output.result(
-      facts,
-      () => `proa ${facts.version} (${facts.runtime} ${facts.runtime_version}, ${facts.platform})\n`,
-    );
+    output.result(info, () => `proa ${info.version} (${info.runtime} ${info.runtime_version}, ${info.platform})\n`);
   },
 });

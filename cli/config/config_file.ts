@@ -7,8 +7,8 @@ import { readText } from "../input/text_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { settingNames, settingOf } from "./node_settings.ts";
 import type { NodeSettingName } from "./node_settings.ts";
-import { mistakesIn, textOf } from "./schema.ts";
-import type { Mistake } from "./schema.ts";
+import { validateConfig, textOf } from "./schema.ts";
+import type { ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 
 /** A setting from the file, in its command-line form. */
@@ -17,7 +17,7 @@ export interface FileValue {
   readonly line: number;
 }
 
-export interface LocatedMistake extends Mistake {
+export interface LocatedConfigIssue extends ConfigIssue {
   /** Counted from 1; null if the error has no line. */
   readonly line: number | null;
 }
@@ -28,35 +28,35 @@ export interface ConfigFile {
 }
 
 /** The result of checking a file: its values, or all its errors. */
-export type ConfigReading =
+export type ConfigResult =
   | { readonly ok: true; readonly file: ConfigFile }
-  | { readonly ok: false; readonly mistakes: readonly LocatedMistake[] };
+  | { readonly ok: false; readonly mistakes: readonly LocatedConfigIssue[] };
 
 /** Reads and checks `path`. Throws USAGE when it cannot be read at all. */
-export function readConfig(path: string): ConfigReading {
+export function readConfig(path: string): ConfigResult {
   const text = contentOf(path);
-  const document = parsed(text);
+  const document = parseToml(text);
   if (!document.ok) return { ok: false, mistakes: [document.mistake] };
   const lines = linesOfKeys(text);
-  const mistakes = mistakesIn(document.value).map((mistake) => ({ ...mistake, line: lineOf(lines, mistake.key) }));
-  if (mistakes.length > 0) return { ok: false, mistakes: mistakes.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0)) };
+  const issues = validateConfig(document.value).map((issue) => ({ ...issue, line: lineOf(lines, issue.key) }));
+  if (issues.length > 0) return { ok: false, mistakes: issues.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0)) };
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
     const { key, shape } = settingOf(name);
     const value = valueAt(document.value, key.split("."));
     if (value === undefined) continue;
-    const typed = textOf(value);
+    const valueText = textOf(value);
     const line = lineOf(lines, key) ?? 0;
-    values.set(name, { text: shape.kind === "path" ? resolve(dirname(path), homePath(typed)) : typed, line });
+    values.set(name, { text: shape.kind === "path" ? resolve(dirname(path), homePath(valueText)) : valueText, line });
   }
   return { ok: true, file: { path, values } };
 }
 
 /** Reads `path` for a node start. Throws USAGE with all errors. */
 function loadConfig(path: string): ConfigFile {
-  const reading = readConfig(path);
-  if (reading.ok) return reading.file;
-  throw new ProaError("USAGE", `Cannot use ${path}: ${reading.mistakes.map(mistakeText).join("; ")}`, {
+  const result = readConfig(path);
+  if (result.ok) return result.file;
+  throw new ProaError("USAGE", `Cannot use ${path}: ${result.mistakes.map(issueText).join("; ")}`, {
     hint: "proa config example prints a template, and proa config check validates a file",
   });
 }
@@ -68,7 +68,7 @@ export function configFileOf({ config }: { readonly config: string | undefined }
 }
 
 /** `line 7: timing.heartbeat: expected …`. */
-export function mistakeText({ line, key, message }: LocatedMistake): string {
+export function issueText({ line, key, message }: LocatedConfigIssue): string {
   return [line === null ? "" : `line ${String(line)}`, key, message].filter((part) => part !== "").join(": ");
 }
 
@@ -87,9 +87,9 @@ function contentOf(path: string): string {
   }
 }
 
-function parsed(
+function parseToml(
   text: string,
-): { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly mistake: LocatedMistake } {
+): { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly mistake: LocatedConfigIssue } {
   try {
     return { ok: true, value: parse(text, { unsafeKeyBehaviour: "throw", maxDepth: 16 }) };
   } catch (error) {

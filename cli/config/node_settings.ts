@@ -27,12 +27,12 @@ type ValueOf<S> = S extends NodeSetting<infer V> ? V : never;
 export type NodeSettingValues = { readonly [K in NodeSettingName]: ValueOf<Table[K]> | undefined };
 
 /** The resolved settings of a node. Required settings and those with a default are present. */
-export type NodeValues = { readonly [K in Exclude<NodeSettingName, Omissible>]: ValueOf<Table[K]> } & {
-  readonly [K in Omissible]: ValueOf<Table[K]> | undefined;
+export type NodeValues = { readonly [K in Exclude<NodeSettingName, OptionalSettingName>]: ValueOf<Table[K]> } & {
+  readonly [K in OptionalSettingName]: ValueOf<Table[K]> | undefined;
 };
 
 /** Optional settings without a default. */
-type Omissible = "servers" | "members" | "observers" | "join";
+type OptionalSettingName = "servers" | "members" | "observers" | "join";
 
 /** The flags of the table, for a command. */
 export const nodeSettingFlags = Object.fromEntries(

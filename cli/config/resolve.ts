@@ -17,17 +17,17 @@ export interface Sources {
   /** Reads the owner of a data directory. Omitted if the directory must be new. */
   readonly ownerOf?: (data: string) => Pick<Owner, "nodeId" | "cluster"> | null;
   /** Adds the settings that an existing data directory remembers. */
-  readonly inherit?: (data: string, settled: Map<NodeSettingName, Sourced>) => void;
+  readonly inherit?: (data: string, resolved: Map<NodeSettingName, SourcedValue>) => void;
 }
 
 /** A value and its source: `--heartbeat`, `PROA_HEARTBEAT`, `node.toml:7` or `default`. */
-export interface Sourced {
+export interface SourcedValue {
   readonly value: unknown;
   readonly source: string;
 }
 
 /** A conflict between two values that are each valid. */
-export interface Misfit {
+export interface SettingConflict {
   readonly name: NodeSettingName;
   /** "Cannot <do>: <reason>". */
   readonly message: string;
@@ -35,13 +35,13 @@ export interface Misfit {
 }
 
 /** The value of each setting that is given or has a default. Throws USAGE for an invalid environment variable. */
-export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, Sourced> {
-  const settled = new Map<NodeSettingName, Sourced>();
+export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, SourcedValue> {
+  const resolved = new Map<NodeSettingName, SourcedValue>();
   for (const name of settingNames) {
     const found = sourcedSetting(name, sources);
-    if (found !== null) settled.set(name, found);
+    if (found !== null) resolved.set(name, found);
   }
-  return settled;
+  return resolved;
 }
 
 /**
@@ -49,36 +49,36 @@ export function sourcedSettings(sources: Sources): ReadonlyMap<NodeSettingName, 
  * addresses. Throws USAGE for a missing, invalid or conflicting setting.
  */
 export function resolveNode(sources: Sources): NodeValues {
-  const settled = new Map(sourcedSettings(sources));
-  const isStatic = settled.has("id") || settled.has("servers");
+  const resolved = new Map(sourcedSettings(sources));
+  const isStatic = resolved.has("id") || resolved.has("servers");
   const defaultData = isStatic ? null : defaultDataDirectory(sources.env);
-  if (!settled.has("data") && defaultData !== null) settled.set("data", { value: defaultData, source: "default" });
-  const data = settled.get("data")?.value;
+  if (!resolved.has("data") && defaultData !== null) resolved.set("data", { value: defaultData, source: "default" });
+  const data = resolved.get("data")?.value;
   const owner = typeof data === "string" ? (sources.ownerOf?.(data) ?? null) : null;
   if (typeof data === "string" && owner !== null) {
-    if (!settled.has("id")) settled.set("id", { value: owner.nodeId, source: data });
-    if (settled.get("cluster")?.source === "default") settled.set("cluster", { value: owner.cluster, source: data });
-    sources.inherit?.(data, settled);
+    if (!resolved.has("id")) resolved.set("id", { value: owner.nodeId, source: data });
+    if (resolved.get("cluster")?.source === "default") resolved.set("cluster", { value: owner.cluster, source: data });
+    sources.inherit?.(data, resolved);
   } else if (!isStatic) {
     // A cluster of one node. A host that joins with a token gets another id and the other members from the cluster.
-    const { advertise } = valuesOf(settled);
+    const { advertise } = valuesOf(resolved);
     const servers =
       advertise === undefined ? parseServers(`1,127.0.0.1:${defaultPeerPort}`) : [{ id: 1, ...advertise }];
-    settled.set("id", { value: 1, source: "default" }).set("servers", { value: servers, source: "default" });
+    resolved.set("id", { value: 1, source: "default" }).set("servers", { value: servers, source: "default" });
   }
   for (const name of settingNames) {
     // The running cluster supplies its members' addresses.
-    const isTold = name === "servers" && (owner !== null || settled.has("join"));
-    if (settingOf(name).isNeeded && !settled.has(name) && !isTold) throw missing(name);
+    const isFromCluster = name === "servers" && (owner !== null || resolved.has("join"));
+    if (settingOf(name).isNeeded && !resolved.has(name) && !isFromCluster) throw missingSettingError(name);
   }
-  const values = valuesOf(settled) as NodeValues; // all required settings are present
-  const misfit = misfitOf(values);
-  if (misfit !== null) throw new ProaError("USAGE", misfit.message, { hint: misfit.hint });
+  const values = valuesOf(resolved) as NodeValues; // all required settings are present
+  const conflict = conflictOf(values);
+  if (conflict !== null) throw new ProaError("USAGE", conflict.message, { hint: conflict.hint });
   return values;
 }
 
 /** The first conflict in `values`, or null. Absent values never conflict. */
-export function misfitOf(values: Partial<NodeSettingValues>): Misfit | null {
+export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict | null {
   const { electionTimeout, heartbeat, transport, mtu, listen, listenService } = values;
   if (electionTimeout !== undefined && heartbeat !== undefined && electionTimeout < 3 * heartbeat) {
     const reason = `${String(electionTimeout)} ms is less than three heartbeats of ${String(heartbeat)} ms`;
@@ -105,8 +105,8 @@ export function misfitOf(values: Partial<NodeSettingValues>): Misfit | null {
   return null;
 }
 
-export function valuesOf(settled: ReadonlyMap<NodeSettingName, Sourced>): Partial<NodeSettingValues> {
-  const values = [...settled].map(([name, { value }]) => [name, value]);
+export function valuesOf(resolved: ReadonlyMap<NodeSettingName, SourcedValue>): Partial<NodeSettingValues> {
+  const values = [...resolved].map(([name, { value }]) => [name, value]);
   return Object.fromEntries(values) as Partial<NodeSettingValues>; // each value was read by the setting of its name
 }
 
@@ -116,24 +116,24 @@ export function variableOf(name: NodeSettingName): string {
   return `PROA_${kebabCase(name).replaceAll("-", "_").toUpperCase()}`;
 }
 
-function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): Sourced | null {
+function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): SourcedValue | null {
   if (typed[name] !== undefined) return { value: typed[name], source: `--${kebabCase(name)}` };
   const { option } = settingOf(name);
   const variable = variableOf(name);
-  const said = env[variable];
+  const envValue = env[variable];
   // For a Service named proa-etcd, Kubernetes sets PROA_ETCD_PORT=tcp://10.0.0.1:2379 in every pod of the namespace.
-  const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(said ?? "");
-  if (said !== undefined && said !== "" && !isServiceLink) {
-    return { value: readVariable(variable, said, (value) => option.read([value])), source: variable };
+  const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(envValue ?? "");
+  if (envValue !== undefined && envValue !== "" && !isServiceLink) {
+    return { value: readVariable(variable, envValue, (value) => option.read([value])), source: variable };
   }
-  const written = file?.values.get(name);
-  if (file !== null && written !== undefined) {
-    return { value: option.read([written.text]), source: `${file.path}:${String(written.line)}` };
+  const fileValue = file?.values.get(name);
+  if (file !== null && fileValue !== undefined) {
+    return { value: option.read([fileValue.text]), source: `${file.path}:${String(fileValue.line)}` };
   }
   return option.defaultText === null ? null : { value: option.read([option.defaultText]), source: "default" };
 }
 
-function missing(name: NodeSettingName): ProaError {
+function missingSettingError(name: NodeSettingName): ProaError {
   const { key, option } = settingOf(name);
   const flag = `--${kebabCase(name)}`;
   return new ProaError("USAGE", `Cannot start a node without ${flag}`, {

@@ -7,7 +7,7 @@ import { settingNames, settingOf } from "./node_settings.ts";
 import type { NodeSettingName, Shape } from "./node_settings.ts";
 
 /** One validation error. */
-export interface Mistake {
+export interface ConfigIssue {
   /** The full key, such as `timing.heartbeat`; empty for the document itself. */
   readonly key: string;
   readonly message: string;
@@ -16,9 +16,9 @@ export interface Mistake {
 const schema = z.strictObject(fieldsBelow(""));
 
 /** All errors of a parsed document; empty if it is valid. */
-export function mistakesIn(document: unknown): readonly Mistake[] {
+export function validateConfig(document: unknown): readonly ConfigIssue[] {
   const result = schema.safeParse(document);
-  return result.success ? [] : result.error.issues.flatMap(mistakesOf);
+  return result.success ? [] : result.error.issues.flatMap(configIssuesOf);
 }
 
 /** The JSON Schema of a configuration file, for editors. */
@@ -35,16 +35,16 @@ function fieldsBelow(prefix: string): Record<string, z.ZodType> {
     const { key } = settingOf(name);
     if (!key.startsWith(prefix)) continue;
     const [field = "", ...below] = key.slice(prefix.length).split(".");
-    if (below.length === 0) fields[field] = leaf(name).optional();
+    if (below.length === 0) fields[field] = leafSchema(name).optional();
     else fields[field] ??= z.strictObject(fieldsBelow(`${prefix}${field}.`)).optional();
   }
   return fields;
 }
 
-function leaf(name: NodeSettingName): z.ZodType {
+function leafSchema(name: NodeSettingName): z.ZodType {
   const { option, shape, sample } = settingOf(name);
   const { description, defaultText } = option;
-  const shaped = typeOf(shape).superRefine((value, context) => {
+  const validated = typeOf(shape).superRefine((value, context) => {
     try {
       option.read([textOf(value)]);
     } catch (error) {
@@ -52,7 +52,7 @@ function leaf(name: NodeSettingName): z.ZodType {
       context.addIssue({ code: "custom", message: error.message });
     }
   });
-  return shaped.meta({ description, ...(defaultText === null ? { examples: [sample] } : { default: sample }) });
+  return validated.meta({ description, ...(defaultText === null ? { examples: [sample] } : { default: sample }) });
 }
 
 function typeOf(shape: Shape): z.ZodType<string | number | boolean | readonly string[]> {
@@ -76,15 +76,15 @@ export function textOf(value: unknown): string {
   return Array.isArray(value) ? value.join(";") : String(value);
 }
 
-function mistakesOf(issue: z.core.$ZodIssue): readonly Mistake[] {
+function configIssuesOf(issue: z.core.$ZodIssue): readonly ConfigIssue[] {
   const key = issue.path.join(".");
   if (issue.code !== "unrecognized_keys") {
     return [{ key, message: issue.code === "invalid_type" && isTable(key) ? "expected a table" : issue.message }];
   }
   return issue.keys.map((unknown) => {
-    const whole = key === "" ? unknown : `${key}.${unknown}`;
-    const similar = similarKey(whole);
-    return { key: whole, message: similar === null ? "unknown key" : `unknown key; did you mean ${similar}?` };
+    const fullKey = key === "" ? unknown : `${key}.${unknown}`;
+    const similar = similarKey(fullKey);
+    return { key: fullKey, message: similar === null ? "unknown key" : `unknown key; did you mean ${similar}?` };
   });
 }
 

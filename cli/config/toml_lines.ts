@@ -7,41 +7,41 @@
 export function linesOfKeys(text: string): ReadonlyMap<string, number> {
   const lines = new Map<string, number>();
   let table: readonly string[] = [];
-  let open: Open = nothingOpen;
+  let state: ScanState = initialState;
   text.split("\n").forEach((line, at) => {
-    if (!isWhole(open)) {
-      open = openAfter(line, open);
+    if (!isComplete(state)) {
+      state = scanLine(line, state);
       return;
     }
     const header = /^\s*\[\[?(.+?)\]\]?\s*(?:#.*)?$/.exec(line)?.[1];
     if (header !== undefined) {
       table = keyParts(header);
-      note(lines, table, at + 1);
+      recordLine(lines, table, at + 1);
       return;
     }
     const assignment = /^\s*((?:[A-Za-z0-9_-]+|"(?:[^"\\]|\\.)*"|'[^']*'|\s*\.\s*)+?)\s*=(.*)$/.exec(line);
     if (assignment === null) return;
-    note(lines, [...table, ...keyParts(assignment[1] ?? "")], at + 1);
-    open = openAfter(assignment[2] ?? "", nothingOpen);
+    recordLine(lines, [...table, ...keyParts(assignment[1] ?? "")], at + 1);
+    state = scanLine(assignment[2] ?? "", initialState);
   });
   return lines;
 }
 
 /** The scanner's state within a multi-line value. */
-interface Open {
+interface ScanState {
   readonly brackets: number;
   /** The quotes that end the string, or null. */
   readonly quotes: string | null;
 }
 
-const nothingOpen: Open = { brackets: 0, quotes: null };
+const initialState: ScanState = { brackets: 0, quotes: null };
 
-function isWhole({ brackets, quotes }: Open): boolean {
+function isComplete({ brackets, quotes }: ScanState): boolean {
   return brackets === 0 && quotes === null;
 }
 
 /** Skips one line of a value. */
-function openAfter(line: string, before: Open): Open {
+function scanLine(line: string, before: ScanState): ScanState {
   let { brackets, quotes } = before;
   for (let at = 0; at < line.length; at++) {
     if (quotes !== null) {
@@ -64,7 +64,7 @@ function openAfter(line: string, before: Open): Open {
 }
 
 /** A parent path gets the line of the first key below it. */
-function note(lines: Map<string, number>, path: readonly string[], line: number): void {
+function recordLine(lines: Map<string, number>, path: readonly string[], line: number): void {
   path.forEach((_, at) => {
     const name = path.slice(0, at + 1).join(".");
     if (!lines.has(name)) lines.set(name, line);

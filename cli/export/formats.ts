@@ -10,7 +10,7 @@ import { escapeBytes } from "../output/escape.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-export interface Exported {
+export interface ExportItem {
   /** The full key, for error messages. */
   readonly key: Uint8Array;
   /** The key without the exported prefix. */
@@ -21,7 +21,7 @@ export interface Exported {
 type Tree = Map<string, Tree | string | Uint8Array>;
 
 /** The text of a file with these keys. Throws USAGE, naming a key that the format cannot hold, and TOO_LARGE. */
-export async function exportText(items: readonly Exported[], format: "json" | "yaml" | "env"): Promise<string> {
+export async function exportText(items: readonly ExportItem[], format: "json" | "yaml" | "env"): Promise<string> {
   if (format === "env") return items.map(envLine).join("");
   const text = format === "yaml" ? await yamlText(items) : jsonText(items);
   if (Buffer.byteLength(text) > documentBytesMax) throw documentTooLarge();
@@ -35,18 +35,19 @@ export function documentTooLarge(): ProaError {
 }
 
 /** Writes one file for each key into a new or empty directory. Checks all keys before it writes. */
-export function exportDirectory(items: readonly Exported[], directory: string): void {
+export function exportDirectory(items: readonly ExportItem[], directory: string): void {
   treeOf(items, (item) => {
     const isFileName = (name: string): boolean =>
       !/^\.?$|\0/.test(name) &&
       !isSkippedName(name) &&
       Buffer.byteLength(name) <= 255 &&
       (sep === "/" || !/[\\:]/.test(name));
-    const wrong = nameOf(item)
+    const invalidName = nameOf(item)
       .split("/")
       .find((name) => !isFileName(name));
-    if (wrong === "") throw unfit(item, "its path has an empty part; --prefix should end with a slash");
-    if (wrong !== undefined) throw unfit(item, `${JSON.stringify(wrong)} cannot be used as a file name`);
+    if (invalidName === "") throw cannotExport(item, "its path has an empty part; --prefix should end with a slash");
+    if (invalidName !== undefined)
+      throw cannotExport(item, `${JSON.stringify(invalidName)} cannot be used as a file name`);
     return item.value;
   });
   if (existsSync(directory) && !readdirSync(directory).every(isSkippedName))
@@ -65,13 +66,13 @@ export function exportDirectory(items: readonly Exported[], directory: string): 
   }
 }
 
-function jsonText(items: readonly Exported[]): string {
-  const plain = (_name: string, value: unknown): unknown =>
+function jsonText(items: readonly ExportItem[]): string {
+  const replacer = (_name: string, value: unknown): unknown =>
     value instanceof Map ? Object.fromEntries(value as Tree) : value;
-  return `${JSON.stringify(treeOf(items, textOf), plain, 2)}\n`;
+  return `${JSON.stringify(treeOf(items, textOf), replacer, 2)}\n`;
 }
 
-async function yamlText(items: readonly Exported[]): Promise<string> {
+async function yamlText(items: readonly ExportItem[]): Promise<string> {
   const [{ stringify }, { readYaml }] = await Promise.all([import("yaml"), import("../import/yaml_pairs.ts")]);
   // YAML forbids most control characters, and parsers disagree about the Unicode line separators.
   const isText = (text: string): boolean => !/[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/.test(text);
@@ -79,7 +80,7 @@ async function yamlText(items: readonly Exported[]): Promise<string> {
     const text = utf8Text(value);
     return text !== null && isText(text) ? text : value;
   });
-  const firstChanged = (text: string): Exported | undefined => {
+  const firstChanged = (text: string): ExportItem | undefined => {
     try {
       const read = new Map(readYaml(text, true).pairs.map(({ command }) => [utf8Text(command.key), command.value]));
       return items.find(
@@ -95,55 +96,55 @@ async function yamlText(items: readonly Exported[]): Promise<string> {
   if (!readable.includes("\ufeff") && firstChanged(readable) === undefined) return readable;
   const quoted = stringify(tree, { ...options, defaultStringType: "QUOTE_DOUBLE", doubleQuotedAsJSON: true });
   const changed = firstChanged(quoted);
-  if (changed !== undefined) throw unfit(changed, "an import of the YAML would not restore it");
+  if (changed !== undefined) throw cannotExport(changed, "an import of the YAML would not restore it");
   return quoted;
 }
 
 /** Quoted so that a shell which sources the file expands nothing. */
-function envLine(item: Exported): string {
+function envLine(item: ExportItem): string {
   const [name, text] = [nameOf(item), textOf(item)];
-  if (!envName.test(name)) throw unfit(item, `${JSON.stringify(name)} is not a variable name`);
-  if (/\0|\n\ufeff/.test(text)) throw unfit(item, "a .env file cannot hold a NUL byte or a byte order mark");
+  if (!envName.test(name)) throw cannotExport(item, `${JSON.stringify(name)} is not a variable name`);
+  if (/\0|\n\ufeff/.test(text)) throw cannotExport(item, "a .env file cannot hold a NUL byte or a byte order mark");
   if (/^[\w@%+=:,./-]*$/.test(text) && !text.startsWith("-") && !/^sep$/i.test(name)) return `${name}=${text}\n`;
   if (!/['\r]/.test(text)) return `${name}='${text}'\n`;
   const escaped = text.replace(/["\\$`]/g, "\\$&").replaceAll("\r", "\\r");
-  if (windowsPath.test(escaped)) throw unfit(item, "its escaped value would be read as a Windows path");
+  if (windowsPath.test(escaped)) throw cannotExport(item, "its escaped value would be read as a Windows path");
   return `${name}="${escaped}"\n`;
 }
 
-function treeOf(items: readonly Exported[], leafOf: (item: Exported) => string | Uint8Array): Tree {
+function treeOf(items: readonly ExportItem[], leafOf: (item: ExportItem) => string | Uint8Array): Tree {
   const root: Tree = new Map();
   for (const item of items) {
     const names = nameOf(item).split("/");
-    if (names.length > depthMax) throw unfit(item, `it has more than ${depthMax} levels`);
+    if (names.length > depthMax) throw cannotExport(item, `it has more than ${depthMax} levels`);
     const last = names.pop() ?? "";
     let tree = root;
     for (const name of names) {
       const child = tree.get(name) ?? new Map<string, Tree>();
       if (!(child instanceof Map))
-        throw unfit(item, `its parent ${JSON.stringify(name)} is a key with a value of its own`);
+        throw cannotExport(item, `its parent ${JSON.stringify(name)} is a key with a value of its own`);
       tree.set(name, child);
       tree = child;
     }
-    if (tree.has(last)) throw unfit(item, "it has both a value and keys below it");
+    if (tree.has(last)) throw cannotExport(item, "it has both a value and keys below it");
     tree.set(last, leafOf(item));
   }
   return root;
 }
 
-function nameOf(item: Exported): string {
+function nameOf(item: ExportItem): string {
   const name = utf8Text(item.name);
-  if (name === null) throw unfit(item, "the key is not UTF-8");
+  if (name === null) throw cannotExport(item, "the key is not UTF-8");
   return name;
 }
 
-function textOf(item: Exported): string {
+function textOf(item: ExportItem): string {
   const text = utf8Text(item.value);
-  if (text === null) throw unfit(item, "its value is not UTF-8");
+  if (text === null) throw cannotExport(item, "its value is not UTF-8");
   return text;
 }
 
-function unfit({ key }: Exported, reason: string): ProaError {
+function cannotExport({ key }: ExportItem, reason: string): ProaError {
   return new ProaError("USAGE", `Cannot export ${escapeBytes(key)} in this format: ${reason}`, {
     hint: "the default format, jsonl, holds every key",
   });

@@ -3,12 +3,12 @@ import { parseKeepingDigits } from "./json_text.ts";
 import { badLine, pairOf } from "./pair.ts";
 import type { Pair } from "./pair.ts";
 import { badDocument, flatten, Literal } from "./tree.ts";
-import type { Flattened } from "./tree.ts";
+import type { FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { isRecord, readJsonText, repeatedName } from "../../src/lib/json.ts";
+import { isRecord, readJsonText, findDuplicateKey } from "../../src/lib/json.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 
-export type DocumentForm = "yaml" | "toml" | "properties" | "json";
+export type DocumentFormat = "yaml" | "toml" | "properties" | "json";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 
@@ -18,10 +18,10 @@ const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2
 /** `isPlain`: the document is not checked for being a Kubernetes object. Throws USAGE and TOO_LARGE. */
 export async function readDocument(
   chunks: AsyncIterable<Uint8Array>,
-  form: DocumentForm,
+  form: DocumentFormat,
   isPlain: boolean,
-): Promise<Flattened & { readonly note?: string }> {
-  const bytes = await wholeBytes(chunks);
+): Promise<FlatDocument & { readonly note?: string }> {
+  const bytes = await readAllBytes(chunks);
   const decoded = decodeText(bytes);
   if (!decoded.ok) {
     const latin1 = bytes.toString("latin1");
@@ -42,7 +42,7 @@ export async function readDocument(
   }
 }
 
-async function wholeBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+async function readAllBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {
@@ -56,17 +56,17 @@ async function wholeBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   return Buffer.concat(parts);
 }
 
-function readNestedJson(text: string): Flattened {
-  const reading = readJsonText(text);
-  if (!reading.ok) throw badDocument(reading.reason);
-  const repeated = repeatedName(text);
+function readNestedJson(text: string): FlatDocument {
+  const result = readJsonText(text);
+  if (!result.ok) throw badDocument(result.reason);
+  const repeated = findDuplicateKey(text);
   if (repeated !== null) throw badDocument(`the name ${repeated} appears twice in one object`);
   return flatten(parseKeepingDigits(text));
 }
 
 const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
 
-async function readToml(text: string): Promise<Flattened> {
+async function readToml(text: string): Promise<FlatDocument> {
   const { parse, TomlDate, TomlError } = await import("smol-toml");
   // The parser truncates times to milliseconds, so finer times are looked up in the text.
   const spellings = new Map<string, readonly string[]>();
@@ -123,7 +123,7 @@ function withLiterals(value: unknown, timeText: (date: Date) => string): unknown
     : value;
 }
 
-async function readProperties(text: string): Promise<Flattened> {
+async function readProperties(text: string): Promise<FlatDocument> {
   const { default: properties } = await import("dot-properties");
   const pairs: Pair[] = [];
   let [line, counted] = [1, 0];

@@ -4,7 +4,7 @@
  */
 import { badLine, pairOf } from "./pair.ts";
 import type { Pair } from "./pair.ts";
-import { curlyQuoteProblem } from "../input/curly_quotes.ts";
+import { curlyQuoteError } from "../input/curly_quotes.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import type { Line } from "../input/line_reader.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
@@ -22,7 +22,7 @@ export function isAssignment(line: string): boolean {
 }
 
 /** A quoted value that continues on the next line. */
-interface Open {
+interface PendingValue {
   readonly name: string;
   readonly line: number;
   /** Empty for a value without quotes. */
@@ -32,7 +32,7 @@ interface Open {
 
 /** Parses the lines of a file in order. Throws USAGE. */
 export class EnvReader {
-  private open: Open | null = null;
+  private open: PendingValue | null = null;
 
   /** `isGuess`: neither the file name nor --from says that the input is a `.env` file. */
   constructor(private readonly isGuess: boolean) {}
@@ -44,7 +44,7 @@ export class EnvReader {
     if (this.open !== null) {
       this.open.text += `\n${text}`;
       if (this.open.text.length > valueLengthMax) this.finish();
-      return text.includes(this.open.quote) ? this.closed(this.open) : null;
+      return text.includes(this.open.quote) ? this.tryComplete(this.open) : null;
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, gap, rest = ""] = assignment.exec(text) ?? [];
@@ -61,9 +61,9 @@ export class EnvReader {
         "its value depends on the format",
         "specify the format: --from env, --from properties or --from toml",
       );
-    const problem = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteProblem(value);
-    if (problem !== null) throw badLine(number, problem, "JSON holds every value: direnv export json, or jq -n env");
-    return this.closed({ name, line: number, quote, text: value });
+    const error = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteError(value);
+    if (error !== null) throw badLine(number, error, "JSON holds every value: direnv export json, or jq -n env");
+    return this.tryComplete({ name, line: number, quote, text: value });
   }
 
   /** Throws USAGE if a quote is still open. */
@@ -72,7 +72,7 @@ export class EnvReader {
       throw badLine(this.open.line, this.open.quote === "" ? "the value is incomplete" : "a quote is not closed");
   }
 
-  private closed(open: Open): Pair | null {
+  private tryComplete(open: PendingValue): Pair | null {
     const { name, line, text } = open;
     if (open.quote === "") {
       const continues = text.startsWith("-----BEGIN ") ? !text.includes("-----END ") : /^[^#]*[\s,]\\$/.test(text);

@@ -15,7 +15,7 @@ import {
   writeMessage,
 } from "../../src/protocols/etcd/mod.ts";
 import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
-import { trusting, withSystemTrust } from "../../src/net/tls/trust.ts";
+import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { prefixEnd, successor } from "../../src/lib/key_order.ts";
@@ -25,10 +25,10 @@ import type { KeyRange } from "../../src/wire/mod.ts";
 /** Keys per page. Even with 1 MiB values, a page stays below the client's message limit. */
 const pageKeys = 500;
 /** Values are usually much smaller than 1 MiB. After a page of this many bytes, the next page is shorter. */
-const pageBytesWanted = 8 * 1024 * 1024;
+const pageBytesTarget = 8 * 1024 * 1024;
 
 /** The delay before reconnecting to the server. Milliseconds. */
-const pauseMs = 500;
+const reconnectDelayMs = 500;
 
 /** A change of one key. The value is null for a delete. */
 export interface EtcdChange {
@@ -36,7 +36,7 @@ export interface EtcdChange {
   readonly value: Uint8Array | null;
 }
 
-interface Place {
+interface EtcdAddress {
   readonly host: string;
   readonly port: number;
   readonly isSecure: boolean;
@@ -82,22 +82,22 @@ export class EtcdSource implements Source {
       const last = kvs.at(-1);
       if (!more || last === undefined) return;
       const bytes = kvs.reduce((sum, { value }) => sum + value.length, 0);
-      limit = Math.min(pageKeys, Math.max(1, Math.floor((pageBytesWanted * kvs.length) / (bytes + 1))));
+      limit = Math.min(pageKeys, Math.max(1, Math.floor((pageBytesTarget * kvs.length) / (bytes + 1))));
       start = successor(last.key);
     }
   }
 
   /**
    * Yields every change after {@link revision}, one batch per response, and never ends by itself. After a connection
-   * failure it calls `onAway`, reconnects until it succeeds, and resumes after the last yielded change.
+   * failure it calls `onDisconnect`, reconnects until it succeeds, and resumes after the last yielded change.
    */
-  async *changes(onAway: (reason: ProaError) => void): AsyncGenerator<readonly EtcdChange[], void, void> {
+  async *changes(onDisconnect: (reason: ProaError) => void): AsyncGenerator<readonly EtcdChange[], void, void> {
     for (;;) {
       try {
-        yield* this.changesOfWatch();
+        yield* this.watchChanges();
       } catch (error) {
-        if (!isAway(error)) throw error;
-        onAway(error);
+        if (!isUnreachable(error)) throw error;
+        onDisconnect(error);
         await this.reconnect();
       }
     }
@@ -106,23 +106,23 @@ export class EtcdSource implements Source {
   private async reconnect(): Promise<void> {
     this.client.close();
     for (;;) {
-      await sleep(pauseMs);
+      await sleep(reconnectDelayMs);
       try {
         this.client = await clientFor(this.address);
         return;
       } catch (error) {
-        if (!isAway(error)) throw error;
+        if (!isUnreachable(error)) throw error;
       }
     }
   }
 
-  private async *changesOfWatch(): AsyncGenerator<readonly EtcdChange[], void, void> {
-    const answers: Uint8Array[] = [];
+  private async *watchChanges(): AsyncGenerator<readonly EtcdChange[], void, void> {
+    const responses: Uint8Array[] = [];
     const ended: { by: GrpcError | null } = { by: null };
     let wake: () => void = () => undefined;
     const call = this.client.open("/etcdserverpb.Watch/Watch", {
       message: (bytes) => {
-        answers.push(bytes);
+        responses.push(bytes);
         wake();
       },
       ended: (error) => {
@@ -132,17 +132,17 @@ export class EtcdSource implements Source {
     });
     const create_request = { key: this.start, range_end: this.end, start_revision: this.revision + 1 };
     const writer = new ByteWriter();
-    writeMessage(writer, WatchRequest, { create_request: { ...noWatch, ...create_request } });
+    writeMessage(writer, WatchRequest, { create_request: { ...watchDefaults, ...create_request } });
     call.send(writer.take());
     for (;;) {
-      const bytes = answers.shift();
+      const bytes = responses.shift();
       if (bytes === undefined) {
-        if (ended.by !== null) throw explained(ended.by, this.address);
+        if (ended.by !== null) throw translateError(ended.by, this.address);
         await new Promise<void>((resolve) => (wake = resolve));
         continue;
       }
       const { events, canceled, compact_revision } = decodeMessage(WatchResponse, bytes);
-      if (canceled) throw brokenOff(this.address, compact_revision);
+      if (canceled) throw watchCanceledError(this.address, compact_revision);
       const last = events.at(-1)?.kv?.mod_revision;
       yield events.flatMap(({ type, kv }) =>
         kv === null ? [] : [{ key: kv.key, value: type === 0 ? kv.value : null }],
@@ -161,14 +161,14 @@ export class EtcdSource implements Source {
     try {
       return decodeRange(await this.client.call("/etcdserverpb.KV/Range", writer.take()));
     } catch (error) {
-      throw explained(error, this.address);
+      throw translateError(error, this.address);
     }
   }
 }
 
 const decodeRange = (bytes: Uint8Array) => decodeMessage(RangeResponse, bytes);
 
-const noWatch = {
+const watchDefaults = {
   ...{ progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false },
 };
 
@@ -176,7 +176,7 @@ function pairOf({ key, value, lease }: KeyValue, line: number): Pair {
   return { line, command: { key, value, ifRevision: null }, dropped: lease === 0 ? null : "lease" };
 }
 
-function placeOf(address: string): Place {
+function parseAddress(address: string): EtcdAddress {
   const [, scheme = "http", host = "", port = "2379"] =
     /^(?:(https?):\/\/)?(\[[0-9a-f:.]+\]|[^:/\s,]+)(?::(\d{1,5}))?\/?$/i.exec(address.trim()) ?? [];
   if (host !== "")
@@ -192,7 +192,7 @@ function tlsOptions(): NonNullable<GrpcClientOptions["tls"]> {
     return path === undefined || path === "" ? undefined : readFileSync(path, "utf8");
   };
   const [ca, cert, key] = [file("ETCDCTL_CACERT"), file("ETCDCTL_CERT"), file("ETCDCTL_KEY")];
-  return withSystemTrust({ ...(ca !== undefined && trusting(ca)), ...(cert && { cert }), ...(key && { key }) });
+  return withSystemTrust({ ...(ca !== undefined && trustOnly(ca)), ...(cert && { cert }), ...(key && { key }) });
 }
 
 /** A token for `ETCDCTL_USER`, which is `name:password`; null without it. */
@@ -212,35 +212,39 @@ async function tokenFor(options: GrpcClientOptions): Promise<string | null> {
 
 /** Throws USAGE, and UNREACHABLE if the server does not respond. */
 async function clientFor(address: string): Promise<GrpcClient> {
-  const place = placeOf(address);
+  const target = parseAddress(address);
   try {
-    const options = { ...place, ...(place.isSecure && { tls: tlsOptions() }) };
+    const options = { ...target, ...(target.isSecure && { tls: tlsOptions() }) };
     const token = await tokenFor(options);
     return await GrpcClient.connect({ ...options, metadata: token === null ? {} : { token } });
   } catch (error) {
-    throw explained(error, address);
+    throw translateError(error, address);
   }
 }
 
-function isAway(error: unknown): error is ProaError {
+function isUnreachable(error: unknown): error is ProaError {
   return error instanceof ProaError && error.code === "UNREACHABLE";
 }
 
-function explained(error: unknown, address: string): unknown {
+function translateError(error: unknown, address: string): unknown {
   if (!(error instanceof GrpcError)) return error;
-  const isSilent = error.code === grpcCodes.unavailable;
-  return new ProaError(isSilent ? "UNREACHABLE" : "INVALID_REQUEST", `Cannot read from ${address}: ${error.message}`, {
-    hint: isSilent
-      ? "specify a client URL of a running etcd"
-      : "check access with etcdctl get; set ETCDCTL_USER if etcd requires a user",
-    cause: error,
-  });
+  const isUnavailable = error.code === grpcCodes.unavailable;
+  return new ProaError(
+    isUnavailable ? "UNREACHABLE" : "INVALID_REQUEST",
+    `Cannot read from ${address}: ${error.message}`,
+    {
+      hint: isUnavailable
+        ? "specify a client URL of a running etcd"
+        : "check access with etcdctl get; set ETCDCTL_USER if etcd requires a user",
+      cause: error,
+    },
+  );
 }
 
-function brokenOff(address: string, compacted: number): ProaError {
-  const why =
+function watchCanceledError(address: string, compacted: number): ProaError {
+  const reason =
     compacted === 0 ? "it ended the watch" : `it has compacted the changes up to revision ${String(compacted)}`;
-  return new ProaError("COMPACTED", `Cannot follow ${address}: ${why}`, {
+  return new ProaError("COMPACTED", `Cannot follow ${address}: ${reason}`, {
     hint: "repeat the import with --delete to remove keys that were deleted in the meantime",
   });
 }

@@ -12,13 +12,13 @@ export class ExportFrame {
   private isExport = false;
   private isFirst = true;
   /** The key count in the trailer; null until the trailer has been read. */
-  private announced: number | null = null;
+  private declaredKeys: number | null = null;
 
   /** Whether `value` is the header or trailer, and not a key. Throws USAGE if it is out of place. */
-  takes(value: Readonly<Record<string, unknown>>, line: number): boolean {
+  consume(value: Readonly<Record<string, unknown>>, line: number): boolean {
     const { isFirst } = this;
     this.isFirst = false;
-    if (this.announced !== null) throw badLine(line, "it follows the end of the export");
+    if (this.declaredKeys !== null) throw badLine(line, "it follows the end of the export");
     if (isFirst && "format" in value) {
       if (value["format"] !== exportFormat.format || value["version"] !== exportFormat.version)
         throw badLine(line, "it is another format", "--from json makes a key of each of its names");
@@ -28,17 +28,17 @@ export class ExportFrame {
     }
     if (!this.isExport || value["end"] !== true) return false;
     if (typeof value["keys"] !== "number") throw badLine(line, "it has no key count");
-    this.announced = value["keys"];
+    this.declaredKeys = value["keys"];
     return true;
   }
 
   /** Throws USAGE unless all `keys` that the export announces were found. */
   check(keys: number): void {
-    if (!this.isExport || this.announced === keys) return;
+    if (!this.isExport || this.declaredKeys === keys) return;
     const reason =
-      this.announced === null
+      this.declaredKeys === null
         ? "the export is truncated: its last line is missing"
-        : `the export declares ${String(this.announced)} keys but holds a different number`;
+        : `the export declares ${String(this.declaredKeys)} keys but holds a different number`;
     throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
 }

@@ -7,11 +7,11 @@ import { readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
-import { isRecord, readJson, repeatedName, type JsonReading } from "../../src/lib/json.ts";
+import { isRecord, readJson, findDuplicateKey, type JsonParseResult } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/client/keys/key_text.ts";
 import { decodeText, notUtf8 } from "../../src/lib/text_encoding.ts";
 
-export type JsonForm = "proa" | "etcd" | "consul" | "json";
+export type JsonFormat = "proa" | "etcd" | "consul" | "json";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -20,7 +20,7 @@ interface KeyedObject {
   readonly pairs: readonly Pair[];
 }
 
-const nothing: KeyedObject = { names: [], pairs: [] };
+const emptyObject: KeyedObject = { names: [], pairs: [] };
 
 /** Parses pieces of JSON in order. */
 export class JsonReader {
@@ -33,14 +33,14 @@ export class JsonReader {
   /** Covers JSON lines with only a key and a value. They are proa's own format, so they are never rejected. */
   private readonly lineValues = new Base64Evidence();
   /** The format of the latest piece. */
-  form: JsonForm;
+  form: JsonFormat;
   /** The etcdctl keys before the first one with a value. If none has a value, they were listed without their values. */
   private withoutValue: Pair[] | null = [];
   /** The latest object whose names are keys. */
-  private latest = nothing;
+  private latest = emptyObject;
 
   /** If `from` is null, each record's format is detected from its fields. */
-  constructor(private readonly from: JsonForm | null) {
+  constructor(private readonly from: JsonFormat | null) {
     this.form = from ?? "proa";
   }
 
@@ -55,38 +55,38 @@ export class JsonReader {
     const value = objectOf(piece);
     const read = this.read(value, piece);
     const isGuess = this.from === null && this.form === "proa";
-    const isAmbiguous = isGuess && piece.place === "element";
+    const isAmbiguous = isGuess && piece.position === "element";
     if (isGuess && !isAmbiguous && this.lineValues.isPossible && "value" in value && Object.keys(value).length === 2)
       for (const pair of read) this.lineValues.add(pair);
     const pairs = isAmbiguous ? read.flatMap((pair) => this.guard.push(pair)) : [...this.guard.finish(), ...read];
-    if (this.latest !== latest || latest === nothing || pairs.length === 0) return pairs;
-    this.latest = nothing;
+    if (this.latest !== latest || latest === emptyObject || pairs.length === 0) return pairs;
+    this.latest = emptyObject;
     return [...latest.pairs, ...pairs];
   }
 
-  private read(value: Fields, { bytes, line, place }: JsonPiece): readonly Pair[] {
+  private read(value: Fields, { bytes, line, position }: JsonPiece): readonly Pair[] {
     if (this.from !== "json") {
-      if (place === "alone" && (this.frame.takes(value, line) || isAnswer(value))) return [];
+      if (position === "alone" && (this.frame.consume(value, line) || isResponseEnvelope(value))) return [];
     }
     const wrapped = this.from === null ? wrappedRecords(value, line) : null;
     if (wrapped !== null) {
       this.form = "json";
       return wrapped.map((record) => pairOf(record, line));
     }
-    this.form = this.from ?? formOf(value, line);
+    this.form = this.from ?? detectFormat(value, line);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
     if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
       const hint = "--from consul decodes Consul's base64 values; for plain values: jq -c '{key: .Key, value: .Value}'";
       throw badLine(line, "the fields key and value must be lowercase", hint);
     }
-    if (this.form === "json" && place === "alone") {
+    if (this.form === "json" && position === "alone") {
       for (const [name, member] of Object.entries(value)) {
         if (member === null) this.nulls.push(name);
         this.hasNested ||= isRecord(member);
       }
       const pairs = memberPairs(value, bytes, line);
-      return this.from === null ? this.afterNext(Object.keys(value), pairs, line) : pairs;
+      return this.from === null ? this.releasePrevious(Object.keys(value), pairs, line) : pairs;
     }
     if (typeof value["key"] === "string" && value["value"] === null) {
       this.nulls.push(value["key"]);
@@ -98,7 +98,7 @@ export class JsonReader {
   /**
    * The pairs of the previous object, unless both objects have the same names: the names are then columns, not keys.
    */
-  private afterNext(names: readonly string[], pairs: readonly Pair[], line: number): readonly Pair[] {
+  private releasePrevious(names: readonly string[], pairs: readonly Pair[], line: number): readonly Pair[] {
     const { latest } = this;
     const isKeyed = ["key", "value"].every((field) => names.some((name) => name.toLowerCase() === field));
     if (
@@ -140,27 +140,27 @@ export class JsonReader {
 }
 
 function objectOf({ bytes, line }: JsonPiece): Fields {
-  const reading = readJson(bytes);
-  if (!reading.ok) throw badLine(line, reasonOf(reading, bytes));
-  if (!isRecord(reading.value)) throw badLine(line, "it is not a JSON object");
-  refuseRepeats(bytes, line);
-  return reading.value;
+  const result = readJson(bytes);
+  if (!result.ok) throw badLine(line, reasonOf(result, bytes));
+  if (!isRecord(result.value)) throw badLine(line, "it is not a JSON object");
+  rejectDuplicateNames(bytes, line);
+  return result.value;
 }
 
 /** The parser would silently keep the last of two members with the same name. */
-function refuseRepeats(bytes: Uint8Array, line: number): void {
+function rejectDuplicateNames(bytes: Uint8Array, line: number): void {
   const decoded = decodeText(bytes);
-  const name = decoded.ok ? repeatedName(decoded.text) : null;
+  const name = decoded.ok ? findDuplicateKey(decoded.text) : null;
   if (name !== null) throw badLine(line, `it has the name ${name} twice in one object`, "remove one of them");
 }
 
-function reasonOf({ cause, reason }: Extract<JsonReading, { readonly ok: false }>, bytes: Uint8Array): string {
+function reasonOf({ cause, reason }: Extract<JsonParseResult, { readonly ok: false }>, bytes: Uint8Array): string {
   if (cause === "syntax" && bytes[0] !== 0x7b) return "it is not a JSON object";
   return cause === "encoding" ? `it ${notUtf8}` : reason;
 }
 
 /** Whether `value` is the output of etcdctl or `proa kv ls --json` with its `kvs` removed. */
-function isAnswer(value: Fields): boolean {
+function isResponseEnvelope(value: Fields): boolean {
   const names = ["header", "revision", "kvs", "more", "count", "next"];
   const { header, kvs } = value;
   return (
@@ -169,18 +169,18 @@ function isAnswer(value: Fields): boolean {
   );
 }
 
-function formOf(value: Fields, line: number): JsonForm {
+function detectFormat(value: Fields, line: number): JsonFormat {
   const isKey = "key" in value || "key_b64" in value;
   if ((isKey && "flags" in value) || ("Key" in value && "Flags" in value)) return "consul";
   if (!isKey) return "json";
-  return "create_revision" in value ? stampedForm(value, line) : "proa";
+  return "create_revision" in value ? detectEtcdOrProa(value, line) : "proa";
 }
 
 /**
  * etcd and proa use the same field names, but only etcd encodes key and value in base64. proa writes the value before
  * the revisions, and always a lease; etcd writes the value after them, and a lease only if the key has one.
  */
-function stampedForm(value: Fields, line: number): JsonForm {
+function detectEtcdOrProa(value: Fields, line: number): JsonFormat {
   const names = Object.keys(value);
   const { lease, value: text } = value;
   if ("key_b64" in value || "value_b64" in value || lease === 0) return "proa";
@@ -202,7 +202,7 @@ function base64Field(value: Fields, name: string, line: number): Uint8Array {
 }
 
 function etcdPair(value: Fields, line: number): Pair {
-  refuseUnknown(value, ["key", "value", "lease", "create_revision", "mod_revision", "version"], line);
+  rejectUnknownFields(value, ["key", "value", "lease", "create_revision", "mod_revision", "version"], line);
   const key = base64Field(value, "key", line);
   const command = { key, value: base64Field(value, "value", line), ifRevision: null };
   return { line, command, dropped: Number(value["lease"] ?? 0) === 0 ? null : "lease" };
@@ -213,7 +213,7 @@ const consulFields = "key value flags lockindex createindex modifyindex session 
 /** A record of `consul kv export`, or of Consul's HTTP API, which capitalizes the names. */
 function consulPair(entry: Fields, line: number): Pair {
   const value = Object.fromEntries(Object.entries(entry).map(([name, field]) => [name.toLowerCase(), field]));
-  refuseUnknown(value, consulFields, line);
+  rejectUnknownFields(value, consulFields, line);
   const { key, flags } = value;
   if (typeof key !== "string") throw badLine(line, "it has no key");
   const pair = pairOf({ key, value: "" }, line); // rejects a key that is not a string
@@ -221,7 +221,7 @@ function consulPair(entry: Fields, line: number): Pair {
   return { line, command, dropped: Number(flags ?? 0) === 0 ? null : "flags" };
 }
 
-function refuseUnknown(value: Fields, known: readonly string[], line: number): void {
+function rejectUnknownFields(value: Fields, known: readonly string[], line: number): void {
   const unknown = Object.keys(value).find((name) => !known.includes(name));
   if (unknown !== undefined) throw badLine(line, `there is no field ${JSON.stringify(unknown)}`);
 }

@@ -15,13 +15,13 @@ export interface JsonPiece {
    * Whether the value was at the top level or in a list. An object follows the elements of its `kvs`, with that list
    * empty.
    */
-  readonly place: "alone" | "element" | "kvs";
+  readonly position: "alone" | "element" | "kvs";
 }
 
 /** One more than the length of `kvs`, so that longer names do not match. Characters. */
 const nameLength = 4;
 
-const places = ["alone", "element", "kvs"] as const;
+const positions = ["alone", "element", "kvs"] as const;
 
 export class JsonSplitter {
   private line = 1;
@@ -32,13 +32,13 @@ export class JsonSplitter {
   private inside: "string" | "escape" | "word" | null = null;
   /** The start of the latest string in a top-level object, which may be the name of the next member. */
   private name = "";
-  private begun: Uint8Array[] = [];
-  private begunBytes = 0;
-  private begunLine = 0;
+  private pending: Uint8Array[] = [];
+  private pendingBytes = 0;
+  private pendingLine = 0;
   /** Where the value begins in the current chunk; null between values. */
   private start: number | null = null;
   /** The object that contains `kvs`, up to the start of that list. */
-  private around: { readonly bytes: Uint8Array; readonly line: number } | null = null;
+  private enclosing: { readonly bytes: Uint8Array; readonly line: number } | null = null;
 
   /** If `findsKvs` is false, a member named `kvs` gets no special treatment. */
   constructor(private readonly findsKvs: boolean) {}
@@ -51,12 +51,12 @@ export class JsonSplitter {
       this.step(chunk, at, pieces);
     }
     if (this.start === null) return pieces;
-    this.begun.push(chunk.subarray(this.start));
-    this.begunBytes += chunk.length - this.start;
+    this.pending.push(chunk.subarray(this.start));
+    this.pendingBytes += chunk.length - this.start;
     this.start = 0;
-    if (this.begunBytes <= valueBytesMax) return pieces;
+    if (this.pendingBytes <= valueBytesMax) return pieces;
     const reason = `the value that begins there has more than ${String(valueBytesMax)} bytes`;
-    throw new ProaError("TOO_LARGE", `Cannot import line ${String(this.begunLine)}: ${reason}`, {
+    throw new ProaError("TOO_LARGE", `Cannot import line ${String(this.pendingLine)}: ${reason}`, {
       hint: "put each key on its own line: jq -c 'to_entries[]' FILE | proa kv import",
     });
   }
@@ -66,7 +66,7 @@ export class JsonSplitter {
     const pieces: JsonPiece[] = [];
     if (this.inside === "word") this.end(new Uint8Array(), 0, pieces);
     if (this.start === null && this.level === 0) return pieces;
-    const line = this.start === null ? this.line : this.begunLine;
+    const line = this.start === null ? this.line : this.pendingLine;
     throw new ProaError("USAGE", `Cannot import line ${String(line)}: the file ends in the middle of a JSON value`, {
       hint: "the file is truncated, or a bracket or quote is missing",
     });
@@ -86,7 +86,7 @@ export class JsonSplitter {
     if (byte === 0x22) this.begin(at, "string");
     else if (byte === 0x5b || byte === 0x7b) this.open(byte === 0x5b, chunk, at);
     else if (byte === 0x5d || byte === 0x7d) this.close(chunk, at, pieces);
-    else if (this.depth === this.level && !endsWord(byte) && !isMark(byte)) this.begin(at, "word");
+    else if (this.depth === this.level && !endsWord(byte) && !isBomByte(byte)) this.begin(at, "word");
   }
 
   /** Skips the ordinary bytes of a string, which make up most of a file. Never skips the last byte of the chunk. */
@@ -111,13 +111,13 @@ export class JsonSplitter {
     if (inside === "string") this.name = "";
     if (this.depth !== this.level) return;
     this.start = at;
-    this.begunLine = this.line;
+    this.pendingLine = this.line;
   }
 
   private open(isList: boolean, chunk: Uint8Array, at: number): void {
     if (isList && this.level === 0 && this.depth === 0) this.level = 1;
     else if (isList && this.findsKvs && this.level === 0 && this.depth === 1 && this.name === "kvs") {
-      this.around = { bytes: this.take(chunk, at + 1), line: this.begunLine };
+      this.enclosing = { bytes: this.take(chunk, at + 1), line: this.pendingLine };
       this.level = 2;
     } else this.begin(at, null);
     this.depth++;
@@ -134,26 +134,26 @@ export class JsonSplitter {
       return;
     }
     this.level = 0;
-    if (this.around === null) return;
-    this.begun = [this.around.bytes];
-    this.begunBytes = this.around.bytes.length;
-    this.begunLine = this.around.line;
+    if (this.enclosing === null) return;
+    this.pending = [this.enclosing.bytes];
+    this.pendingBytes = this.enclosing.bytes.length;
+    this.pendingLine = this.enclosing.line;
     this.start = at;
-    this.around = null;
+    this.enclosing = null;
   }
 
   private end(chunk: Uint8Array, end: number, pieces: JsonPiece[]): void {
     this.inside = null;
     const bytes = this.take(chunk, end);
-    pieces.push({ line: this.begunLine, bytes, place: places[this.level] });
+    pieces.push({ line: this.pendingLine, bytes, position: positions[this.level] });
   }
 
   /** The bytes of the current value, up to `end` in the current chunk. */
   private take(chunk: Uint8Array, end: number): Uint8Array {
     const rest = chunk.subarray(this.start ?? end, end);
-    const bytes = this.begun.length === 0 ? rest : Buffer.concat([...this.begun, rest]);
-    this.begun = [];
-    this.begunBytes = 0;
+    const bytes = this.pending.length === 0 ? rest : Buffer.concat([...this.pending, rest]);
+    this.pending = [];
+    this.pendingBytes = 0;
     this.start = null;
     return bytes;
   }
@@ -167,6 +167,6 @@ function endsWord(byte: number): boolean {
 }
 
 /** Part of a byte-order mark, which can occur between concatenated files. */
-function isMark(byte: number): boolean {
+function isBomByte(byte: number): boolean {
   return byte === 0xef || byte === 0xbb || byte === 0xbf;
 }

@@ -11,25 +11,26 @@ type Fields = Readonly<Record<string, unknown>>;
  * USAGE.
  */
 export function wrappedRecords(value: Fields, line: number): readonly Fields[] | null {
-  if (typeof value["apiVersion"] === "string" && typeof value["kind"] === "string") return ofKubernetes(value, line);
+  if (typeof value["apiVersion"] === "string" && typeof value["kind"] === "string")
+    return kubernetesRecords(value, line);
   const { action, node } = value;
   if (typeof action === "string" && isRecord(node) && typeof node["key"] === "string") return leavesOf(node);
   const { header } = value;
   if (isRecord(header) && "revision" in header && "cluster_id" in header)
-    throw badLine(line, "it is the output of an etcdctl command other than get", asNames);
+    throw badLine(line, "it is the output of an etcdctl command other than get", fromJsonHint);
   if (isRecord(value["Header"]) && Array.isArray(value["Events"]))
     throw badLine(line, "it is the output of etcdctl watch", 'import the output of etcdctl get --prefix "" -w json');
   return null;
 }
 
-const asNames = "--from json makes a key of each of its names";
+const fromJsonHint = "--from json makes a key of each of its names";
 
-function ofKubernetes(value: Fields, line: number): readonly Fields[] {
+function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
   const { kind, items } = value;
   if (Array.isArray(items)) {
     const [only, ...others] = items.filter(isRecord);
     if (only === undefined) return [];
-    if (others.length === 0) return ofKubernetes({ kind: String(kind).replace(/List$/, ""), ...only }, line);
+    if (others.length === 0) return kubernetesRecords({ kind: String(kind).replace(/List$/, ""), ...only }, line);
     const hint = "import one after another: kubectl get configmap NAME -o json | proa kv import";
     throw badLine(line, `it is a list of ${String(items.length)} objects, whose keys may collide`, hint);
   }
@@ -37,7 +38,7 @@ function ofKubernetes(value: Fields, line: number): readonly Fields[] {
     throw badLine(
       line,
       `it is a Kubernetes object of the kind ${String(kind)}, and not a ConfigMap or Secret`,
-      asNames,
+      fromJsonHint,
     );
   const encoded = kind === "Secret" ? "data" : "binaryData";
   const plain = kind === "Secret" ? "stringData" : "data";

@@ -13,15 +13,15 @@ export interface Pair {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const known = ["key", "value", "key_b64", "value_b64", "ttl", "if_absent", "if_rev", "lease"];
+const recordFields = ["key", "value", "key_b64", "value_b64", "ttl", "if_absent", "if_rev", "lease"];
 /** Revision fields of an export and of `kv get --json`. They are ignored, because this cluster assigns its own. */
-const stamps = ["create_revision", "mod_revision", "version", "revision"];
+const revisionFields = ["create_revision", "mod_revision", "version", "revision"];
 
 /** The fields that a record may have, for help and error messages. */
-export const knownFields = known.join(", ");
+export const knownFields = recordFields.join(", ");
 
 export function isKnownField(name: string): boolean {
-  return known.includes(name) || stamps.includes(name);
+  return recordFields.includes(name) || revisionFields.includes(name);
 }
 
 /** Converts a record with the fields of `kv batch` to a pair. Throws USAGE. */

@@ -5,7 +5,7 @@ import type { Pair } from "./pair.ts";
 const keysMax = 250_000;
 
 /** Splits `pairs` into parts without a repeated key, because requests sent together may be reordered by a retry. */
-export function partsWithoutRepeats(pairs: readonly Pair[]): readonly (readonly Pair[])[] {
+export function splitAtDuplicates(pairs: readonly Pair[]): readonly (readonly Pair[])[] {
   const parts: Pair[][] = [[]];
   const keys = new Set<string>();
   for (const pair of pairs) {

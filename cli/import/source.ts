@@ -1,7 +1,7 @@
 /** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import { JsonReader } from "./json_pairs.ts";
-import type { JsonForm } from "./json_pairs.ts";
+import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSplitter } from "./json_splitter.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { badLine } from "./pair.ts";
@@ -10,13 +10,13 @@ import { layoutOf, likelyCells } from "./table_layout.ts";
 import type { ColumnNames, Separator, TableLayout } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { linesIn } from "../input/line_reader.ts";
-import { textIn } from "../input/text_chunks.ts";
+import { decodeChunks } from "../input/text_chunks.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { readDocument, type DocumentForm } from "./documents.ts";
+import { readDocument, type DocumentFormat } from "./documents.ts";
 
-export type Form = JsonForm | DocumentForm | "csv" | "tsv" | "env" | "directory";
+export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" | "directory";
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
 /** How much input is examined to detect the format. Bytes. */
@@ -25,7 +25,7 @@ const headBytes = 64 * 1024;
 /** An input whose format is known. */
 export interface Source {
   /** The format, judging by the input read so far. */
-  readonly form: Form;
+  readonly form: ImportFormat;
   /** Lines above the header of a table, which hold no keys. */
   readonly titleLines: number;
   /** Notes for the user about the input. Complete once all pairs have been read. */
@@ -45,7 +45,7 @@ export interface SourceOptions extends ColumnNames {
   readonly flatten?: boolean;
 }
 
-const formsByName: readonly (readonly [RegExp, Form])[] = [
+const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
   [/\.ya?ml$/i, "yaml"],
   [/\.toml$/i, "toml"],
   [/\.properties$/i, "properties"],
@@ -55,22 +55,26 @@ const formsByName: readonly (readonly [RegExp, Form])[] = [
 const tomlSection = /^\s*\[\[?\s*(?!(?:true|false|null)\])[A-Za-z_][\w .'"/-]*\]\]?\s*(?:#.*)?$/;
 const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
 
-/** The source for `chunks`, which are UTF-8. `named` is the value of --from. Throws USAGE for an unknown format. */
-export async function sourceOf(chunks: Chunks, named: Form | null, options: SourceOptions = {}): Promise<Source> {
+/** The source for `chunks`, which are UTF-8. `explicitFormat` is the value of --from. Throws USAGE for an unknown format. */
+export async function sourceOf(
+  chunks: Chunks,
+  explicitFormat: ImportFormat | null,
+  options: SourceOptions = {},
+): Promise<Source> {
   const { file = "-", flatten = false } = options;
-  const { head, all } = await withHead(chunks);
+  const { head, all } = await peekHead(chunks);
   const text = new TextDecoder().decode(head);
   const lines = text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#|$)/.test(line));
   const [first = ""] = lines;
   if (first.startsWith("```")) throw badLine(1, "the input is in a Markdown code fence", "remove the lines with ```");
   const hasTableName = /\.[ct]sv$/i.test(file);
-  const titled = named === null && hasTableName ? layoutOf(text, undefined, options) : null;
-  if (titled !== null) return tableSource(all, titled, false); // its title may look like another format
-  const from = named ?? formOfName(file) ?? (isToml(lines) ? "toml" : null);
+  const titledLayout = explicitFormat === null && hasTableName ? layoutOf(text, undefined, options) : null;
+  if (titledLayout !== null) return tableSource(all, titledLayout, false); // its title may look like another format
+  const from = explicitFormat ?? formatOfFileName(file) ?? (isToml(lines) ? "toml" : null);
   if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
-  if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonForm(from)) {
+  if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonFormat(from)) {
     if (flatten && (from ?? "json") === "json") return documentSource(all, "json", true);
-    return new JsonSource(all, from !== null && isJsonForm(from) ? from : null);
+    return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null);
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
   if (from === "env" || (from === null && (first === "" || isAssignment(first)) && !/^"?sep=[,;|\t]"?$/i.test(first)))
@@ -85,13 +89,13 @@ export async function sourceOf(chunks: Chunks, named: Form | null, options: Sour
   if (first.includes("\uFFFD"))
     throw badLine(text.split("\n").findIndex((line) => line.includes("\uFFFD")) + 1, `it ${notUtf8}`);
   throw from !== null || isTable || options.keyColumn !== undefined
-    ? noKeyColumn(first, from, options)
-    : unknownForm(first);
+    ? noKeyColumnError(first, from, options)
+    : unknownFormatError(first);
 }
 
 /** The format that a file name implies. JSON and tables are recognized by their content. */
-export function formOfName(file: string): Form | null {
-  return formsByName.find(([name]) => name.test(file))?.[1] ?? null;
+export function formatOfFileName(file: string): ImportFormat | null {
+  return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
 }
 
 /** Whether the input has a section header that is not inside a multi-line value. */
@@ -105,18 +109,18 @@ function isToml(lines: readonly string[]): boolean {
   );
 }
 
-async function documentSource(chunks: Chunks, form: DocumentForm, isPlain: boolean): Promise<Source> {
+async function documentSource(chunks: Chunks, form: DocumentFormat, isPlain: boolean): Promise<Source> {
   const { pairs, nulls, note } = await readDocument(chunks, form, isPlain);
   return { form, titleLines: 0, notes: note === undefined ? nullNotes(nulls) : [note], pairs: () => [pairs] };
 }
 
-function tableSource(chunks: Chunks, layout: TableLayout, isNamed: boolean): Source {
+function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {
   const ignored = ignoredColumns(layout.columns);
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
     notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.join(", ")}`],
-    pairs: () => pairsOfTable(textIn(chunks, layout.start), layout, isNamed),
+    pairs: () => pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit),
   };
 }
 
@@ -132,13 +136,13 @@ class JsonSource implements Source {
 
   constructor(
     private readonly chunks: Chunks,
-    from: JsonForm | null,
+    from: JsonFormat | null,
   ) {
     this.reader = new JsonReader(from);
     this.splitter = new JsonSplitter(from !== "json");
   }
 
-  get form(): Form {
+  get form(): ImportFormat {
     return this.reader.form;
   }
 
@@ -168,17 +172,17 @@ class JsonSource implements Source {
   }
 }
 
-function separatorsOf(from: Form | null): readonly Separator[] | undefined {
+function separatorsOf(from: ImportFormat | null): readonly Separator[] | undefined {
   if (from === "tsv") return ["\t"];
   return from === "csv" ? [",", ";", "|"] : undefined;
 }
 
-function isJsonForm(form: Form): form is JsonForm {
+function isJsonFormat(form: ImportFormat): form is JsonFormat {
   return form === "proa" || form === "etcd" || form === "consul" || form === "json";
 }
 
 /** Hints for unsupported inputs that can be recognized by their first line. */
-const remedies: readonly (readonly [RegExp, string])[] = [
+const formatHints: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
   [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json; see docs/guides/importing.md"],
@@ -186,25 +190,25 @@ const remedies: readonly (readonly [RegExp, string])[] = [
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 
-const addHeader = "for a table without a header: (echo key,value; cat FILE) | proa kv import";
+const addHeaderHint = "for a table without a header: (echo key,value; cat FILE) | proa kv import";
 
-function noKeyColumn(first: string, from: Form | null, { keyColumn = "key" }: ColumnNames): ProaError {
+function noKeyColumnError(first: string, from: ImportFormat | null, { keyColumn = "key" }: ColumnNames): ProaError {
   const line = first.slice(0, 200);
   const [key = "", value] = likelyCells(line, separatorsOf(from));
-  const advice =
+  const suggestion =
     value === undefined
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
   return new ProaError("USAGE", `Cannot import the table: no column of its first lines is called ${keyColumn}`, {
-    hint: `it begins with ${JSON.stringify(line)}; ${advice}; ${addHeader}`,
+    hint: `it begins with ${JSON.stringify(line)}; ${suggestion}; ${addHeaderHint}`,
   });
 }
 
-function unknownForm(first: string): ProaError {
+function unknownFormatError(first: string): ProaError {
   const shown = JSON.stringify(first.slice(0, 40));
   const hint =
-    remedies.find(([form]) => form.test(first))?.[1] ??
-    `specify the format with --from, or the columns of a table with --key-column and --value-column; ${addHeader}`;
+    formatHints.find(([form]) => form.test(first))?.[1] ??
+    `specify the format with --from, or the columns of a table with --key-column and --value-column; ${addHeaderHint}`;
   return new ProaError(
     "USAGE",
     `Cannot import line 1: it is not a JSON object, a table header or NAME=VALUE: ${shown}`,
@@ -213,7 +217,7 @@ function unknownForm(first: string): ProaError {
 }
 
 /** Returns enough of the start of `chunks` to detect the format, and the complete input. */
-async function withHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; readonly all: Chunks }> {
+async function peekHead(chunks: Chunks): Promise<{ readonly head: Uint8Array; readonly all: Chunks }> {
   let head: Uint8Array = new Uint8Array();
   while (head.length < headBytes && !/^\s*(?:\[\s*)?\{/.test(new TextDecoder().decode(head.subarray(0, 64)))) {
     const next = await chunks.next();

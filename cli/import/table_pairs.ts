@@ -18,12 +18,12 @@ interface Row {
 }
 
 /**
- * The pairs of a table; `text` begins with its header. `isNamed`: the format was specified, not detected. Throws USAGE.
+ * The pairs of a table; `text` begins with its header. `isExplicit`: the format was specified, not detected. Throws USAGE.
  */
 export async function* pairsOfTable(
   text: AsyncIterable<string>,
   { separator, columns, headerLine }: TableLayout,
-  isNamed: boolean,
+  isExplicit: boolean,
 ): AsyncGenerator<readonly Pair[], void, void> {
   checkColumns(columns, headerLine);
   const parser = parse({
@@ -36,20 +36,21 @@ export async function* pairsOfTable(
     maxRecordSize: rowBytesMax,
   });
   pipeline(Readable.from(text), parser, () => undefined); // an error also ends the loop below
-  const above = headerLine - 1;
+  const lineOffset = headerLine - 1;
   let pairs: Pair[] = [];
   let lines = 0;
   let header: readonly string[] | null = null;
   try {
     for await (const { record, info } of parser as AsyncIterable<Row>) {
-      const line = above + lines + 1;
+      const line = lineOffset + lines + 1;
       lines = info.lines;
       const names = (header ??= record.map(nameOf));
-      if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isRule(record))) continue;
+      if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isSeparatorRow(record)))
+        continue;
       if (record.every((cell, at) => nameOf(cell) === names[at]))
         throw badLine(line, "it repeats the header, as in concatenated tables", "remove the line");
       const key = record[columns.indexOf("key")] ?? "";
-      if (!isNamed && total.test(key))
+      if (!isExplicit && totalRowPattern.test(key))
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
       pairs.push(pairOfRow(record, columns, line));
       if (pairs.length < rowsMax) continue;
@@ -58,17 +59,22 @@ export async function* pairsOfTable(
     }
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
-    throw badLine(above + (typeof error["lines"] === "number" ? error["lines"] : lines), reasonOf(error), quotesHint);
+    throw badLine(
+      lineOffset + (typeof error["lines"] === "number" ? error["lines"] : lines),
+      reasonOf(error),
+      quotesHint,
+    );
   }
   yield pairs;
 }
 
 /** The label of a totals row below a table. Real keys are seldom capitalized. */
-const total = /^(?:(?:Grand |Sub-?)?[Tt]otals?|TOTAL|Sum|Summe|Gesamt(?:summe)?|Somme|Suma|Totale|Totaal)\s*:?$/;
+const totalRowPattern =
+  /^(?:(?:Grand |Sub-?)?[Tt]otals?|TOTAL|Sum|Summe|Gesamt(?:summe)?|Somme|Suma|Totale|Totaal)\s*:?$/;
 const totalHint = "remove the row, or import it as a key with --from csv or --from tsv";
 
 /** Whether a row is the rule that psql, mysql and Markdown draw under the header, or psql's final row count. */
-function isRule(record: readonly string[]): boolean {
+function isSeparatorRow(record: readonly string[]): boolean {
   if (record.length === 1 && /^\(\d+ rows?\)$/.test(record[0] ?? "")) return true;
   return record.some((cell) => cell !== "") && record.every((cell) => /^(?:\+?:?-{2,}[-+]*:?)?$/.test(cell));
 }
@@ -111,7 +117,7 @@ function pairOfRow(record: readonly string[], columns: readonly string[], line: 
       );
     }
     if (!isKnownField(column)) continue;
-    if (cell !== "" || isContent(column, record, columns)) fields[column] = typed(column, cell);
+    if (cell !== "" || isContent(column, record, columns)) fields[column] = parseCell(column, cell);
   }
   return pairOf(fields, line);
 }
@@ -126,7 +132,7 @@ function isContent(column: string, record: readonly string[], columns: readonly 
 }
 
 /** Converts a cell to the type that its field has in JSON. */
-function typed(column: string, cell: string): unknown {
+function parseCell(column: string, cell: string): unknown {
   if (column === "if_absent") return /^(?:true|yes|1)$/i.test(cell) || (/^(?:false|no|0)$/i.test(cell) ? false : cell);
   return ["if_rev", "lease"].includes(column) && /^\d{1,16}$/.test(cell) ? Number(cell) : cell;
 }

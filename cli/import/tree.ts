@@ -12,14 +12,14 @@ export class Literal {
 }
 
 /** The keys of a document, and the names of those that were skipped because their value is null. */
-export interface Flattened {
+export interface FlatDocument {
   readonly pairs: Pair[];
   readonly nulls: string[];
 }
 
 /** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE. */
-export function flatten(document: unknown): Flattened {
-  const result: Flattened = { pairs: [], nulls: [] };
+export function flatten(document: unknown): FlatDocument {
+  const result: FlatDocument = { pairs: [], nulls: [] };
   const seen = new Set<string>();
   const visit = (value: unknown, key: string, depth: number): void => {
     const members = membersOf(value, depth);

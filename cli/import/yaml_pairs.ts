@@ -4,22 +4,22 @@ import type { Document } from "yaml";
 import { wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf } from "./pair.ts";
 import { badDocument, flatten, Literal, valueText } from "./tree.ts";
-import type { Flattened } from "./tree.ts";
+import type { FlatDocument } from "./tree.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
-export function readYaml(text: string, unwraps: boolean): Flattened {
+export function readYaml(text: string, unwraps: boolean): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
   const all = parseAllDocuments(text, { lineCounter, merge: true, uniqueKeys: false, prettyErrors: false });
-  const [problem] = all.flatMap(({ errors, warnings }) => [...errors, ...warnings]);
-  if (problem !== undefined) throw badLine(lineAt(problem.pos[0]), `invalid YAML: ${problem.message}`);
+  const [issue] = all.flatMap(({ errors, warnings }) => [...errors, ...warnings]);
+  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${issue.message}`);
   const [document, second] = all.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined)
     throw badLine(lineAt(second.range[0]), "a second YAML document begins", "import one document at a time");
   if (document === undefined) return flatten(null);
   keepLiterals(document, lineAt);
-  const tree = resolved(document);
+  const tree = resolveDocument(document);
   const isWrapped =
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
   const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, 1) : null;
@@ -28,7 +28,7 @@ export function readYaml(text: string, unwraps: boolean): Flattened {
 
 function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {
   visit(document, {
-    Map(_place, map) {
+    Map(_position, map) {
       const names = new Set<string | undefined>();
       for (const { key } of map.items) {
         if (!isScalar(key))
@@ -43,16 +43,16 @@ function keepLiterals(document: Document, lineAt: (offset?: number) => number): 
         names.add(key.source);
       }
     },
-    Scalar(place, scalar) {
+    Scalar(position, scalar) {
       const { value, source = "" } = scalar;
       const isConverted = typeof value === "number" || typeof value === "boolean" || value instanceof Date;
-      if (place === "key" && typeof value !== "symbol") scalar.value = source;
+      if (position === "key" && typeof value !== "symbol") scalar.value = source;
       else if (isConverted) scalar.value = new Literal(source);
     },
   });
 }
 
-function resolved(document: Document): unknown {
+function resolveDocument(document: Document): unknown {
   try {
     return document.toJS({ mapAsMap: true, maxAliasCount: 10_000 });
   } catch (error) {

@@ -20,7 +20,7 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
-    throw new ProaError("USAGE", `Cannot read ${what} from ${path}: ${unreadable(code)}`, {
+    throw new ProaError("USAGE", `Cannot read ${what} from ${path}: ${readErrorText(code)}`, {
       ...(hint !== undefined && { hint }),
       cause: error,
     });
@@ -30,7 +30,7 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
 }
 
 /** Why a file cannot be read, by system error code. */
-export function unreadable(code: string): string {
+export function readErrorText(code: string): string {
   const reasons: Readonly<Record<string, string>> = {
     ENOENT: "there is no such file",
     EISDIR: "it is a directory",

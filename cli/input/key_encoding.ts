@@ -1,10 +1,10 @@
 /** How keys are typed: as text, or encoded if they contain bytes that a command line cannot hold. */
 import { optionOr } from "../parser/command.ts";
 import { choice } from "../parser/values.ts";
-import { typedText } from "./typed_text.ts";
+import { argumentBytes } from "./argument_bytes.ts";
 import { base64Decode, hexDecode, percentDecode } from "../../src/client/keys/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { boundProblem, keyProblem, refuse } from "../../src/wire/limits.ts";
+import { validateBoundLength, validateKeyLength, throwIfInvalid } from "../../src/wire/limits.ts";
 
 export type KeyEncoding = "text" | "percent" | "hex" | "base64";
 
@@ -17,34 +17,34 @@ export const keyEncoding = optionOr(
 );
 
 /** Decodes a typed key. Throws USAGE, and INVALID_REQUEST or TOO_LARGE for a key that a node would reject. */
-export function typedKey(typed: {
+export function parseKey(input: {
   readonly text: string;
   readonly encoding: KeyEncoding;
   readonly verb: string;
 }): Uint8Array {
-  const key = decode(typed);
-  refuse(keyProblem(typed.verb, key.length));
+  const key = decode(input);
+  throwIfInvalid(validateKeyLength(input.verb, key.length));
   return key;
 }
 
 /** Decodes a typed prefix or range bound, which may be empty. */
-export function typedBound(typed: {
+export function parseBound(input: {
   readonly text: string;
   readonly encoding: KeyEncoding;
   readonly verb: string;
 }): Uint8Array {
-  const bound = decode(typed);
-  refuse(boundProblem(typed.verb, "start", bound.length));
+  const bound = decode(input);
+  throwIfInvalid(validateBoundLength(input.verb, "start", bound.length));
   return bound;
 }
 
-const notText = {
-  cannot: "read the key argument",
+const invalidUtf8Error = {
+  action: "read the key argument",
   hint: "encode the key with --key-encoding percent (%FF for a byte), hex or base64",
 };
 
 const decoders: Readonly<Record<KeyEncoding, (text: string) => Uint8Array | null>> = {
-  text: (text) => typedText(text, notText),
+  text: (text) => argumentBytes(text, invalidUtf8Error),
   percent: percentDecode,
   hex: hexDecode,
   base64: base64Decode,

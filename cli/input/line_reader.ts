@@ -7,7 +7,7 @@ const lineBytesMax = 8 * 1024 * 1024;
 
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
-const mark = [0xef, 0xbb, 0xbf];
+const byteOrderMark = [0xef, 0xbb, 0xbf];
 
 /** A line without its terminator, and its number, from 1. */
 export interface Line {
@@ -26,27 +26,27 @@ export function readLines(path: string): AsyncGenerator<readonly Line[], void, v
 
 /** Splits `chunks`, which are UTF-8, into lines. */
 export async function* linesIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly Line[], void, void> {
-  const cutter = new LineCutter();
+  const splitter = new LineSplitter();
   for await (const chunk of chunks) {
-    const lines = cutter.push(chunk);
+    const lines = splitter.push(chunk);
     if (lines.length > 0) yield lines;
   }
-  const last = cutter.finish();
+  const last = splitter.finish();
   if (last.length > 0) yield last;
 }
 
-class LineCutter {
+class LineSplitter {
   /** Null until a line has ended. */
   private lineEnd: number | null = null;
   private number = 0;
-  private begun: Uint8Array[] = [];
-  private begunBytes = 0;
+  private pending: Uint8Array[] = [];
+  private pendingBytes = 0;
 
   /** The lines that end in `chunk`. Throws TOO_LARGE. */
   push(chunk: Uint8Array): readonly Line[] {
     let rest = chunk;
     if (this.lineEnd === null) {
-      rest = this.takeBegun(chunk);
+      rest = this.takePending(chunk);
       this.lineEnd = lineEndOf(rest);
     }
     const lines: Line[] = [];
@@ -54,9 +54,9 @@ class LineCutter {
       lines.push(this.lineOf(rest.subarray(0, end)));
       rest = rest.subarray(end + 1);
     }
-    if (rest.length > 0) this.begun.push(rest);
-    this.begunBytes += rest.length;
-    if (this.begunBytes <= lineBytesMax) return lines;
+    if (rest.length > 0) this.pending.push(rest);
+    this.pendingBytes += rest.length;
+    if (this.pendingBytes <= lineBytesMax) return lines;
     const reason = `it is longer than ${String(lineBytesMax)} bytes`;
     throw new ProaError("TOO_LARGE", `Cannot read line ${String(this.number + 1)}: ${reason}`);
   }
@@ -67,11 +67,11 @@ class LineCutter {
 
   /** The text after the last line terminator. */
   finish(): readonly Line[] {
-    return this.begun.length === 0 ? [] : [this.lineOf(new Uint8Array())];
+    return this.pending.length === 0 ? [] : [this.lineOf(new Uint8Array())];
   }
 
   private lineOf(end: Uint8Array): Line {
-    let bytes = this.takeBegun(end);
+    let bytes = this.takePending(end);
     if (bytes.at(-1) === carriageReturn) bytes = bytes.subarray(0, -1);
     if (this.lineEnd === carriageReturn && bytes.includes(lineFeed)) {
       throw new ProaError(
@@ -83,14 +83,14 @@ class LineCutter {
       );
     }
     // The byte-order mark of a concatenated file.
-    if (mark.every((byte, at) => bytes[at] === byte)) bytes = bytes.subarray(mark.length);
+    if (byteOrderMark.every((byte, at) => bytes[at] === byte)) bytes = bytes.subarray(byteOrderMark.length);
     return { number: ++this.number, bytes };
   }
 
-  private takeBegun(end: Uint8Array): Uint8Array {
-    const bytes = this.begun.length === 0 ? end : Buffer.concat([...this.begun, end]);
-    this.begun = [];
-    this.begunBytes = 0;
+  private takePending(end: Uint8Array): Uint8Array {
+    const bytes = this.pending.length === 0 ? end : Buffer.concat([...this.pending, end]);
+    this.pending = [];
+    this.pendingBytes = 0;
     return bytes;
   }
 }

@@ -1,5 +1,5 @@
 /** Splits a line into words: at whitespace, with quotes around words that contain it, or exactly at tabs. */
-import { curlyQuoteProblem } from "./curly_quotes.ts";
+import { curlyQuoteError } from "./curly_quotes.ts";
 import { FieldError } from "./escaped_field.ts";
 
 /** Words are returned escaped, as input for {@link escapedField}. Every function throws {@link FieldError}. */
@@ -14,11 +14,13 @@ export interface LineWords {
 /** A line with tabs after its first two words is tab-separated. In other lines, spaces and tabs both separate words. */
 export function lineWords(line: string): LineWords {
   const text = line.trimStart();
-  return /^[^\s"']+\t[^\s"']+(?:\t|$)/.test(text) ? new TabbedFields(text) : new BlankedWords(text.trimEnd());
+  return /^[^\s"']+\t[^\s"']+(?:\t|$)/.test(text)
+    ? new TabSeparatedFields(text)
+    : new SpaceSeparatedWords(text.trimEnd());
 }
 
 /** Fields are not trimmed. Spreadsheets append empty fields. */
-class TabbedFields implements LineWords {
+class TabSeparatedFields implements LineWords {
   private readonly fields: string[];
 
   constructor(text: string) {
@@ -43,7 +45,7 @@ class TabbedFields implements LineWords {
 const doubleQuoted = /^"((?:[^"\\]|\\.)*)"(?:[ \t]+|$)/s;
 const singleQuoted = /^'([^']*)'(?:[ \t]+|$)/s;
 
-class BlankedWords implements LineWords {
+class SpaceSeparatedWords implements LineWords {
   constructor(private rest: string) {}
 
   get isAtEnd(): boolean {
@@ -52,23 +54,23 @@ class BlankedWords implements LineWords {
 
   next(): string {
     if (/^["']/.test(this.rest)) return this.quoted();
-    this.refuseCurlyQuote();
+    this.rejectCurlyQuote();
     const word = this.take(/^([^ \t]*)[ \t]*/);
     if (!/\s/.test(word)) return word;
     throw new FieldError(`${JSON.stringify(word)} contains a non-ASCII space: type it again`);
   }
 
   last(): string {
-    this.refuseCurlyQuote();
+    this.rejectCurlyQuote();
     if (!/^["']/.test(this.rest)) return this.take(/^(.*)$/s);
     const value = this.quoted();
     if (this.isAtEnd) return value;
     throw new FieldError(`${JSON.stringify(this.rest)} follows the quoted value: put quotes around all of it`);
   }
 
-  private refuseCurlyQuote(): void {
-    const problem = curlyQuoteProblem(this.rest);
-    if (problem !== null) throw new FieldError(problem);
+  private rejectCurlyQuote(): void {
+    const error = curlyQuoteError(this.rest);
+    if (error !== null) throw new FieldError(error);
   }
 
   private quoted(): string {

@@ -16,7 +16,7 @@ const [interrupt, endOfInput, erase, eraseOther, eraseLine] = ["\u0003", "\u0004
 
 /** Prompts on the terminal. Without a terminal, throws USAGE naming the variable to use instead. */
 export async function askPassword(question: string, variable: string): Promise<string> {
-  if (process.stdin.isTTY) return typed(question);
+  if (process.stdin.isTTY) return readWithoutEcho(question);
   throw new ProaError("USAGE", "Cannot ask for the password: stdin is not a terminal", {
     hint: `set it in ${variable}`,
   });
@@ -24,13 +24,13 @@ export async function askPassword(question: string, variable: string): Promise<s
 
 /** Reads a new password: twice from a terminal, or else from the first line of stdin. */
 export async function newPassword(name: string): Promise<string> {
-  if (!process.stdin.isTTY) return lineOfStdin();
-  const password = await typed(`new password of ${name}: `);
-  if (password === (await typed("repeat the password: "))) return password;
+  if (!process.stdin.isTTY) return readStdinLine();
+  const password = await readWithoutEcho(`new password of ${name}: `);
+  if (password === (await readWithoutEcho("repeat the password: "))) return password;
   throw new ProaError("USAGE", "The passwords do not match", { hint: "nothing was changed" });
 }
 
-function lineOfStdin(): string {
+function readStdinLine(): string {
   const bytes = readFully(stdin, lineBytesMax);
   const decoded = bytes === null ? null : decodeText(bytes);
   if (decoded?.ok !== true) throw new ProaError("USAGE", "Cannot read the password: stdin is not text, or too long");
@@ -41,7 +41,7 @@ function lineOfStdin(): string {
   });
 }
 
-function typed(question: string): Promise<string> {
+function readWithoutEcho(question: string): Promise<string> {
   const { stdin: terminal } = process;
   err(question);
   terminal.setRawMode(true);
@@ -50,12 +50,12 @@ function typed(question: string): Promise<string> {
   return new Promise((resolve) => {
     let password = "";
     const end = (): void => {
-      terminal.off("data", take);
+      terminal.off("data", onData);
       terminal.setRawMode(false);
       terminal.pause();
       err("\n");
     };
-    const take = (text: string): void => {
+    const onData = (text: string): void => {
       for (const character of text) {
         if (character === "\r" || character === "\n" || character === endOfInput) {
           end();
@@ -71,6 +71,6 @@ function typed(question: string): Promise<string> {
         else password += character;
       }
     };
-    terminal.on("data", take);
+    terminal.on("data", onData);
   });
 }

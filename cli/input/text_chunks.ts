@@ -1,14 +1,14 @@
 /** Streams text from a file or stdin as UTF-8 without a byte-order mark, in bounded memory. */
 import { createReadStream } from "node:fs";
 import { errorCode } from "../../src/lib/system_errors.ts";
-import { unreadable } from "./file_bytes.ts";
+import { readErrorText } from "./file_bytes.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { lineOfDamage, notUtf8, otherFormOf, textFormOf } from "../../src/lib/text_encoding.ts";
+import { firstInvalidLine, notUtf8, unsupportedFormatReason, detectEncoding } from "../../src/lib/text_encoding.ts";
 
 /** The size of one read, enough for a few frames. Bytes. */
 const chunkBytes = 256 * 1024;
 /** Enough for the longest byte-order mark, and to detect UTF-16 without one. Bytes. */
-const tellingBytes = 4;
+const sniffBytes = 4;
 
 /**
  * Yields the contents of `path` (`-` is stdin) as they arrive. UTF-16 is converted to UTF-8. Invalid UTF-8 is passed
@@ -27,29 +27,29 @@ export async function* readTextChunks(path: string): AsyncGenerator<Uint8Array, 
         continue;
       }
       head = head.length === 0 ? chunk : Buffer.concat([head, chunk]);
-      if (head.length < tellingBytes) continue;
+      if (head.length < sniffBytes) continue;
       decode = decoderOf(head, name);
-      yield decode(head.subarray(textFormOf(head).markBytes));
+      yield decode(head.subarray(detectEncoding(head).markBytes));
     }
     if (decode !== null) yield decode(null);
-    else if (head.length > 0) yield head.subarray(textFormOf(head).markBytes);
+    else if (head.length > 0) yield head.subarray(detectEncoding(head).markBytes);
   } catch (error) {
     const code = errorCode(error);
     if (code === null || error instanceof ProaError) throw error;
-    throw new ProaError("USAGE", `Cannot read ${name}: ${unreadable(code)}`, { cause: error });
+    throw new ProaError("USAGE", `Cannot read ${name}: ${readErrorText(code)}`, { cause: error });
   }
 }
 
 /** Takes the next bytes, or null at the end. */
 type Decode = (bytes: Uint8Array | null) => Uint8Array;
 
-const nothing = new Uint8Array();
+const noBytes = new Uint8Array();
 
 function decoderOf(head: Uint8Array, name: string): Decode {
-  const other = otherFormOf(head);
+  const other = unsupportedFormatReason(head);
   if (other !== null) throw new ProaError("USAGE", `Cannot read ${name}: ${other}`);
-  const { encoding } = textFormOf(head);
-  if (encoding === "utf-8") return (bytes) => bytes ?? nothing;
+  const { encoding } = detectEncoding(head);
+  if (encoding === "utf-8") return (bytes) => bytes ?? noBytes;
   const decoder = new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
   const utf8 = new TextEncoder();
   let line = 1;
@@ -70,20 +70,23 @@ function decoderOf(head: Uint8Array, name: string): Decode {
 /**
  * Decodes `chunks` as UTF-8, and omits the first `skipped` characters. Throws USAGE with the line of any invalid UTF-8.
  */
-export async function* textIn(chunks: AsyncIterable<Uint8Array>, skipped = 0): AsyncGenerator<string, void, void> {
+export async function* decodeChunks(
+  chunks: AsyncIterable<Uint8Array>,
+  skipped = 0,
+): AsyncGenerator<string, void, void> {
   const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   let line = 1;
-  let left = skipped;
+  let toSkip = skipped;
   for await (const chunk of chunks) {
     let text: string;
     try {
       text = decoder.decode(chunk, { stream: true });
     } catch (error) {
-      const reason = `line ${String(line - 1 + lineOfDamage(chunk))} ${notUtf8}`;
+      const reason = `line ${String(line - 1 + firstInvalidLine(chunk))} ${notUtf8}`;
       throw new ProaError("USAGE", `Cannot read the text: ${reason}`, { cause: error });
     }
     line += text.split("\n").length - 1;
-    if (text.length > left) yield text.slice(left);
-    left = Math.max(0, left - text.length);
+    if (text.length > toSkip) yield text.slice(toSkip);
+    toSkip = Math.max(0, toSkip - text.length);
   }
 }

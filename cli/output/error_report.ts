@@ -14,7 +14,7 @@ export interface ErrorReport {
  * with a hint. Anything other than a `ProaError` or a local system error is a bug, and its stack is printed too.
  */
 export function errorReport(thrown: unknown, json: boolean): ErrorReport {
-  const error = thrown instanceof ProaError ? thrown : (machineReport(thrown) ?? bugReport(thrown));
+  const error = thrown instanceof ProaError ? thrown : (fileSystemError(thrown) ?? internalError(thrown));
   if (json) return { text: jsonLine(error.toJSON()), exit: error.exit };
   const tried = error.tried.length === 0 ? "" : ` (${error.tried.map(oneLine).join("; ")})`;
   const hint = error.hint === undefined ? "" : `hint: ${oneLine(error.hint)}\n`;
@@ -23,7 +23,7 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
 }
 
 /** File system errors, with the reason and a hint. */
-const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
+const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
   EACCES: ["permission denied", "give this user write permission, or use another path"],
   EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
   EROFS: ["the file system is read-only", "use a writable path"],
@@ -40,14 +40,14 @@ const refusals: Readonly<Record<string, readonly [reason: string, hint: string]>
 };
 
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */
-const exhausted = new Set(["ENOSPC", "EDQUOT", "EIO", "EMFILE", "ENFILE"]);
+const resourceErrorCodes = new Set(["ENOSPC", "EDQUOT", "EIO", "EMFILE", "ENFILE"]);
 
 /** Converts a file system error to a `ProaError`; null for any other error. */
-function machineReport(thrown: unknown): ProaError | null {
+function fileSystemError(thrown: unknown): ProaError | null {
   const code = errorCode(thrown) ?? "";
-  const [reason, hint] = refusals[code] ?? [];
+  const [reason, hint] = fileErrors[code] ?? [];
   const path = thrown instanceof Error && "path" in thrown ? String(thrown.path) : null;
-  if (reason === undefined || (path === null && !exhausted.has(code))) return null;
+  if (reason === undefined || (path === null && !resourceErrorCodes.has(code))) return null;
   return new ProaError("LOCAL_RESOURCE", `Cannot use ${path ?? "a file"}: ${reason}`, {
     ...(hint === undefined ? {} : { hint }),
     applied: "unknown",
@@ -55,7 +55,7 @@ function machineReport(thrown: unknown): ProaError | null {
   });
 }
 
-function bugReport(thrown: unknown): ProaError {
+function internalError(thrown: unknown): ProaError {
   const reason = thrown instanceof Error ? thrown.message : String(thrown);
   return new ProaError("INTERNAL", `Cannot continue: ${reason}`, {
     hint: "this is a bug in proa; please report it with the output of proa version and the details below",

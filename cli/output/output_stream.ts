@@ -19,21 +19,21 @@ const linksMax = 40;
 
 export class OutputStream {
   private constructor(
-    private readonly typed: string,
+    private readonly givenPath: string,
     private readonly descriptor: number,
-    private readonly isOurs: boolean,
+    private readonly ownsDescriptor: boolean,
   ) {}
 
   /**
-   * Null if `typed` names a regular file, a directory or nothing. Waits until `deadline`, on the clock of
+   * Null if `givenPath` names a regular file, a directory or nothing. Waits until `deadline`, on the clock of
    * `performance.now()`, for the reader of a named pipe. Throws WAIT_TIMEOUT, USAGE for a terminal, and LOCAL_RESOURCE.
    */
-  static async open(typed: string, deadline: number): Promise<OutputStream | null> {
-    const inherited = typed === "-" ? stdout : inheritedDescriptor(typed);
-    if (inherited !== null) return new OutputStream(typed, inherited, false).checked();
-    const status = statSync(typed, { throwIfNoEntry: false });
+  static async open(givenPath: string, deadline: number): Promise<OutputStream | null> {
+    const inherited = givenPath === "-" ? stdout : inheritedDescriptor(givenPath);
+    if (inherited !== null) return new OutputStream(givenPath, inherited, false).rejectTerminal();
+    const status = statSync(givenPath, { throwIfNoEntry: false });
     if (status === undefined || status.isFile() || status.isDirectory()) return null;
-    return new OutputStream(typed, await openForWriting(typed, deadline), true).checked();
+    return new OutputStream(givenPath, await openForWriting(givenPath, deadline), true).rejectTerminal();
   }
 
   /** Whether this stream has the same destination as stdout. */
@@ -43,20 +43,20 @@ export class OutputStream {
 
   /** Writes all of `bytes`. Ends the process with 0 when the reader has closed the pipe. */
   append(bytes: Uint8Array): void {
-    let isRead: boolean;
+    let hasReader: boolean;
     try {
-      isRead = writeFully(this.descriptor, bytes);
+      hasReader = writeFully(this.descriptor, bytes);
     } catch (error) {
-      throw cannotWrite(this.typed, error);
+      throw cannotWrite(this.givenPath, error);
     }
-    if (!isRead) process.exit(0);
+    if (!hasReader) process.exit(0);
   }
 
   close(): void {
-    if (this.isOurs) closeSync(this.descriptor);
+    if (this.ownsDescriptor) closeSync(this.descriptor);
   }
 
-  private checked(): this {
+  private rejectTerminal(): this {
     if (!isatty(this.descriptor)) return this;
     this.close();
     throw new ProaError("USAGE", "Cannot write to a terminal: the output is binary", {
@@ -88,8 +88,8 @@ async function openForWriting(path: string, deadline: number): Promise<number> {
       // A blocking open of a pipe would also delay signals.
       return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
     } catch (error) {
-      const isUnread = errorCode(error) === "ENXIO" && statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
-      if (!isUnread) throw cannotWrite(path, error);
+      const hasNoReader = errorCode(error) === "ENXIO" && statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
+      if (!hasNoReader) throw cannotWrite(path, error);
     }
     if (performance.now() >= deadline) {
       throw new ProaError("WAIT_TIMEOUT", `Cannot write ${path}: the pipe has no reader`, {
@@ -100,10 +100,10 @@ async function openForWriting(path: string, deadline: number): Promise<number> {
   }
 }
 
-function cannotWrite(typed: string, error: unknown): unknown {
+function cannotWrite(givenPath: string, error: unknown): unknown {
   const code = errorCode(error);
   if (code === null) return error;
-  return new ProaError("LOCAL_RESOURCE", `Cannot write ${typed}: ${code}`, {
+  return new ProaError("LOCAL_RESOURCE", `Cannot write ${givenPath}: ${code}`, {
     hint: "specify a file, a pipe or a device that can be written, or - for stdout",
     cause: error,
   });

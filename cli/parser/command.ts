@@ -35,7 +35,7 @@ export interface Example {
   /** A line to type, or several. */
   readonly command: string;
   /** What it does, in a few words. */
-  readonly does: string;
+  readonly description: string;
 }
 
 export type ArgumentSpecs = Readonly<Record<string, ArgumentSpec<unknown>>>;

@@ -9,8 +9,8 @@ import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
 import type { OptionOutline } from "../context.ts";
 import { globalOptions } from "./global_options.ts";
 import type { GlobalInput } from "./global_options.ts";
-import { markLonePrefix } from "./key_prefix.ts";
-import { meantLine, withOwnOptions } from "./synonyms.ts";
+import { markBarePrefix } from "./key_prefix.ts";
+import { equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -36,14 +36,14 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
   try {
-    root.parse(passedThrough(argv, table) ?? markLonePrefix(argv), { from: "user" });
+    root.parse(passthroughArgs(argv, table) ?? markBarePrefix(argv), { from: "user" });
   } catch (error) {
-    if (!(error instanceof Stopped)) throw error;
+    if (!(error instanceof ParserExit)) throw error;
     const accepts = (line: readonly string[]): boolean => isAccepted(line, table);
     decisions.push(() =>
-      invocationOfStop(error, {
-        words: (typed) => meantLine(argv, typed, accepts),
-        options: () => withOwnOptions(argv, accepts),
+      invocationOfExit(error, {
+        words: (typed) => equivalentCommand(argv, typed, accepts),
+        options: () => translateOptions(argv, accepts),
       }),
     );
   }
@@ -54,7 +54,10 @@ export function parseCommandLine(argv: readonly string[], table: readonly Comman
 }
 
 /** The words for commander if the command parses its own flags; otherwise null. */
-function passedThrough([name = "", ...words]: readonly string[], table: readonly Command[]): readonly string[] | null {
+function passthroughArgs(
+  [name = "", ...words]: readonly string[],
+  table: readonly Command[],
+): readonly string[] | null {
   if (!table.some(({ path, hasOwnParser }) => hasOwnParser === true && path[0] === name)) return null;
   return words.some((word) => /^--?h(?:elp)?$/.test(word)) ? [name, "--help"] : [name, "--", ...words];
 }
@@ -78,20 +81,22 @@ interface Route {
 export const shortForms: readonly string[] = ["get", "put", "del", "ls", "watch"];
 
 function routesTo(command: Command): readonly Route[] {
-  const [group, verb = ""] = command.path;
-  const whole = { words: command.path, command };
-  return group === "kv" && shortForms.includes(verb) ? [whole, { words: [verb], command }] : [whole];
+  const [group, subcommand = ""] = command.path;
+  const fullRoute = { words: command.path, command };
+  return group === "kv" && shortForms.includes(subcommand)
+    ? [fullRoute, { words: [subcommand], command }]
+    : [fullRoute];
 }
 
 /**
  * The routes that match the first words of `argv`, or all if none does. Building the full parser takes longer than many
  * commands.
  */
-function routesFor([group, verb]: readonly string[], routes: readonly Route[]): readonly Route[] {
-  const ofGroup = routes.filter(({ words }) => words[0] === group);
-  if (ofGroup.length === 0) return routes;
-  if (!ofGroup.some(({ words }) => words[1] === verb)) return ofGroup;
-  return ofGroup.filter(({ words }) => words.length === 1 || words[1] === verb);
+function routesFor([group, subcommand]: readonly string[], routes: readonly Route[]): readonly Route[] {
+  const groupRoutes = routes.filter(({ words }) => words[0] === group);
+  if (groupRoutes.length === 0) return routes;
+  if (!groupRoutes.some(({ words }) => words[1] === subcommand)) return groupRoutes;
+  return groupRoutes.filter(({ words }) => words.length === 1 || words[1] === subcommand);
 }
 
 /** The words that name what `path` means: `kv get` for `get`. */
@@ -109,7 +114,7 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
     addOptions(parser, command.options);
     const group = groupOf(root, words);
     parser.action(() => {
-      if (group !== root) takeOver(group, parser, command.path);
+      if (group !== root) inheritGroupOptions(group, parser, command.path);
       shareOptions(root, parser);
       decide(() => {
         const input = readInput(command, parser);
@@ -133,7 +138,7 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
 }
 
 /** Thrown in place of commander's exit, for help or for a usage error. */
-class Stopped extends Error {
+class ParserExit extends Error {
   readonly path: readonly string[];
   readonly parser: CommandUnknownOpts;
   readonly reason: CommanderError;
@@ -146,20 +151,20 @@ class Stopped extends Error {
   }
 }
 
-/** A parser for the words of `path` that prints nothing and throws {@link Stopped} instead of exiting. */
+/** A parser for the words of `path` that prints nothing and throws {@link ParserExit} instead of exiting. */
 function newParser(path: readonly string[]): CommandUnknownOpts {
   const parser: CommandUnknownOpts = new Parser(path.at(-1) ?? "proa");
   return parser
     .helpCommand(false)
     .configureHelp({ formatHelp: () => "" })
-    .configureOutput(silence)
+    .configureOutput(silentOutput)
     .exitOverride((reason) => {
-      throw new Stopped({ path, parser }, reason);
+      throw new ParserExit({ path, parser }, reason);
     });
 }
 
 /** Replaces every function of commander that writes, or that touches `process.stdout`, which is slow to load. */
-const silence = {
+const silentOutput = {
   writeOut: () => undefined,
   writeErr: () => undefined,
   getOutHelpWidth: () => 80,
@@ -181,20 +186,24 @@ function groupOf(root: CommandUnknownOpts, path: readonly string[]): CommandUnkn
 
 /**
  * A parent command, such as `demo` for `demo up`, consumes its own options anywhere on the line. Passes on those that
- * `verb` also has, and rejects the others, so that none is ignored.
+ * `subcommand` also has, and rejects the others, so that none is ignored.
  */
-function takeOver(group: CommandUnknownOpts, verb: CommandUnknownOpts, path: readonly string[]): void {
-  for (const taken of group.options) {
-    const name = taken.attributeName();
+function inheritGroupOptions(group: CommandUnknownOpts, subcommand: CommandUnknownOpts, path: readonly string[]): void {
+  for (const groupOption of group.options) {
+    const name = groupOption.attributeName();
     const texts: unknown = group.getOptionValue(name);
     if (texts === undefined) continue;
-    if (verb.options.some((own) => own.attributeName() === name)) {
-      verb.setOptionValue(name, texts);
+    if (subcommand.options.some((own) => own.attributeName() === name)) {
+      subcommand.setOptionValue(name, texts);
       continue;
     }
-    throw new ProaError("USAGE", `Cannot read the command line: unknown option '${taken.long ?? taken.flags}'`, {
-      hint: `see ${helpCommand(path)}`,
-    });
+    throw new ProaError(
+      "USAGE",
+      `Cannot read the command line: unknown option '${groupOption.long ?? groupOption.flags}'`,
+      {
+        hint: `see ${helpCommand(path)}`,
+      },
+    );
   }
 }
 
@@ -236,28 +245,28 @@ export function optionFlags(name: string, spec: OptionOutline): string {
   return `${short}--${kebabCase(name)}${value}`;
 }
 
-/** `meant` translates the words and options of another program into a proa command line. */
-function invocationOfStop(
-  { path, parser, reason }: Stopped,
-  meant: { words(typed: readonly string[]): string | null; options(): string | null },
+/** `translate` translates the words and options of another program into a proa command line. */
+function invocationOfExit(
+  { path, parser, reason }: ParserExit,
+  translate: { words(typed: readonly string[]): string | null; options(): string | null },
 ): Invocation {
   if (reason.code === "commander.helpDisplayed") return { kind: "help", path };
   if (reason.code === "commander.help") return { kind: "missingVerb", path };
-  const [mistake = "", suggestion] = reason.message.replace(/^error: /, "").split("\n");
+  const [message = "", suggestion] = reason.message.replace(/^error: /, "").split("\n");
   const similar = /^\(Did you mean (.+)\?\)$/.exec(suggestion ?? "")?.[1];
-  const problem = reason.code === "commander.excessArguments" ? excessOf(parser) : mistake;
+  const errorText = reason.code === "commander.excessArguments" ? excessArgumentError(parser) : message;
   const typed = [...path, ...parser.args.filter((word) => !word.startsWith("-"))];
   const isOption = reason.code === "commander.unknownOption";
-  const command = parser.commands.length > 0 ? meant.words(typed) : null;
-  const line = command ?? (isOption ? meant.options() : null);
-  const see = `${similar === undefined ? "see" : `did you mean ${similar}? See`} ${helpCommand(path)}`;
-  throw new ProaError("USAGE", `Cannot read the command line: ${problem}`, {
-    hint: line === null ? see : `the equivalent command is: ${line}`,
+  const command = parser.commands.length > 0 ? translate.words(typed) : null;
+  const line = command ?? (isOption ? translate.options() : null);
+  const helpHint = `${similar === undefined ? "see" : `did you mean ${similar}? See`} ${helpCommand(path)}`;
+  throw new ProaError("USAGE", `Cannot read the command line: ${errorText}`, {
+    hint: line === null ? helpHint : `the equivalent command is: ${line}`,
   });
 }
 
 /** The error for surplus words. If the command has subcommands, the first word is an unknown subcommand. */
-function excessOf(parser: CommandUnknownOpts): string {
+function excessArgumentError(parser: CommandUnknownOpts): string {
   const { args, commands, registeredArguments } = parser;
   const excess = args[registeredArguments.length] ?? "";
   return commands.length > 0 ? `unknown command '${excess}'` : `unexpected argument '${excess}'`;
@@ -287,9 +296,9 @@ function checkRepeats(
   return Object.entries(options).flatMap(([name, spec]) => {
     if (new Set(textsOf(parser, name)).size < 2) return [];
     const rule = spec.onRepeat ?? (Array.isArray(input.options[name]) ? "warn" : null);
-    const problem = `--${kebabCase(name)} was given more than once`;
-    if (rule === "reject") throw usageError(path.join(" "), problem, "run the command once for each value");
-    return rule === "warn" ? [`${problem}; only the last value is used`] : [];
+    const errorText = `--${kebabCase(name)} was given more than once`;
+    if (rule === "reject") throw usageError(path.join(" "), errorText, "run the command once for each value");
+    return rule === "warn" ? [`${errorText}; only the last value is used`] : [];
   });
 }
 

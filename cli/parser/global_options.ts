@@ -46,7 +46,7 @@ export type GlobalInput = Input<Record<never, never>, typeof globalOptions>["opt
 export const certKeyVariable = "PROA_CERT_KEY";
 
 /** The name of the environment variable for a global flag. */
-export function environmentTwin(name: string): string | null {
+export function environmentVariableOf(name: string): string | null {
   if (name === "key") return certKeyVariable;
   return ["json", "version"].includes(name) ? null : `PROA_${name.toUpperCase()}`;
 }
@@ -77,7 +77,7 @@ export function resolveGlobals(input: GlobalInput, env: Environment): Globals {
 }
 
 function fromEnvironment<T>(spec: OptionSpec<T>, name: string, env: Environment): T | undefined {
-  const variable = environmentTwin(name);
+  const variable = environmentVariableOf(name);
   const value = variable === null ? undefined : env[variable];
   if (variable === null || value === undefined || value === "") return undefined;
   return readVariable(variable, value, (text) => spec.read([text]));

@@ -35,12 +35,16 @@ export function helpPage(
   table: readonly Command[],
   columns: number = columnsMax,
 ): string | null {
-  const below = table.filter((command) => path.every((word, at) => command.path[at] === word));
-  const verb = below.find((command) => command.path.length === path.length);
-  const others = below.filter((command) => command !== verb);
-  if (below.length === 0) return null;
+  const descendants = table.filter((command) => path.every((word, at) => command.path[at] === word));
+  const exactMatch = descendants.find((command) => command.path.length === path.length);
+  const others = descendants.filter((command) => command !== exactMatch);
+  if (descendants.length === 0) return null;
   const parts =
-    path.length === 0 ? rootPage(table) : verb === undefined ? groupPage(path, others) : verbPage(verb, others);
+    path.length === 0
+      ? rootPage(table)
+      : exactMatch === undefined
+        ? groupPage(path, others)
+        : commandPage(exactMatch, others);
   return pageText(parts, Math.min(columns, columnsMax));
 }
 
@@ -57,8 +61,8 @@ export function usageLine(command: CommandOutline): string {
 function rootPage(table: readonly Command[]): readonly Part[] {
   const words = [...new Set(table.map(({ path }) => path[0] ?? ""))];
   const rows = words.map((word): Row => {
-    const alone = table.find(({ path }) => path.join(" ") === word);
-    return [word, groupSummaries[word] ?? alone?.summary ?? ""];
+    const standalone = table.find(({ path }) => path.join(" ") === word);
+    return [word, groupSummaries[word] ?? standalone?.summary ?? ""];
   });
   return [
     "proa: a distributed key-value store, replicated with Raft",
@@ -74,26 +78,26 @@ function groupPage(path: readonly string[], commands: readonly Command[]): reado
   return [
     groupSummaries[path[0] ?? ""] ?? "",
     { title: "Usage", rows: [[`proa ${path.join(" ")} <subcommand> [arguments] [options]`, ""]] },
-    { title: "Subcommands", rows: verbRows(commands) },
+    { title: "Subcommands", rows: subcommandRows(commands) },
     `Help for a subcommand: proa help ${path.join(" ")} <subcommand>. Global options: proa help`,
   ];
 }
 
-function verbPage(command: Command, below: readonly Command[]): readonly Part[] {
-  const examples = command.examples.map((example): Row => [example.command, example.does]);
+function commandPage(command: Command, descendants: readonly Command[]): readonly Part[] {
+  const examples = command.examples.map((example): Row => [example.command, example.description]);
   return [
     command.summary,
     command.description ?? "",
     { title: "Usage", rows: [[usageLine(command), ""]] },
     { title: "Arguments", rows: argumentRows(command) },
     { title: "Options", rows: optionRows(command.options) },
-    { title: "Subcommands", rows: verbRows(below) },
-    { title: "Examples", rows: examples, areLines: true },
+    { title: "Subcommands", rows: subcommandRows(descendants) },
+    { title: "Examples", rows: examples, isShellCode: true },
     "Global options: proa help",
   ];
 }
 
-function verbRows(commands: readonly Command[]): readonly Row[] {
+function subcommandRows(commands: readonly Command[]): readonly Row[] {
   return commands.map(({ path, summary }) => [path.slice(1).join(" "), summary]);
 }
 
@@ -101,8 +105,8 @@ function verbRows(commands: readonly Command[]): readonly Row[] {
 export function optionRows(specs: Readonly<Record<string, OptionOutline>>): readonly Row[] {
   return Object.entries(specs).map(([name, spec]) => {
     const indent = spec.short === null ? "    " : "";
-    const standard = spec.defaultText === null || spec.defaultText === "" ? "" : ` (default: ${spec.defaultText})`;
-    return [indent + optionFlags(name, spec), spec.description + standard];
+    const defaultSuffix = spec.defaultText === null || spec.defaultText === "" ? "" : ` (default: ${spec.defaultText})`;
+    return [indent + optionFlags(name, spec), spec.description + defaultSuffix];
   });
 }
 

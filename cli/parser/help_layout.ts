@@ -10,7 +10,7 @@ interface Section {
   readonly title: string;
   readonly rows: readonly Row[];
   /** Whether the terms are lines for a shell. */
-  readonly areLines?: boolean;
+  readonly isShellCode?: boolean;
 }
 
 /** Longer lines are hard to read, however wide the terminal is. */
@@ -19,7 +19,7 @@ const columnsMin = 20;
 /** A longer term does not widen the column: its description starts on the next line. */
 const termColumnsMax = 36;
 /** If the column of descriptions would be narrower, descriptions go below their terms. */
-const meaningColumnsMin = 30;
+const descriptionColumnsMin = 30;
 
 /** The parts that are not empty, one below the other. */
 export function pageText(parts: readonly Part[], columns: number): string {
@@ -28,36 +28,36 @@ export function pageText(parts: readonly Part[], columns: number): string {
   return `${texts.filter((text) => text !== "").join("\n\n")}\n`;
 }
 
-function sectionText({ title, rows, areLines = false }: Section, width: number): string {
+function sectionText({ title, rows, isShellCode = false }: Section, width: number): string {
   if (rows.length === 0) return "";
   const fitting = rows.map(([term]) => term.length).filter((length) => length <= termColumnsMax);
   const termColumns = Math.max(0, ...fitting);
-  const isBeside = width - termColumns - 4 >= meaningColumnsMin;
-  const lines = rows.map(([term, meaning]) => {
-    if (isBeside && meaning !== "" && term.length <= termColumns)
-      return `  ${term.padEnd(termColumns)}  ${wrap(meaning, { width, indent: termColumns + 4 })}`;
-    const shown = areLines ? wrapLines(term, width) : wrap(term.trim(), { width, indent: 6, first: 2 });
-    return `  ${shown}${meaning === "" ? "" : `\n      ${wrap(meaning, { width, indent: 6 })}`}`;
+  const isTwoColumn = width - termColumns - 4 >= descriptionColumnsMin;
+  const lines = rows.map(([term, description]) => {
+    if (isTwoColumn && description !== "" && term.length <= termColumns)
+      return `  ${term.padEnd(termColumns)}  ${wrap(description, { width, indent: termColumns + 4 })}`;
+    const shown = isShellCode ? wrapLines(term, width) : wrap(term.trim(), { width, indent: 6, first: 2 });
+    return `  ${shown}${description === "" ? "" : `\n      ${wrap(description, { width, indent: 6 })}`}`;
   });
   return [`${title}:`, ...lines].join("\n");
 }
 
-interface Setting {
+interface WrapOptions {
   readonly width: number;
   /** The prefix of all lines but the first. */
   readonly indent?: number;
   /** The prefix of the first line. Default: that of the other lines. */
   readonly first?: number;
   /** The suffix of a line that is continued. */
-  readonly goesOn?: string;
+  readonly continuation?: string;
 }
 
 /** `text` in lines, broken at blanks, and where a word is longer than a line. */
-function wrap(text: string, setting: Setting): string {
-  const room = setting.width - (setting.indent ?? 0);
+function wrap(text: string, options: WrapOptions): string {
+  const available = options.width - (options.indent ?? 0);
   return join(
-    text.split(" ").flatMap((word) => (word.length > room ? cut(word, room) : [word])),
-    setting,
+    text.split(" ").flatMap((word) => (word.length > available ? splitEvery(word, available) : [word])),
+    options,
   );
 }
 
@@ -69,7 +69,7 @@ function wrapLines(text: string, width: number): string {
       const words = line.match(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g) ?? [];
       return join(
         words.map((word) => (word.length > width - 6 ? foldQuoted(word, width) : word)),
-        { width, indent: 4, first: 2, goesOn: " \\" },
+        { width, indent: 4, first: 2, continuation: " \\" },
       );
     })
     .join("\n  ");
@@ -78,22 +78,22 @@ function wrapLines(text: string, width: number): string {
 /** Splits a single-quoted word into adjacent pieces, which a shell joins again if no space separates them. */
 function foldQuoted(word: string, width: number): string {
   if (!/^'[^']*'$/.test(word)) return word;
-  return cut(word.slice(1, -1), width - 7)
+  return splitEvery(word.slice(1, -1), width - 7)
     .map((piece) => `'${piece}'`)
     .join("\\\n");
 }
 
-function cut(text: string, length: number): readonly string[] {
+function splitEvery(text: string, length: number): readonly string[] {
   return Array.from({ length: Math.ceil(text.length / length) }, (_, at) => text.slice(at * length, (at + 1) * length));
 }
 
-function join(words: readonly string[], { width, indent = 0, first = indent, goesOn = "" }: Setting): string {
+function join(words: readonly string[], { width, indent = 0, first = indent, continuation = "" }: WrapOptions): string {
   const lines: string[] = [];
   for (const word of words) {
     const line = lines.at(-1);
-    const room = width - goesOn.length - (lines.length === 1 ? first : indent);
-    if (line !== undefined && line.length + 1 + word.length <= room) lines[lines.length - 1] = `${line} ${word}`;
+    const available = width - continuation.length - (lines.length === 1 ? first : indent);
+    if (line !== undefined && line.length + 1 + word.length <= available) lines[lines.length - 1] = `${line} ${word}`;
     else lines.push(word);
   }
-  return lines.join(`${goesOn}\n${" ".repeat(indent)}`);
+  return lines.join(`${continuation}\n${" ".repeat(indent)}`);
 }

@@ -8,15 +8,15 @@ import type { Parse } from "./command.ts";
  * Replaces `~` or `$HOME` with the home directory. Throws for paths that are probably mistakes, unless the file exists:
  * another user's home directory, another variable, or a newline from `"C:\new"`.
  */
-export function homePath(typed: string): string {
-  const path = typed.replace(/^\$(?:HOME|\{HOME\})(?=[/\\]|$)/, "~");
+export function homePath(input: string): string {
+  const path = input.replace(/^\$(?:HOME|\{HOME\})(?=[/\\]|$)/, "~");
   if (/^~(?:[/\\]|$)/.test(path)) return join(process.getBuiltinModule("node:os").homedir(), path.slice(1));
-  const problem = problemOf(path);
-  if (problem === null || (path !== "" && existsSync(path))) return path;
-  throw new InvalidValueError(`expected a path; ${problem}`);
+  const error = pathError(path);
+  if (error === null || (path !== "" && existsSync(path))) return path;
+  throw new InvalidValueError(`expected a path; ${error}`);
 }
 
-function problemOf(path: string): string | null {
+function pathError(path: string): string | null {
   if (path === "") return "it is empty";
   if (path.startsWith("~")) return `write the full path of the other user's home directory, or ./${path}`;
   const [, variable] = /(?:^|[/\\])(\$(?:[A-Za-z_]\w*|\{\w+\}))/.exec(path) ?? [];

@@ -2,14 +2,14 @@
 import { InvalidValueError } from "./command.ts";
 import type { Parse } from "./command.ts";
 import {
-  type EndpointReading,
-  isNamedSecure,
+  type EndpointParseResult,
+  hasSecureScheme,
   readClientEndpoint,
   readEndpoint,
   splitEndpoints,
 } from "../../src/client/endpoints.ts";
 import { durationMs } from "../../src/lib/duration.ts";
-import { isSpaceName, spaceNameProblem } from "../../src/lib/space_name.ts";
+import { isSpaceName, spaceNameError } from "../../src/lib/space_name.ts";
 
 /** Any text. */
 export const text: Parse<string> = (value) => value;
@@ -17,7 +17,7 @@ export const text: Parse<string> = (value) => value;
 /** The name of a space. */
 export const spaceName: Parse<string> = (value) => {
   if (isSpaceName(value)) return value;
-  throw new InvalidValueError(spaceNameProblem(value));
+  throw new InvalidValueError(spaceNameError(value));
 };
 
 const durationMsMax = 24 * 3_600_000;
@@ -123,11 +123,11 @@ export const switchText: Parse<boolean> = (value) => {
 };
 
 /** A service port, as `host:port` or a URL. */
-export const endpoint: Parse<string> = (value) => endpointIn(readEndpoint(value));
+export const endpoint: Parse<string> = (value) => requireEndpoint(readEndpoint(value));
 
-function endpointIn(reading: EndpointReading): string {
-  if (reading.ok) return reading.endpoint;
-  const { reason } = reading;
+function requireEndpoint(result: EndpointParseResult): string {
+  if (result.ok) return result.endpoint;
+  const { reason } = result;
   throw new InvalidValueError(`expected host:port, such as 127.0.0.1:5001${reason === null ? "" : `; ${reason}`}`);
 }
 
@@ -148,10 +148,10 @@ export const endpointList: Parse<readonly string[]> = (value) => [...new Set(spl
 
 /** The same, but keeps `https://`, which must be on all endpoints or on none. */
 export const serviceList: Parse<readonly string[]> = (value) => {
-  const endpoints = [...new Set(splitEndpoints(value).map((each) => endpointIn(readClientEndpoint(each))))];
-  const said = new Set(splitEndpoints(value).map((element) => isNamedSecure(element) === true));
-  if (said.size > 1) throw new InvalidValueError("expected https:// on all endpoints or on none");
-  return said.has(true) ? endpoints.map((named) => `https://${named}`) : endpoints;
+  const endpoints = [...new Set(splitEndpoints(value).map((each) => requireEndpoint(readClientEndpoint(each))))];
+  const schemes = new Set(splitEndpoints(value).map((element) => hasSecureScheme(element) === true));
+  if (schemes.size > 1) throw new InvalidValueError("expected https:// on all endpoints or on none");
+  return schemes.has(true) ? endpoints.map((address) => `https://${address}`) : endpoints;
 };
 
 /** The id of a request: an index, a name, and perhaps a number. */

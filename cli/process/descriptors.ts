@@ -11,16 +11,16 @@ export function limitBlocking(deadline: number, error: Error): void {
 }
 
 /** Non-blocking descriptors, by the descriptor that they replace. */
-const impatient = new Map<number, number>();
+const nonBlockingDescriptors = new Map<number, number>();
 
 /**
  * Returns `descriptor`, or a non-blocking one for the same pipe or terminal, because timers cannot fire while the
  * process is blocked.
  */
-function unblocked(descriptor: number, access: number): number {
+function nonBlocking(descriptor: number, access: number): number {
   if (limit === null) return descriptor;
-  const known = impatient.get(descriptor);
-  if (known !== undefined) return known;
+  const cached = nonBlockingDescriptors.get(descriptor);
+  if (cached !== undefined) return cached;
   let opened = descriptor;
   const status = fstatSync(descriptor);
   if (status.isFIFO() || status.isCharacterDevice()) {
@@ -30,14 +30,14 @@ function unblocked(descriptor: number, access: number): number {
       // Unsupported on this system, or the other end is closed, which the read or write will report.
     }
   }
-  impatient.set(descriptor, opened);
+  nonBlockingDescriptors.set(descriptor, opened);
   return opened;
 }
 
 /** Writes all of `bytes`. False when the reader has closed the pipe. */
 export function writeFully(descriptor: number, bytes: Uint8Array): boolean {
   // Errors are printed even after the deadline.
-  const target = descriptor === 2 ? descriptor : unblocked(descriptor, constants.O_WRONLY);
+  const target = descriptor === 2 ? descriptor : nonBlocking(descriptor, constants.O_WRONLY);
   for (let offset = 0; offset < bytes.length;) {
     try {
       offset += writeSync(target, bytes, offset);
@@ -67,7 +67,7 @@ export function readFully(descriptor: number, bytesMax: number): Uint8Array<Arra
 
 /** Waits for input and reads it into `buffer` at `offset`. Returns the number of bytes, or 0 at end of file. */
 function readSome(descriptor: number, buffer: Uint8Array, offset: number): number {
-  const source = unblocked(descriptor, constants.O_RDONLY);
+  const source = nonBlocking(descriptor, constants.O_RDONLY);
   for (;;) {
     try {
       return readSync(source, buffer, offset, buffer.length - offset, null);

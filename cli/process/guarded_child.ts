@@ -20,10 +20,10 @@ export interface GuardedProgram {
 }
 
 /** The share of the remaining time that is given to the guard, because it starts counting slightly later. */
-const guardShare = 0.95;
+const guardTimeFraction = 0.95;
 
 /** The guard's longest single sleep, which may outlive the program by that long. Seconds. */
-const sleepMax = 5;
+const sleepSecondsMax = 5;
 
 export class GuardedChild {
   /** Resolves to the exit status: 128 + N where signal N ended it. */
@@ -56,16 +56,16 @@ export class GuardedChild {
     guard.on("error", () => undefined); // the group was killed
     process.kill(-pid, 0); // throws unless the child leads its own group; else the guard would kill ours
     const guarded = new GuardedChild(child, pid, guard);
-    await guarded.mayRunUntil(until); // the program starts only after this arrives
+    await guarded.setDeadline(until); // the program starts only after this arrives
     return guarded;
   }
 
   /** Sets the deadline, on the clock of `performance.now()`. Resolves once it has been written to the guard. */
-  mayRunUntil(time: number): Promise<void> {
+  setDeadline(time: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.hasEnded) return resolve();
-      const seconds = (guardShare * Math.max(0, time - performance.now())) / 1000;
-      const sleeps = Math.max(1, Math.ceil(seconds / sleepMax));
+      const seconds = (guardTimeFraction * Math.max(0, time - performance.now())) / 1000;
+      const sleeps = Math.max(1, Math.ceil(seconds / sleepSecondsMax));
       this.guard.write(
         `${Array(sleeps)
           .fill((seconds / sleeps).toFixed(3))

@@ -42,11 +42,11 @@ const hasGroups = process.platform !== "win32";
 export class HandlerProcesses {
   private running: ChildProcess | null = null;
   /** Called when the guard has read the last line, or is gone. */
-  private heard: () => void = () => undefined;
+  private onGuardAck: () => void = () => undefined;
 
   /** `guard` is null on systems without process groups. */
   private constructor(private readonly guard: ChildProcess | null) {
-    guard?.stdout?.on("data", () => this.heard()).once("close", () => this.heard());
+    guard?.stdout?.on("data", () => this.onGuardAck()).once("close", () => this.onGuardAck());
   }
 
   /** `folder`, unless it is "", is removed when this process is gone. Throws LOCAL_RESOURCE. */
@@ -72,13 +72,13 @@ export class HandlerProcesses {
     this.running = child;
     const ended = exitStatusOf(child);
     try {
-      await this.tellGuard(String(await startedPid(child)));
+      await this.notifyGuard(String(await startedPid(child)));
       const gate = child.stdio[3];
       if (gate instanceof Writable) gate.on("error", () => undefined).end("go\n"); // an error: the shell was killed
       return await ended;
     } finally {
       this.running = null;
-      await this.tellGuard("");
+      await this.notifyGuard("");
     }
   }
 
@@ -89,12 +89,12 @@ export class HandlerProcesses {
   }
 
   /** Resolves once the guard has acknowledged the line or is gone. A completed write does not prove delivery. */
-  private tellGuard(line: string): Promise<void> {
+  private notifyGuard(line: string): Promise<void> {
     const { guard } = this;
     const stdin = guard?.stdin ?? null;
     if (stdin === null || guard?.stdout?.readable !== true) return Promise.resolve();
     return new Promise((resolve) => {
-      this.heard = resolve;
+      this.onGuardAck = resolve;
       stdin.write(`${line}\n`);
     });
   }

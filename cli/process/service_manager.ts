@@ -18,7 +18,7 @@ export interface ServiceManager {
   stopping(withinMs: number): void;
 }
 
-const nobody: ServiceManager = { follow: () => undefined, stopping: () => undefined };
+const noopManager: ServiceManager = { follow: () => undefined, stopping: () => undefined };
 
 /** Connects to the manager that `env` names, and starts feeding its watchdog, if it has one. */
 export async function serviceManager(
@@ -27,10 +27,10 @@ export async function serviceManager(
   logger: Logger,
 ): Promise<ServiceManager> {
   const path = env["NOTIFY_SOCKET"] ?? "";
-  if (path === "") return nobody;
+  if (path === "") return noopManager;
   const fail = (reason: string): ServiceManager => {
     logger.log("warn", "cannot notify the service manager", { socket: path, reason });
-    return nobody;
+    return noopManager;
   };
   let system: SocketFunctions;
   try {
@@ -41,38 +41,38 @@ export async function serviceManager(
   const send = (text: string): boolean => sendDatagram(system, path, text);
   if (!send("STATUS=starting")) return fail("no process listens on the socket");
   feedWatchdog(env, () => send("WATCHDOG=1"));
-  const tell = inOrder(send);
+  const notify = orderedSender(send);
   return {
     follow(node) {
-      let told = "";
+      let lastStatus = "";
       let isReady = false;
-      const look = (): void => {
+      const reportStatus = (): void => {
         const view = node.view(group);
         const status = `STATUS=${statusText(view)}`;
         const becomesReady = view.ready && !isReady;
-        if (status === told && !becomesReady) return;
-        told = status;
+        if (status === lastStatus && !becomesReady) return;
+        lastStatus = status;
         isReady ||= view.ready; // readiness is sent once; later changes appear in the status
-        tell(becomesReady ? ["READY=1", status] : [status]);
+        notify(becomesReady ? ["READY=1", status] : [status]);
       };
-      node.onChange(look);
-      look();
+      node.onChange(reportStatus);
+      reportStatus();
     },
     stopping(withinMs) {
-      tell(["STOPPING=1", "STATUS=stopping", `EXTEND_TIMEOUT_USEC=${withinMs * 1000}`]);
+      notify(["STOPPING=1", "STATUS=stopping", `EXTEND_TIMEOUT_USEC=${withinMs * 1000}`]);
     },
   };
 }
 
 /** The retry delay when the manager has not yet read earlier messages. Milliseconds. */
-const againMs = 100;
+const retryMs = 100;
 
 /** Sends messages in order, and retries those for which the socket had no room. */
-function inOrder(send: (text: string) => boolean): (lines: readonly string[]) => void {
+function orderedSender(send: (text: string) => boolean): (lines: readonly string[]) => void {
   const waiting: string[] = [];
   const flush = (): void => {
     while (waiting[0] !== undefined && send(waiting[0])) waiting.shift();
-    if (waiting.length > 0) setTimeout(flush, againMs).unref();
+    if (waiting.length > 0) setTimeout(flush, retryMs).unref();
   };
   return (lines) => {
     waiting.push(lines.join("\n"));
@@ -83,14 +83,14 @@ function inOrder(send: (text: string) => boolean): (lines: readonly string[]) =>
 function statusText({ role, term, leader, removed, ready }: GroupView): string {
   if (removed) return "this node has left the cluster";
   if (leader === null) return `no leader in term ${term}`;
-  const place = role === "leader" ? `leads in term ${term}` : `follows node ${leader} in term ${term}`;
-  return ready ? place : `${place}, not ready yet`;
+  const roleText = role === "leader" ? `leads in term ${term}` : `follows node ${leader} in term ${term}`;
+  return ready ? roleText : `${roleText}, not ready yet`;
 }
 
 /** Feeds the watchdog at twice the required rate from the event loop, so that a hung node is restarted. */
 function feedWatchdog(env: Environment, feed: () => void): void {
-  const everyMs = Number(env["WATCHDOG_USEC"] ?? "") / 2000;
-  const isForUs = (env["WATCHDOG_PID"] ?? String(process.pid)) === String(process.pid);
-  if (!isForUs || !(everyMs >= 1)) return;
-  setInterval(feed, everyMs).unref();
+  const intervalMs = Number(env["WATCHDOG_USEC"] ?? "") / 2000;
+  const isForThisProcess = (env["WATCHDOG_PID"] ?? String(process.pid)) === String(process.pid);
+  if (!isForThisProcess || !(intervalMs >= 1)) return;
+  setInterval(feed, intervalMs).unref();
 }

@@ -9,15 +9,15 @@ export class StopSignals {
   /** Resolves with the first accepted signal. A second one exits the process immediately. */
   readonly first: Promise<StopSignal>;
 
-  /** `counts` decides whether to accept a signal at the time it arrives. */
-  constructor(counts: (signal: StopSignal) => boolean = () => true) {
+  /** `accepts` decides whether to accept a signal at the time it arrives. */
+  constructor(accepts: (signal: StopSignal) => boolean = () => true) {
     this.first = new Promise((resolve) => {
-      let asked = false;
+      let isStopRequested = false;
       const listen = (signal: StopSignal): void => {
         process.on(signal, () => {
-          if (!counts(signal)) return;
-          if (asked) process.exit(exitOfSignal[signal]);
-          asked = true;
+          if (!accepts(signal)) return;
+          if (isStopRequested) process.exit(exitOfSignal[signal]);
+          isStopRequested = true;
           resolve(signal);
         });
       };

@@ -8,18 +8,18 @@ import { errorReport } from "../output/error_report.ts";
 import { err } from "../output/output.ts";
 import { durationText } from "../../src/lib/duration.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { ownTime } from "../../src/lib/own_time.ts";
+import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 
 /**
  * A grace period in which commands that stop at the deadline by themselves can report their progress. Milliseconds, as
- * measured by {@link ownTime}.
+ * measured by {@link stallAwareTimeout}.
  */
 const graceMs = 300;
 /** How long a graceful stop may take. Milliseconds. */
-const endMs = 10_000;
+const shutdownTimeoutMs = 10_000;
 
 /** Starts the timer if a timeout was given. */
-export function limitTime({ globals, deadline }: Context, json: boolean): void {
+export function enforceTimeout({ globals, deadline }: Context, json: boolean): void {
   const { timeoutMs } = globals;
   if (timeoutMs === null) return;
   const error = new ProaError("WAIT_TIMEOUT", `Timed out after ${durationText(timeoutMs)} (--timeout)`, {
@@ -33,9 +33,9 @@ export function limitTime({ globals, deadline }: Context, json: boolean): void {
     process.on("exit", () => {
       process.exitCode = exit;
     });
-    setTimeout(() => process.exit(exit), endMs);
+    setTimeout(() => process.exit(exit), shutdownTimeoutMs);
     process.emit("SIGTERM", "SIGTERM");
   };
   // The grace period starts when the event loop runs this timer, however busy the loop was.
-  setTimeout(() => void ownTime(graceMs).then(end), Math.max(0, deadline - performance.now()));
+  setTimeout(() => void stallAwareTimeout(graceMs).then(end), Math.max(0, deadline - performance.now()));
 }

@@ -8,9 +8,9 @@ export const datagramsMutants: readonly Mutant[] = [
     replace: "    // a late response",
   }),
   mutant("a fragment is put where the one before belongs", {
-    file: "src/transport/udp/assembly.ts",
-    find: "piece.end), piece.which * piece.fragmentBytes);",
-    replace: "piece.end), Math.max(0, piece.which - 1) * piece.fragmentBytes);",
+    file: "src/transport/udp/reassembler.ts",
+    find: "piece.end), piece.index * piece.fragmentBytes);",
+    replace: "piece.end), Math.max(0, piece.index - 1) * piece.fragmentBytes);",
   }),
   mutant("what was lost is not sent again", {
     file: "src/transport/udp/link.ts",

@@ -32,9 +32,7 @@ export const electionsMutants: readonly Mutant[] = [
   }),
   mutant("vote leaves before the disk has it", {
     file: "src/raft/state.ts",
-    find: `      case "RequestVote":
-      case "RequestVoteResponse":
-        this.promises.push(message);`,
+    find: '      case "RequestVote":\n      case "RequestVoteResponse":\n        this.heldMessages.push(message);',
     replace: `      case "RequestVote":
       case "RequestVoteResponse":
         this.messages.push(message);`,
@@ -43,9 +41,9 @@ export const electionsMutants: readonly Mutant[] = [
     "candidate wins before its own vote is durable",
     {
       file: "src/raft/transitions.ts",
-      find: 'state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isHandedOver: transfer };',
+      find: 'state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isTransfer: transfer };',
       replace:
-        'state.role = { kind: "candidate", votes: new Map([[state.id, true]]), directories: new Map(), isHandedOver: transfer };',
+        'state.role = { kind: "candidate", votes: new Map([[state.id, true]]), directories: new Map(), isTransfer: transfer };',
     },
     {
       file: "src/raft/transitions.ts",
@@ -57,9 +55,9 @@ export const electionsMutants: readonly Mutant[] = [
     "pre-vote counted as a vote",
     {
       file: "src/raft/transitions.ts",
-      find: 'state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isHandedOver: transfer };',
+      find: 'state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isTransfer: transfer };',
       replace:
-        'state.role = { kind: "candidate", votes: state.role.kind === "preCandidate" ? state.role.votes : new Map(), directories: new Map(), isHandedOver: transfer };',
+        'state.role = { kind: "candidate", votes: state.role.kind === "preCandidate" ? state.role.votes : new Map(), directories: new Map(), isTransfer: transfer };',
     },
     {
       file: "src/raft/election.ts",
@@ -69,12 +67,12 @@ export const electionsMutants: readonly Mutant[] = [
   ),
   mutant("isolated leader never steps down", {
     file: "src/raft/leader.ts",
-    find: "if (isAlone || state.diskHangs) {",
+    find: "if (hasLostQuorum || state.isDiskStalled) {",
     replace: "if (state.now < 0) {",
   }),
   mutant("votes although a leader is heard", {
     file: "src/raft/request_vote.ts",
-    find: 'return role.kind === "leader" ? hasQuorumContact(state, role) : state.rests || state.now < state.votesFrom;',
+    find: 'return role.kind === "leader" ? hasQuorumContact(state, role) : state.quiescent || state.now < state.voteAllowedAt;',
     replace: 'return role.kind === "leader" && !hasQuorumContact(state, role) && state.now < 0;',
   }),
   mutant("transfer goes on proposing", {

@@ -12,17 +12,17 @@ export const groupsMutants: readonly Mutant[] = [
     },
     {
       file: "src/driver/hosted_group.ts",
-      find: "const { group, confirmed, promised } = this;",
-      replace: "const { group, confirmed } = this;\n    const promised = sharedOf(this.ports.transport);",
+      find: "const { group, confirmed, heldMessages } = this;",
+      replace: "const { group, confirmed } = this;\n    const heldMessages = sharedOf(this.ports.transport);",
     },
     {
       file: "src/driver/hosted_group.ts",
-      find: "if (write.thenSend.length > 0) this.promised.push(",
-      replace: "if (write.thenSend.length > 0) sharedOf(this.ports.transport).push(",
+      find: "if (write.sendWhenDurable.length > 0) this.heldMessages.push(",
+      replace: "if (write.sendWhenDurable.length > 0) sharedOf(this.ports.transport).push(",
     },
   ),
   mutant("an image forgets the directory of spaces", {
-    file: "src/store/images/restoration.ts",
+    file: "src/store/images/image_restorer.ts",
     find: "this.state.spaces = Spaces.decode(new ByteReader(reader.bytes(length)));",
     replace: "Spaces.decode(new ByteReader(reader.bytes(length)));",
   }),

@@ -3,7 +3,7 @@ import { mutant, type Mutant } from "./mutant.ts";
 
 export const keyLeasesMutants: readonly Mutant[] = [
   mutant("a lease of keys ends before its time", {
-    file: "src/store/groups/lease_keeper.ts",
+    file: "src/store/groups/lease_expiry.ts",
     find: "this.count(lease, this.now() + lease.remainingMs);",
     replace: "this.count(lease, this.now() + lease.remainingMs / 2);",
   }),
@@ -23,8 +23,8 @@ export const keyLeasesMutants: readonly Mutant[] = [
     replace: "if (id < 0) this.end(id);",
   }),
   mutant("a lease of keys whose end was not proposed is forgotten", {
-    file: "src/store/groups/lease_keeper.ts",
-    find: "      this.putBack(taken, now);\n",
-    replace: "      if (now < 0) this.putBack(taken, now);\n",
+    file: "src/store/groups/lease_expiry.ts",
+    find: "      this.reschedule(dueTimers, now);\n",
+    replace: "      if (now < 0) this.reschedule(dueTimers, now);\n",
   }),
 ];

@@ -4,8 +4,8 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const leaseMutants: readonly Mutant[] = [
   mutant("lease of two timeouts", {
     file: "src/raft/lease.ts",
-    find: "return now - answered.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;",
-    replace: "return now - answered.startedAt < 2 * options.electionTimeoutMs;",
+    find: "return now - acked.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;",
+    replace: "return now - acked.startedAt < 2 * options.electionTimeoutMs;",
   }),
   mutant("lease of an unanswered round", {
     file: "src/raft/read_index.ts",
@@ -19,8 +19,8 @@ export const leaseMutants: readonly Mutant[] = [
   }),
   mutant("closed connection ends the lease", {
     file: "src/raft/follower.ts",
-    find: "state.votesFrom = Math.max(state.now, state.leasedUntil);",
-    replace: "state.votesFrom = state.now;",
+    find: "state.voteAllowedAt = Math.max(state.now, state.leasedUntil);",
+    replace: "state.voteAllowedAt = state.now;",
   }),
   mutant("restart waits only the node's own timeout", {
     file: "src/raft/state.ts",
@@ -35,7 +35,7 @@ export const leaseMutants: readonly Mutant[] = [
   mutant("another term forgets the leader that was heard", {
     file: "src/raft/state.ts",
     find: "    this.hardStateSeq = null;\n    // An earlier leader",
-    replace: "    this.hardStateSeq = null;\n    this.votesFrom = 0;\n    // An earlier leader",
+    replace: "    this.hardStateSeq = null;\n    this.voteAllowedAt = 0;\n    // An earlier leader",
   }),
   mutant("lease against a clock read earlier", {
     file: "src/raft/raft.ts",

@@ -17,8 +17,8 @@ export const membershipMutants: readonly Mutant[] = [
   ),
   mutant("two changes at once", {
     file: "src/raft/membership_change.ts",
-    find: 'if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return refuse("changing");',
-    replace: 'if (isJoint(membership)) return refuse("changing");',
+    find: 'if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return reject("changing");',
+    replace: 'if (isJoint(membership)) return reject("changing");',
   }),
   mutant("joint configuration left before it is committed", {
     file: "src/raft/membership_change.ts",
@@ -27,8 +27,8 @@ export const membershipMutants: readonly Mutant[] = [
   }),
   mutant("joint configuration is never left", {
     file: "src/raft/membership_change.ts",
-    find: "else if (isJoint(membership) && leader.transfer === null) adopt",
-    replace: "else if (isJoint(membership) && leader.transfer === null && state.now < 0) adopt",
+    find: "else if (isJoint(membership) && leader.transfer === null) appendMembership",
+    replace: "else if (isJoint(membership) && leader.transfer === null && state.now < 0) appendMembership",
   }),
   mutant("new leader counts on voters it has not heard", {
     file: "src/raft/membership_change.ts",
@@ -81,12 +81,12 @@ export const membershipMutants: readonly Mutant[] = [
   }),
   mutant("removed node campaigns", {
     file: "src/raft/state.ts",
-    find: "if (this.isRemoved || this.isElsewhere) return false;",
+    find: "if (this.isRemoved || this.hasWrongDirectory) return false;",
     replace: "if (this.isRemoved) return true;",
   }),
   mutant("removed node is taken back", {
     file: "src/raft/membership_change.ts",
-    find: 'if (retired.length > 0) return refuse("retired", retired);',
+    find: 'if (retired.length > 0) return reject("retired", retired);',
     replace: "",
   }),
 ];

@@ -53,9 +53,9 @@ export const replicationMutants: readonly Mutant[] = [
     "stale append response after restart counted",
     {
       file: "src/raft/raft.ts",
-      find: "    if (message.term < this.state.term) this.answerPastTerm(message);",
+      find: "    if (message.term < this.state.term) this.respondToStaleTerm(message);",
       replace:
-        '    if (message.term < this.state.term && message.kind !== "AppendEntriesResponse") this.answerPastTerm(message);',
+        '    if (message.term < this.state.term && message.kind !== "AppendEntriesResponse") this.respondToStaleTerm(message);',
     },
     {
       file: "src/raft/replication.ts",
@@ -77,23 +77,23 @@ export const replicationMutants: readonly Mutant[] = [
     "acknowledgement of an earlier term kept",
     {
       file: "src/raft/state.ts",
-      find: 'this.promises = this.promises.filter((message) => message.kind !== "AppendEntriesResponse");',
+      find: 'this.heldMessages = this.heldMessages.filter((message) => message.kind !== "AppendEntriesResponse");',
       replace: "",
     },
     {
       file: "src/driver/hosted_group.ts",
-      find: "return promises.some(isOld) ? promises.filter((message) => !isOld(message)) : promises;",
-      replace: "return isOld ? promises : [];",
+      find: "return messages.some(isStale) ? messages.filter((message) => !isStale(message)) : messages;",
+      replace: "return isStale ? messages : [];",
     },
   ),
   mutant("acknowledgement leaves before the disk has it", {
     file: "src/raft/state.ts",
-    find: "this.promises.push(message);\n  }\n\n  /** Queues an event",
+    find: "this.heldMessages.push(message);\n  }\n\n  /** Queues an event",
     replace: "this.messages.push(message);\n  }\n\n  /** Queues an event",
   }),
   mutant("lost window is never sent again", {
     file: "src/raft/replication.ts",
-    find: "if (windowLost) nudge(state, { to: message.from, progress });",
-    replace: "if (windowLost && state.now < 0) nudge(state, { to: message.from, progress });",
+    find: "if (windowLost) sendEmptyAppend(state, { to: message.from, progress });",
+    replace: "if (windowLost && state.now < 0) sendEmptyAppend(state, { to: message.from, progress });",
   }),
 ];

@@ -4,8 +4,8 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const sessionsMutants: readonly Mutant[] = [
   mutant("a repeated request is carried out again", {
     file: "src/store/commands.ts",
-    find: "const remembered = state.sessions.find(once);",
-    replace: 'const remembered: ReturnType<typeof state.sessions.find> = { kind: "new" };',
+    find: "const lookup = state.sessions.find(once);",
+    replace: 'const lookup: ReturnType<typeof state.sessions.find> = { kind: "new" };',
   }),
   mutant("requests are told apart by their numbers alone", {
     file: "src/store/sessions.ts",
@@ -16,8 +16,8 @@ export const sessionsMutants: readonly Mutant[] = [
     "sessions are not in the snapshot",
     {
       file: "src/store/images/image.ts",
-      find: "listed(answersSection, sessions.items(), writeAnswer)",
-      replace: "listed(answersSection, sessions.items().slice(0, 0), writeAnswer)",
+      find: "listSection(responsesSection, sessions.items(), writeStoredResponse)",
+      replace: "listSection(responsesSection, sessions.items().slice(0, 0), writeStoredResponse)",
     },
     {
       file: "src/store/images/image.ts",
@@ -25,7 +25,7 @@ export const sessionsMutants: readonly Mutant[] = [
       replace: "this.stateHash = state.keys.stateHash().digest();",
     },
     {
-      file: "src/store/images/restoration.ts",
+      file: "src/store/images/image_restorer.ts",
       find: "if (stateHash !== this.state.hash()) throw",
       replace: "if (stateHash !== this.state.keys.stateHash().digest()) throw",
     },

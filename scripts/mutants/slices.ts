@@ -4,7 +4,7 @@ import { mutant, type Mutant } from "./mutant.ts";
 export const slicesMutants: readonly Mutant[] = [
   mutant("a part of a heavy command shows before the rest", {
     file: "src/store/store.ts",
-    find: "const before = this.underWay?.before ?? null;",
+    find: "const before = this.inFlight?.before ?? null;",
     replace: "const before = null;",
   }),
   mutant("a long read reports the index at which it ended", {
@@ -13,9 +13,9 @@ export const slicesMutants: readonly Mutant[] = [
     replace: "return this.current().appliedIndex;",
   }),
   mutant("an entry ends with its first slice", {
-    file: "src/store/application.ts",
-    find: "if (pace.isSpent) return false;",
-    replace: "if (pace.isSpent) return true;",
+    file: "src/store/entry_applier.ts",
+    find: "if (budget.isSpent) return false;",
+    replace: "if (budget.isSpent) return true;",
   }),
   mutant("a long listing ends with its first call", {
     file: "src/store/range_page.ts",
@@ -34,7 +34,7 @@ export const slicesMutants: readonly Mutant[] = [
   }),
   mutant("a heavy command ends with its first slice", {
     file: "src/store/range_delete.ts",
-    find: "if (doomed.length < room) return deleted;",
-    replace: "if (doomed.length < room || isOver) return deleted;",
+    find: "if (victims.length < stepLimit) return deleted;",
+    replace: "if (victims.length < stepLimit || isOver) return deleted;",
   }),
 ];

@@ -11,9 +11,9 @@ export const snapshotsMutants: readonly Mutant[] = [
     },
     {
       file: "src/driver/snapshotter.ts",
-      find: "    this.tidy(raft);\n    if (this.taking",
+      find: "    this.closeUnused(raft);\n    if (this.taking",
       replace:
-        "    this.tidy(raft);\n    const { late } = this as { late?: SnapshotWriter };\n    late?.commit();\n    Object.assign(this, { late: undefined });\n    if (this.taking",
+        "    this.closeUnused(raft);\n    const { late } = this as { late?: SnapshotWriter };\n    late?.commit();\n    Object.assign(this, { late: undefined });\n    if (this.taking",
     },
   ),
   mutant("old snapshot removed before the new one is recorded", {
@@ -74,8 +74,8 @@ export const snapshotsMutants: readonly Mutant[] = [
   }),
   mutant("leader never leaves the snapshot state", {
     file: "src/raft/progress.ts",
-    find: "if (this.matchIndex + 1 < firstIndex) return news;",
-    replace: "if (this.matchIndex + 1 < firstIndex + Infinity) return news;",
+    find: "if (this.matchIndex + 1 < firstIndex) return hasAdvanced;",
+    replace: "if (this.matchIndex + 1 < firstIndex + Infinity) return hasAdvanced;",
   }),
   mutant("request for an entry in a snapshot waits for ever", {
     file: "src/driver/group.ts",

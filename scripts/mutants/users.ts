@@ -8,7 +8,7 @@ export const usersMutants: readonly Mutant[] = [
     replace: "return this.enabled && stamp < this.revision - 1;",
   }),
   mutant("an image forgets the rules", {
-    file: "src/store/images/restoration.ts",
+    file: "src/store/images/image_restorer.ts",
     find: "this.state.rules = Rules.decode(new ByteReader(reader.bytes(length)));",
     replace: "Rules.decode(new ByteReader(reader.bytes(length)));",
   }),

@@ -11,7 +11,7 @@ export interface ListenAddress {
 
 const portMax = 65_535;
 /** The wildcard address, which includes IPv4. */
-const everywhere = "::";
+const wildcardHost = "::";
 
 /** Reads `0.0.0.0`, `0.0.0.0:4001`, `[::]:4001`, `:4001` (every interface), or a URL with one of them. Throws USAGE. */
 export function parseListenAddress(text: string): ListenAddress {
@@ -31,7 +31,7 @@ export function parseListenAddress(text: string): ListenAddress {
   const port = portText === undefined ? null : Number(portText);
   if (port !== null && (port < 1 || port > portMax)) throw fail(`${port} is not between 1 and ${portMax}`);
   const host = bracketed ?? named;
-  return { host: host === "" || host === "*" ? everywhere : host, port };
+  return { host: host === "" || host === "*" ? wildcardHost : host, port };
 }
 
 /** The inverse of {@link parseListenAddress}. */
@@ -45,6 +45,6 @@ export function listenAt(address: HostPort, listen: ListenAddress | null): HostP
 }
 
 /** The address at which local programs reach a socket bound to `address`. */
-export function reachedHere({ host, port }: HostPort): HostPort {
+export function localAddressOf({ host, port }: HostPort): HostPort {
   return { host: host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host, port };
 }

@@ -33,7 +33,7 @@ export function parseServers(text: string): readonly ServerAddress[] {
   if (elements.at(-1) === "") elements.pop(); // a semicolon may also end the list
   if (elements.length === 0) throw invalid("it is empty");
   const servers = elements.map((element, position) => parseServer(element, position + 1));
-  refuseRepeats(servers);
+  rejectDuplicates(servers);
   return servers.toSorted((a, b) => a.id - b.id);
 }
 
@@ -87,11 +87,11 @@ const hostPort = /^(?:\[([0-9A-Fa-f:.]+)\]|([^:/[\]\s@"'=]+)):([0-9]+)$/;
 
 /** A URL or an address without brackets as `host:port`; anything else stays as it is. */
 function endpointIn(text: string): string {
-  const reading = readEndpoint(text);
-  return reading.ok ? reading.endpoint : text;
+  const parsed = readEndpoint(text);
+  return parsed.ok ? parsed.endpoint : text;
 }
 
-function refuseRepeats(servers: readonly ServerAddress[]): void {
+function rejectDuplicates(servers: readonly ServerAddress[]): void {
   const ids = new Set<number>();
   const owners = new Map<string, number>();
   for (const { id, replicate, service } of servers) {

@@ -6,7 +6,7 @@ import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node
 import type { Logger } from "../lib/logger.ts";
 import { errorCode } from "../lib/system_errors.ts";
 
-export type AuditFacts = Readonly<Record<string, unknown>>;
+export type AuditFields = Readonly<Record<string, unknown>>;
 
 export interface AuditLogOptions {
   /** The file is opened for appending, and created if it is missing. */
@@ -22,7 +22,7 @@ export interface AuditLogOptions {
 /** The buffer limit, beyond which lines are dropped. Only a disk that stalls for seconds reaches it. Bytes. */
 const waitingBytesMax = 16 * 1024 * 1024;
 /** The minimum interval between warnings about lost lines. Milliseconds. */
-const complaintMs = 60_000;
+const warningIntervalMs = 60_000;
 /** The interval of checks for log rotation. Milliseconds. */
 const rotationMs = 1000;
 const minuteMs = 60_000;
@@ -41,12 +41,12 @@ export class AuditLog {
   /** Called when no lines are buffered. */
   private onIdle: () => void = () => undefined;
   /** Whether the last line was truncated, so that the next write must start with a newline. */
-  private isCut = false;
+  private isTruncated = false;
   private lost = 0;
-  private complainedAt = -Infinity;
-  private lookedAt: number;
+  private warnedAt = -Infinity;
+  private rotationCheckedAt: number;
   /** Refusals without valid credentials in this minute, by source. */
-  private strangers = new Map<string, { count: number; last: AuditFacts }>();
+  private unauthenticated = new Map<string, { count: number; last: AuditFields }>();
   private minuteEndsAt = 0;
   private minuteTimer: ReturnType<typeof setTimeout> | null = null;
 
@@ -55,59 +55,59 @@ export class AuditLog {
     this.writes = options.writes;
     this.now = options.now ?? Date.now;
     this.file = openLog(options.path);
-    this.lookedAt = this.now();
+    this.rotationCheckedAt = this.now();
   }
 
-  /** Appends a line. `facts` must contain no stored value and no secret. */
-  record(event: string, facts: AuditFacts): void {
-    const line = `${JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...facts })}\n`;
-    if (this.waitingBytes + line.length > waitingBytesMax) return this.lose(1, "the disk is too slow");
+  /** Appends a line. `fields` must contain no stored value and no secret. */
+  record(event: string, fields: AuditFields): void {
+    const line = `${JSON.stringify({ time: new Date(this.now()).toISOString(), node: this.options.node, event, ...fields })}\n`;
+    if (this.waitingBytes + line.length > waitingBytesMax) return this.dropLines(1, "the disk is too slow");
     this.waiting.push(line);
     this.waitingBytes += line.length;
     this.flush();
   }
 
   /** Counts a request without valid credentials, because any client can send an unlimited number of them. */
-  countStranger(from: string, facts: AuditFacts): void {
-    const source = this.strangers.has(from) || this.strangers.size < sourcesMax ? from : "others";
-    const known = this.strangers.get(source);
-    if (known === undefined) this.strangers.set(source, { count: 1, last: facts });
+  countUnauthenticated(from: string, fields: AuditFields): void {
+    const source = this.unauthenticated.has(from) || this.unauthenticated.size < sourcesMax ? from : "others";
+    const known = this.unauthenticated.get(source);
+    if (known === undefined) this.unauthenticated.set(source, { count: 1, last: fields });
     else {
       known.count++;
-      known.last = facts;
+      known.last = fields;
     }
     if (this.minuteTimer !== null) return;
     this.minuteEndsAt = this.now() + minuteMs;
-    this.minuteTimer = setTimeout(() => this.tellStrangers(), minuteMs);
+    this.minuteTimer = setTimeout(() => this.logUnauthenticated(), minuteMs);
     this.minuteTimer.unref();
   }
 
   /** Resolves once all buffered lines are written or lost, and the file is closed. */
   async close(): Promise<void> {
-    this.tellStrangers();
+    this.logUnauthenticated();
     if (this.isWriting) await new Promise<void>((resolve) => (this.onIdle = resolve));
     try {
       fsyncSync(this.file);
     } catch (error) {
       const code = errorCode(error) ?? String(error);
-      if (code !== "EINVAL") this.lose(0, code); // a pipe or a device has nothing to sync
+      if (code !== "EINVAL") this.dropLines(0, code); // a pipe or a device has nothing to sync
     }
     closeSync(this.file);
   }
 
   /** Switches to a new file if the current file was rotated. A write in progress finishes first. */
   reopen(): void {
-    this.lookedAt = -Infinity;
+    this.rotationCheckedAt = -Infinity;
     if (!this.isWriting) this.followRotation();
   }
 
-  private tellStrangers(): void {
+  private logUnauthenticated(): void {
     if (this.minuteTimer !== null) clearTimeout(this.minuteTimer);
     this.minuteTimer = null;
-    const told = this.strangers;
-    this.strangers = new Map();
+    const counts = this.unauthenticated;
+    this.unauthenticated = new Map();
     const until = new Date(Math.min(this.now(), this.minuteEndsAt)).toISOString();
-    for (const [from, { count, last }] of told) this.record("refused", { from, count, until, ...last });
+    for (const [from, { count, last }] of counts) this.record("refused", { from, count, until, ...last });
   }
 
   /** Lines that arrive during a write form the next batch. */
@@ -117,17 +117,17 @@ export class AuditLog {
     this.followRotation();
     const lines = this.waiting;
     const gap = this.lost === 0 ? "" : this.gapLine();
-    const bytes = utf8.encode((this.isCut ? "\n" : "") + gap + lines.join(""));
+    const bytes = utf8.encode((this.isTruncated ? "\n" : "") + gap + lines.join(""));
     this.waiting = [];
     this.waitingBytes = 0;
     this.isWriting = true;
     write(this.file, bytes, (error, written) => {
       this.isWriting = false;
       if (error instanceof Error || written < bytes.length) {
-        this.isCut = !(error instanceof Error) || this.isCut;
-        this.lose(lines.length, error instanceof Error ? (errorCode(error) ?? error.message) : "the disk is full");
+        this.isTruncated = !(error instanceof Error) || this.isTruncated;
+        this.dropLines(lines.length, error instanceof Error ? (errorCode(error) ?? error.message) : "the disk is full");
       } else {
-        this.isCut = false;
+        this.isTruncated = false;
         if (gap !== "") this.lost = 0;
       }
       this.flush();
@@ -135,19 +135,19 @@ export class AuditLog {
   }
 
   private gapLine(): string {
-    const facts = {
+    const fields = {
       time: new Date(this.now()).toISOString(),
       node: this.options.node,
       event: "lost",
       count: this.lost,
     };
-    return `${JSON.stringify(facts)}\n`;
+    return `${JSON.stringify(fields)}\n`;
   }
 
-  private lose(count: number, reason: string): void {
+  private dropLines(count: number, reason: string): void {
     this.lost += count;
-    if (this.now() - this.complainedAt < complaintMs) return;
-    this.complainedAt = this.now();
+    if (this.now() - this.warnedAt < warningIntervalMs) return;
+    this.warnedAt = this.now();
     const { path, logger } = this.options;
     const hint = "free disk space; the node keeps serving, and the audit log will record how many lines were lost";
     logger.log("error", "audit log incomplete", { path, lost: this.lost, reason, hint });
@@ -156,17 +156,17 @@ export class AuditLog {
   /** Creates a new file with the same name if the file was moved or deleted. */
   private followRotation(): void {
     const now = this.now();
-    if (now - this.lookedAt < rotationMs) return;
-    this.lookedAt = now;
+    if (now - this.rotationCheckedAt < rotationMs) return;
+    this.rotationCheckedAt = now;
     const { path } = this.options;
     try {
-      const there = statSync(path, { throwIfNoEntry: false });
-      if (there !== undefined && there.ino === fstatSync(this.file).ino) return;
+      const current = statSync(path, { throwIfNoEntry: false });
+      if (current !== undefined && current.ino === fstatSync(this.file).ino) return;
       const next = openLog(path);
       closeSync(this.file);
       this.file = next;
     } catch (error) {
-      this.lose(0, errorCode(error) ?? String(error)); // the old file stays in use until the new file can be created
+      this.dropLines(0, errorCode(error) ?? String(error)); // the old file stays in use until the new file can be created
     }
   }
 }

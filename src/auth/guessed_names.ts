@@ -19,7 +19,7 @@ export interface Guesses {
   passwords: number;
   until: number;
   /** When the full burst of lookups is available again. */
-  freeAt: number;
+  refilledAt: number;
 }
 
 export class GuessedNames {
@@ -39,7 +39,7 @@ export class GuessedNames {
     const key = createHash("sha256").update(`${from} ${name}`).digest("base64");
     const known = this.names.get(key);
     const guesses =
-      known !== undefined && known.until > this.now() ? known : { passwords: 0, until: 0, freeAt: -Infinity };
+      known !== undefined && known.until > this.now() ? known : { passwords: 0, until: 0, refilledAt: -Infinity };
     remember(this.names, key, guesses);
     return guesses;
   }
@@ -51,10 +51,10 @@ export class GuessedNames {
   /** Reserves a lookup and returns its time; null if that is more than `waitMsMax` away. */
   reserveLookup(guesses: Guesses, waitMsMax: number): number | null {
     const now = this.now();
-    const freeAt = Math.max(guesses.freeAt, now) + lookups.intervalMs;
+    const freeAt = Math.max(guesses.refilledAt, now) + lookups.intervalMs;
     const at = freeAt - lookups.burst * lookups.intervalMs;
     if (at > now + waitMsMax) return null;
-    guesses.freeAt = freeAt;
+    guesses.refilledAt = freeAt;
     return at;
   }
 

@@ -24,7 +24,7 @@ export interface HashLimits {
 interface Job {
   readonly queuedAt: number;
   readonly start: () => void;
-  readonly refuse: (error: ProaError) => void;
+  readonly reject: (error: ProaError) => void;
 }
 
 export class HashQueue {
@@ -42,8 +42,8 @@ export class HashQueue {
     if (this.waiting >= this.limits.waitingMax || jobs.length >= this.limits.waitingOfUserMax) throw overloaded();
     this.sources.set(from, users.set(user, jobs));
     this.waiting++;
-    await new Promise<void>((start, refuse) => {
-      jobs.push({ queuedAt: performance.now(), start, refuse });
+    await new Promise<void>((start, reject) => {
+      jobs.push({ queuedAt: performance.now(), start, reject });
       this.startWaiting();
     });
     try {
@@ -56,9 +56,9 @@ export class HashQueue {
 
   private startWaiting(): void {
     while (this.running < this.limits.runningMax && this.waiting > 0) {
-      const job = takeTurn(this.sources, (users) => takeTurn(users, (jobs) => jobs.shift()));
+      const job = takeRoundRobin(this.sources, (users) => takeRoundRobin(users, (jobs) => jobs.shift()));
       this.waiting--;
-      if (job === undefined || performance.now() - job.queuedAt > this.limits.waitMsMax) job?.refuse(overloaded());
+      if (job === undefined || performance.now() - job.queuedAt > this.limits.waitMsMax) job?.reject(overloaded());
       else {
         this.running++;
         job.start();
@@ -83,17 +83,17 @@ export function queueHash<T>(requester: Requester, hash: () => Promise<T>): Prom
   return queue.run(requester, hash);
 }
 
-/** Takes a job from the first entry of `lines`, which then moves to the end, or is removed if it is empty. */
-function takeTurn<K, Line extends readonly Job[] | ReadonlyMap<unknown, unknown>>(
-  lines: Map<K, Line>,
-  take: (line: Line) => Job | undefined,
+/** Takes a job from the first entry of `queues`, which then moves to the end, or is removed if it is empty. */
+function takeRoundRobin<K, Queue extends readonly Job[] | ReadonlyMap<unknown, unknown>>(
+  queues: Map<K, Queue>,
+  take: (subqueue: Queue) => Job | undefined,
 ): Job | undefined {
-  const [first] = lines;
+  const [first] = queues;
   if (first === undefined) return undefined;
-  const [key, line] = first;
-  const job = take(line);
-  lines.delete(key);
-  if (("size" in line ? line.size : line.length) > 0) lines.set(key, line);
+  const [key, subqueue] = first;
+  const job = take(subqueue);
+  queues.delete(key);
+  if (("size" in subqueue ? subqueue.size : subqueue.length) > 0) queues.set(key, subqueue);
   return job;
 }
 

@@ -25,8 +25,8 @@ export function newJoinToken(ca: string): JoinToken {
 }
 
 /** Ignores surrounding white space. Throws INVALID_REQUEST, with a message that does not repeat the token. */
-export function parseJoinToken(typed: string): JoinToken {
-  const text = typed.trim();
+export function parseJoinToken(input: string): JoinToken {
+  const text = input.trim();
   const caFingerprint = /^proa1-([0-9a-f]{64})-[0-9a-f]{32}$/.exec(text)?.[1] ?? null;
   if (caFingerprint === null && (text.includes(joinTokenPrefix) || !/^[!-~]{32,1024}$/.test(text))) {
     throw new ProaError("INVALID_REQUEST", "The join token is incomplete or malformed", {

@@ -14,7 +14,7 @@ const rangesPerSearch = 4;
  */
 export class KeyRanges {
   /** How many ranges may be merged now. */
-  private credit = 0;
+  private mergeBudget = 0;
 
   private constructor(private readonly layers: Layer[]) {}
 
@@ -36,10 +36,10 @@ export class KeyRanges {
     return false;
   }
 
-  hasRange(wanted: KeyRange): boolean {
-    if (isEmpty(wanted)) return true; // it names no key
-    const end = wanted.end?.length === 0 ? null : wanted.end;
-    for (let covered = wanted.start; ;) {
+  hasRange(requested: KeyRange): boolean {
+    if (isEmpty(requested)) return true; // it names no key
+    const end = requested.end?.length === 0 ? null : requested.end;
+    for (let covered = requested.start; ;) {
       this.mergeSome();
       const from = covered;
       for (const layer of this.layers) {
@@ -66,11 +66,11 @@ export class KeyRanges {
   private mergeSome(): void {
     const { layers } = this;
     if (layers.length < 2) return;
-    this.credit += (layers.length - 1) * rangesPerSearch;
+    this.mergeBudget += (layers.length - 1) * rangesPerSearch;
     for (let [a, b] = layers; a !== undefined && b !== undefined; [a, b] = layers) {
-      if (a.length + b.length > this.credit) return;
-      this.credit -= a.length + b.length;
-      const both = merged(a, b);
+      if (a.length + b.length > this.mergeBudget) return;
+      this.mergeBudget -= a.length + b.length;
+      const both = mergeLayers(a, b);
       layers.splice(0, 2);
       layers.splice(layers.findLastIndex(({ length }) => length <= both.length) + 1, 0, both);
     }
@@ -94,7 +94,7 @@ function firstEndingAfter(layer: Layer, bytes: Uint8Array, start: number, end: n
   return low;
 }
 
-function merged(a: Layer, b: Layer): Layer {
+function mergeLayers(a: Layer, b: Layer): Layer {
   const layer: KeyRange[] = [];
   let at = 0;
   for (const range of a) {

@@ -21,7 +21,7 @@ export type PasswordCheck =
   | { readonly kind: "busy" | "barred" };
 
 /** The allowance: this many wrong passwords in a burst, and one more after each pause. */
-const wrongMax = 10;
+const failuresMax = 10;
 const pauseMs = 3000;
 /** The pauses after a failed silent check, for its user name and for its whole source. */
 const silentPauseMs = { name: 2000, source: 250 };
@@ -41,14 +41,14 @@ interface Credentials {
   readonly name: string;
   readonly password: string;
   readonly user: User | undefined;
-  readonly memo: string;
+  readonly cacheKey: string;
   /** `memo` with the source. */
   readonly key: string;
 }
 
 /** Credentials, with the requests that wait for their verdict. */
 interface Attempt extends Credentials {
-  readonly firstAskedAt: number;
+  readonly firstRequestedAt: number;
   state: "waiting" | "triedSilently" | "open";
   /** Oldest first. */
   readonly requests: {
@@ -60,7 +60,7 @@ interface Attempt extends Credentials {
 interface Source {
   readonly from: string;
   /** When the source regains its full allowance, unless it sends another wrong password. */
-  freeAt: number;
+  refilledAt: number;
   /** Each running open check reserves one wrong password of the allowance. */
   openChecks: number;
   /** When the next silent check may start. Infinite while one runs. */
@@ -74,21 +74,21 @@ interface Source {
 export class PasswordChecks {
   private readonly key = randomBytes(32);
   /** Right passwords, as digests under a key that only this process has. */
-  private readonly remembered = new Map<string, true>();
+  private readonly accepted = new Map<string, true>();
   /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not slow down its host. */
   private readonly rejected = new Map<string, true>();
   /** The attempts that got no check. A client that retries in time keeps its place ahead of newer guesses. */
-  private readonly refused = new Map<string, { readonly firstAskedAt: number; readonly until: number }>();
+  private readonly throttled = new Map<string, { readonly firstRequestedAt: number; readonly until: number }>();
   private readonly sources = new Map<string, Source>();
   private readonly waitingSources = new Set<Source>();
   private readonly guessedNames: GuessedNames;
   private requests = 0;
   private isTickScheduled = false;
 
-  /** `now` is a monotonic clock in milliseconds, and `later` calls back after a short time. */
+  /** `now` is a monotonic clock in milliseconds, and `schedule` calls back after a short time. */
   constructor(
     private readonly now: () => number,
-    private readonly later: (callback: () => void) => void = (callback) => void setTimeout(callback, tickMs),
+    private readonly schedule: (callback: () => void) => void = (callback) => void setTimeout(callback, tickMs),
   ) {
     this.guessedNames = new GuessedNames(now);
   }
@@ -100,7 +100,7 @@ export class PasswordChecks {
     const key = `${from} ${memo}`;
     if (this.rejected.has(key)) return { kind: "wrong", isSlowed: false };
     const source = this.sourceOf(from);
-    const credentials = { name, password, user, memo, key };
+    const credentials = { name, password, user, cacheKey: memo, key };
     const needsFilter = this.allowance(source) < 1 || this.guessedNames.isActive;
     if (needsFilter && !(await this.passesFilter(source, credentials))) return { kind: "barred" };
     const check = await this.queue(source, credentials);
@@ -118,7 +118,7 @@ export class PasswordChecks {
     const at = guessedNames.reserveLookup(guesses, this.mayWait(source, credentials) ? waitMs : 0);
     if (at === null) return false;
     this.count(source, 1);
-    while (this.now() < at) await new Promise<void>((resolve) => this.later(resolve));
+    while (this.now() < at) await new Promise<void>((resolve) => this.schedule(resolve));
     this.count(source, -1);
     return guessedNames.lookUp(guesses, credentials.key);
   }
@@ -133,20 +133,24 @@ export class PasswordChecks {
 
   private queue(source: Source, credentials: Credentials): Promise<PasswordCheck> {
     const { name, key } = credentials;
-    if (attemptsOfName(source, name) >= attemptsOfNameMax) return Promise.resolve(this.refusal(source));
+    if (attemptsOfName(source, name) >= attemptsOfNameMax) return Promise.resolve(this.rejection(source));
     const now = this.now();
-    const place = this.refused.get(key);
-    const firstAskedAt = place !== undefined && place.until > now ? place.firstAskedAt : now;
-    const attempt = source.attempts.get(key) ?? { ...credentials, firstAskedAt, ...unchecked() };
+    const earlier = this.throttled.get(key);
+    const firstAskedAt = earlier !== undefined && earlier.until > now ? earlier.firstRequestedAt : now;
+    const attempt = source.attempts.get(key) ?? {
+      ...credentials,
+      firstRequestedAt: firstAskedAt,
+      ...initialAttemptState(),
+    };
     const mayWait = this.mayWait(source, credentials);
     if (!mayWait && attempt.state !== "open" && attempt.requests.length > 0)
-      return Promise.resolve(this.refusal(source));
+      return Promise.resolve(this.rejection(source));
     return new Promise((resolve) => {
       source.attempts.set(key, attempt);
       attempt.requests.push({ until: now + waitMs, resolve });
       this.count(source, 1);
       this.startChecks(source);
-      if (!mayWait && attempt.state !== "open") this.answer(source, attempt, this.refusal(source));
+      if (!mayWait && attempt.state !== "open") this.respond(source, attempt, this.rejection(source));
       if (source.attempts.size > 0) this.scheduleTick(source);
     });
   }
@@ -156,34 +160,34 @@ export class PasswordChecks {
       const now = this.now();
       const isOpen = this.allowance(source) >= source.openChecks + 1;
       if (!isOpen && source.silentAt > now) return;
-      const attempt = isOpen ? nextOpen(source) : nextSilent(source, now);
+      const attempt = isOpen ? nextOpenAttempt(source) : nextSilentAttempt(source, now);
       if (attempt === undefined) return;
-      this.refused.delete(attempt.key);
-      if (this.remembered.has(attempt.memo)) this.answer(source, attempt, { kind: "right" });
+      this.throttled.delete(attempt.key);
+      if (this.accepted.has(attempt.cacheKey)) this.respond(source, attempt, { kind: "right" });
       else
-        (isOpen ? this.checkOpenly(source, attempt) : this.checkSilently(source, attempt)).catch((error: unknown) =>
-          this.answer(source, attempt, Promise.reject(error as Error)),
+        (isOpen ? this.runOpenCheck(source, attempt) : this.runSilentCheck(source, attempt)).catch((error: unknown) =>
+          this.respond(source, attempt, Promise.reject(error as Error)),
         );
     }
   }
 
-  private async checkOpenly(source: Source, attempt: Attempt): Promise<void> {
+  private async runOpenCheck(source: Source, attempt: Attempt): Promise<void> {
     attempt.state = "open";
     source.openChecks++;
     const kind = await this.verify(source, attempt).finally(() => source.openChecks--);
     if (kind === "wrong") remember(this.rejected, attempt.key, true);
     // "Busy" counts as a guess too: it reveals that the password is not in the cache.
-    if (kind !== "right") source.freeAt = Math.max(source.freeAt, this.now()) + pauseMs;
-    this.answer(source, attempt, kind === "wrong" ? { kind, isSlowed: this.allowance(source) < 1 } : { kind });
+    if (kind !== "right") source.refilledAt = Math.max(source.refilledAt, this.now()) + pauseMs;
+    this.respond(source, attempt, kind === "wrong" ? { kind, isSlowed: this.allowance(source) < 1 } : { kind });
     this.startChecks(source);
   }
 
-  private async checkSilently(source: Source, attempt: Attempt): Promise<void> {
+  private async runSilentCheck(source: Source, attempt: Attempt): Promise<void> {
     attempt.state = "triedSilently";
     source.silentAt = Infinity;
     const kind = await this.verify(source, attempt).finally(() => (source.silentAt = -Infinity));
     const now = this.now();
-    if (kind === "right") this.answer(source, attempt, { kind });
+    if (kind === "right") this.respond(source, attempt, { kind });
     else {
       source.silentAt = now + silentPauseMs.source;
       for (const [name, at] of source.silentAtOfName) if (at <= now) source.silentAtOfName.delete(name);
@@ -192,19 +196,22 @@ export class PasswordChecks {
     this.startChecks(source);
   }
 
-  private async verify({ from }: Source, { name, password, user, memo }: Attempt): Promise<"right" | "wrong" | "busy"> {
+  private async verify(
+    { from }: Source,
+    { name, password, user, cacheKey }: Attempt,
+  ): Promise<"right" | "wrong" | "busy"> {
     try {
       if (!(await isPassword(password, user?.digest ?? new Uint8Array(0), { from, user: name }))) return "wrong";
     } catch (error) {
       if (error instanceof ProaError && error.code === "OVERLOADED") return "busy";
       throw error;
     }
-    remember(this.remembered, memo, true);
+    remember(this.accepted, cacheKey, true);
     return "right";
   }
 
   /** Answers the first `count` requests of an attempt. The attempt ends with its last request. */
-  private answer(
+  private respond(
     source: Source,
     attempt: Attempt,
     check: PasswordCheck | Promise<PasswordCheck>,
@@ -224,7 +231,7 @@ export class PasswordChecks {
     this.waitingSources.add(source);
     if (this.isTickScheduled) return;
     this.isTickScheduled = true;
-    this.later(() => {
+    this.schedule(() => {
       this.isTickScheduled = false;
       for (const waiting of this.waitingSources) this.tick(waiting);
     });
@@ -235,23 +242,24 @@ export class PasswordChecks {
     this.startChecks(source);
     const now = this.now();
     for (const attempt of source.attempts.values()) {
-      const late = attempt.state === "open" ? 0 : attempt.requests.findLastIndex(({ until }) => until <= now) + 1;
-      if (late === 0) continue;
-      const { state, key, firstAskedAt } = attempt;
-      if (state === "waiting") remember(this.refused, key, { firstAskedAt, until: now + retryMs });
-      this.answer(source, attempt, this.refusal(source), late);
+      const expiredCount =
+        attempt.state === "open" ? 0 : attempt.requests.findLastIndex(({ until }) => until <= now) + 1;
+      if (expiredCount === 0) continue;
+      const { state, key, firstRequestedAt } = attempt;
+      if (state === "waiting") remember(this.throttled, key, { firstRequestedAt, until: now + retryMs });
+      this.respond(source, attempt, this.rejection(source), expiredCount);
     }
     if (source.attempts.size > 0) this.scheduleTick(source);
     else this.waitingSources.delete(source);
   }
 
   /** How many more wrong passwords get a verdict now. */
-  private allowance({ freeAt }: Source): number {
-    return wrongMax - Math.max(0, freeAt - this.now()) / pauseMs;
+  private allowance({ refilledAt }: Source): number {
+    return failuresMax - Math.max(0, refilledAt - this.now()) / pauseMs;
   }
 
-  private refusal(source: Source): PasswordCheck {
-    return { kind: this.allowance(source) < wrongMax / 2 ? "barred" : "busy" };
+  private rejection(source: Source): PasswordCheck {
+    return { kind: this.allowance(source) < failuresMax / 2 ? "barred" : "busy" };
   }
 
   private sourceOf(from: string): Source {
@@ -261,7 +269,7 @@ export class PasswordChecks {
     const never = -Infinity;
     source = {
       from,
-      freeAt: never,
+      refilledAt: never,
       openChecks: 0,
       silentAt: never,
       silentAtOfName: new Map(),
@@ -275,8 +283,8 @@ export class PasswordChecks {
   /** Evicts idle sources that have their full allowance, and then the oldest sources if the table is still full. */
   private forgetSources(): void {
     const now = this.now();
-    for (const [from, { freeAt, requests }] of this.sources)
-      if (requests === 0 && freeAt <= now) this.sources.delete(from);
+    for (const [from, { refilledAt, requests }] of this.sources)
+      if (requests === 0 && refilledAt <= now) this.sources.delete(from);
     for (const from of this.sources.keys()) {
       if (this.sources.size < sourcesMax) break;
       this.sources.delete(from);
@@ -284,7 +292,7 @@ export class PasswordChecks {
   }
 }
 
-const unchecked = (): Pick<Attempt, "state" | "requests"> => ({ state: "waiting", requests: [] });
+const initialAttemptState = (): Pick<Attempt, "state" | "requests"> => ({ state: "waiting", requests: [] });
 
 function attemptsOfName({ attempts }: Source, name: string): number {
   let count = 0;
@@ -293,18 +301,18 @@ function attemptsOfName({ attempts }: Source, name: string): number {
 }
 
 /** In order of arrival, which does not depend on silent checks, and so does not reveal which names exist. */
-function nextOpen({ attempts }: Source): Attempt | undefined {
+function nextOpenAttempt({ attempts }: Source): Attempt | undefined {
   for (const attempt of attempts.values()) if (attempt.state !== "open") return attempt;
   return undefined;
 }
 
 /** An unknown name needs no silent check, so guessing at random names delays no user. */
-function nextSilent({ attempts, silentAtOfName }: Source, now: number): Attempt | undefined {
+function nextSilentAttempt({ attempts, silentAtOfName }: Source, now: number): Attempt | undefined {
   let oldest: Attempt | undefined;
   for (const attempt of attempts.values()) {
-    const { state, user, name, firstAskedAt } = attempt;
+    const { state, user, name, firstRequestedAt } = attempt;
     const isDue = state === "waiting" && user !== undefined && (silentAtOfName.get(name) ?? now) <= now;
-    if (isDue && firstAskedAt < (oldest?.firstAskedAt ?? Infinity)) oldest = attempt;
+    if (isDue && firstRequestedAt < (oldest?.firstRequestedAt ?? Infinity)) oldest = attempt;
   }
   return oldest;
 }

@@ -20,7 +20,7 @@ export interface Cost {
 export const passwordLengthMax = 1024;
 
 /** Takes about 60 ms and 32 MiB. */
-const usualCost: Cost = { log2N: 15, r: 8, p: 1 };
+const defaultCost: Cost = { log2N: 15, r: 8, p: 1 };
 const unknownRequester: Requester = { from: "", user: null };
 const version = 1;
 const headBytes = 4;
@@ -30,7 +30,11 @@ const hashBytes = 32;
 const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
 
 /** The stored form of a password. Each digest is verified at the cost with which it was created. */
-export async function digestOf(password: string, cost = usualCost, requester = unknownRequester): Promise<Uint8Array> {
+export async function digestOf(
+  password: string,
+  cost = defaultCost,
+  requester = unknownRequester,
+): Promise<Uint8Array> {
   const salt = randomBytes(saltBytes);
   const hash = await queueHash(requester, () => hashOf(password, salt, cost));
   return new Uint8Array(Buffer.concat([Uint8Array.of(version, cost.log2N, cost.r, cost.p), salt, hash]));
@@ -47,21 +51,21 @@ async function matches(password: string, digest: Uint8Array): Promise<boolean> {
   if (password.length > passwordLengthMax) return matches("", new Uint8Array(0));
   const [found, log2N = 0, r = 0, p = 0] = digest;
   // Older builds stored any parameters. A digest with invalid or excessive ones matches no password.
-  const isAffordable = log2N >= 1 && log2N <= usualCost.log2N && r === usualCost.r && p === usualCost.p;
-  const isKnown = found === version && digest.length === headBytes + saltBytes + hashBytes && isAffordable;
+  const isCostAllowed = log2N >= 1 && log2N <= defaultCost.log2N && r === defaultCost.r && p === defaultCost.p;
+  const isKnown = found === version && digest.length === headBytes + saltBytes + hashBytes && isCostAllowed;
   const salt = isKnown ? digest.subarray(headBytes, headBytes + saltBytes) : new Uint8Array(saltBytes);
-  const hash = await hashOf(password, salt, isKnown ? { log2N, r, p } : usualCost);
+  const hash = await hashOf(password, salt, isKnown ? { log2N, r, p } : defaultCost);
   return isKnown && timingSafeEqual(hash, digest.subarray(headBytes + saltBytes));
 }
 
 /** Whether `digest` has the format and the cost that {@link digestOf} produces by default. */
 export function isStandardDigest(digest: Uint8Array): boolean {
-  const head = [version, usualCost.log2N, usualCost.r, usualCost.p];
+  const head = [version, defaultCost.log2N, defaultCost.r, defaultCost.p];
   return digest.length === headBytes + saltBytes + hashBytes && head.every((byte, at) => digest[at] === byte);
 }
 
 function hashOf(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Promise<Uint8Array> {
-  const options = { N: 2 ** log2N, r, p, maxmem: 256 * 2 ** usualCost.log2N * r };
+  const options = { N: 2 ** log2N, r, p, maxmem: 256 * 2 ** defaultCost.log2N * r };
   return new Promise((resolve, reject) => {
     // Different systems encode the same characters as different code points.
     scrypt(password.normalize("NFKC"), salt, hashBytes, options, (error, hash) => {

@@ -2,18 +2,18 @@
 import { unreachable } from "../lib/assert.ts";
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { checksumOfWritten, type PartChecksum } from "../lib/joined_checksum.ts";
+import { checksumOfWritten, type PartChecksum } from "../lib/combined_checksum.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
 import type { Steps } from "../lib/steps.ts";
 import {
   readName,
-  readShort,
+  readShortBytes,
   type RoleChange,
   type RulesChange,
-  type RulesProblem,
+  type RulesRejection,
   type UserChange,
   writeName,
-  writeShort,
+  writeShortBytes,
 } from "../wire/mod.ts";
 import { Role } from "./role.ts";
 
@@ -44,7 +44,7 @@ interface StoredUser {
 }
 
 /** A set of user names. */
-type Names = SortedMap<string, string>;
+type UserNames = SortedMap<string, string>;
 
 export interface PolicyState {
   readonly enabled: boolean;
@@ -53,13 +53,13 @@ export interface PolicyState {
   readonly users: SortedMap<string, StoredUser>;
   readonly roles: SortedMap<string, Role>;
   /** The users of each role. Derived from `users`. */
-  readonly holders: SortedMap<string, Names>;
+  readonly holders: SortedMap<string, UserNames>;
 }
 
 /** The cost of a change, without the user's list of roles, which it copies. */
 const changeCost = 8;
 
-const noNames: Names = SortedMap.of();
+const noNames: UserNames = SortedMap.of();
 
 export function policyStateOf(
   { enabled, secret }: Pick<PolicyState, "enabled" | "secret">,
@@ -83,7 +83,11 @@ export function hasRoot(state: PolicyState): boolean {
 }
 
 /** The state after one change, or the reason why the change is invalid. `revision` is that of the new policy. */
-export function* changed(state: PolicyState, change: RulesChange, revision: number): Steps<PolicyState | RulesProblem> {
+export function* applyChange(
+  state: PolicyState,
+  change: RulesChange,
+  revision: number,
+): Steps<PolicyState | RulesRejection> {
   yield changeCost;
   switch (change.kind) {
     case "enable":
@@ -96,18 +100,22 @@ export function* changed(state: PolicyState, change: RulesChange, revision: numb
     case "deleteUser":
     case "giveRole":
     case "takeRole":
-      return yield* changedUser(state, change, revision);
+      return yield* applyUserChange(state, change, revision);
     case "addRole":
     case "deleteRole":
     case "allow":
     case "forbid":
-      return yield* changedRole(state, change);
+      return yield* applyRoleChange(state, change);
     default:
       return unreachable(change);
   }
 }
 
-function* changedUser(state: PolicyState, change: UserChange, revision: number): Steps<PolicyState | RulesProblem> {
+function* applyUserChange(
+  state: PolicyState,
+  change: UserChange,
+  revision: number,
+): Steps<PolicyState | RulesRejection> {
   const { name } = change;
   const user = state.users.get(name)?.user;
   if (change.kind === "addUser") {
@@ -147,7 +155,7 @@ function* changedUser(state: PolicyState, change: UserChange, revision: number):
   }
 }
 
-function* changedRole(state: PolicyState, change: RoleChange): Steps<PolicyState | RulesProblem> {
+function* applyRoleChange(state: PolicyState, change: RoleChange): Steps<PolicyState | RulesRejection> {
   const { name } = change;
   if (name === rootRole) return { reason: "rootRole", name };
   const role = state.roles.get(name);
@@ -175,7 +183,7 @@ function* withoutRoleAnywhere(state: PolicyState, role: string): Steps<PolicySta
   return after;
 }
 
-function holdersOf({ holders }: PolicyState, role: string): Names {
+function holdersOf({ holders }: PolicyState, role: string): UserNames {
   return holders.get(role) ?? noNames;
 }
 
@@ -193,7 +201,7 @@ function stored(user: User): StoredUser {
 
 export function writeUser(writer: ByteWriter, { name, digest, since, roles }: User): void {
   writeName(writer, name);
-  writeShort(writer, digest);
+  writeShortBytes(writer, digest);
   writer.u53(since);
   writer.u16(roles.length);
   for (const role of roles) writeName(writer, role);
@@ -201,6 +209,6 @@ export function writeUser(writer: ByteWriter, { name, digest, since, roles }: Us
 
 /** The inverse of {@link writeUser}. Throws {@link CorruptError}. */
 export function readUser(reader: ByteReader): User {
-  const user = { name: readName(reader), digest: readShort(reader), since: reader.u53() };
+  const user = { name: readName(reader), digest: readShortBytes(reader), since: reader.u53() };
   return { ...user, roles: Array.from({ length: reader.u16() }, () => readName(reader)) };
 }

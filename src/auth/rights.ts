@@ -2,11 +2,11 @@
 import type { KeyRange, Right } from "../wire/mod.ts";
 import { KeyRanges } from "./key_ranges.ts";
 
-const everything: KeyRange = { start: new Uint8Array(0), end: null };
+const allKeys: KeyRange = { start: new Uint8Array(0), end: null };
 
 export class Rights {
   /** The permissions of the role root. */
-  static readonly all = new Rights([{ ...everything, access: "readwrite", space: "" }], true);
+  static readonly all = new Rights([{ ...allKeys, access: "readwrite", space: "" }], true);
 
   /** The permissions of a user without a role. */
   static readonly none = new Rights([]);
@@ -32,8 +32,8 @@ export class Rights {
         ? this.readable
         : KeyRanges.of(granted.filter(({ access }) => access !== "read"));
     }
-    this.mayReadAll = this.readable.hasRange(everything);
-    this.mayWriteAll = this.writable.hasRange(everything);
+    this.mayReadAll = this.readable.hasRange(allKeys);
+    this.mayWriteAll = this.writable.hasRange(allKeys);
   }
 
   /** The key is `bytes` from `start` up to `end`. */

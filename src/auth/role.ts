@@ -1,7 +1,7 @@
 /** A role and its permissions. It is immutable, so policies share it together with its checksum and its indexes. */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { checksumOfWritten, joinChecksums, type PartChecksum } from "../lib/joined_checksum.ts";
+import { checksumOfWritten, combineChecksums, type PartChecksum } from "../lib/combined_checksum.ts";
 import { compareBytes } from "../lib/key_order.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
 import { readName, readRight, type Right, writeName, writeRight } from "../wire/mod.ts";
@@ -16,8 +16,8 @@ interface Grant extends PartChecksum {
 type Grants = SortedMap<Right, Grant>;
 
 export class Role {
-  private listed: readonly Right[] | undefined;
-  private joined: PartChecksum | undefined;
+  private cachedRights: readonly Right[] | undefined;
+  private cachedChecksum: PartChecksum | undefined;
   private bySpace: ReadonlyMap<string, readonly Right[]> | undefined;
   private indexes: Map<string, Rights> | undefined;
 
@@ -37,7 +37,7 @@ export class Role {
 
   /** Sorted by space and range. */
   get rights(): readonly Right[] {
-    return (this.listed ??= Array.from(this.grants.values(), ({ right }) => right));
+    return (this.cachedRights ??= Array.from(this.grants.values(), ({ right }) => right));
   }
 
   /** Adds a permission, or replaces the permission on exactly the same range. */
@@ -77,7 +77,7 @@ export class Role {
 
   /** The checksum of what {@link write} appends. */
   get checksum(): PartChecksum {
-    return (this.joined ??= joinChecksums(
+    return (this.cachedChecksum ??= combineChecksums(
       checksumOfWritten((writer) => this.writeHead(writer)),
       [...this.grants.values()],
     ));

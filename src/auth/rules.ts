@@ -5,11 +5,11 @@
 import type { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { checksumOfWritten, joinChecksums, type PartChecksum } from "../lib/joined_checksum.ts";
+import { checksumOfWritten, combineChecksums, type PartChecksum } from "../lib/combined_checksum.ts";
 import { runToEnd, type Steps } from "../lib/steps.ts";
-import { readShort, type Right, type RulesChange, type RulesProblem, writeShort } from "../wire/mod.ts";
+import { readShortBytes, type Right, type RulesChange, type RulesRejection, writeShortBytes } from "../wire/mod.ts";
 import {
-  changed,
+  applyChange,
   hasRoot,
   type PolicyState,
   policyStateOf,
@@ -44,7 +44,7 @@ export class Rules {
   readonly users: ReadonlyMap<string, User>;
   /** The permissions of each role, sorted by its name. */
   readonly roles: ReadonlyMap<string, readonly Right[]>;
-  private joined: PartChecksum | undefined;
+  private cachedChecksum: PartChecksum | undefined;
 
   private constructor(
     /** Increases by one with each change. */
@@ -89,16 +89,16 @@ export class Rules {
   }
 
   /** The policy after all `changes`, or the reason why one change is invalid. Changes apply atomically. */
-  after(changes: Iterable<RulesChange>): Rules | RulesProblem {
+  after(changes: Iterable<RulesChange>): Rules | RulesRejection {
     return runToEnd(this.afterInSteps(changes));
   }
 
   /** Like {@link after}, for a caller that pauses between steps. */
-  *afterInSteps(changes: Iterable<RulesChange>): Steps<Rules | RulesProblem> {
+  *afterInSteps(changes: Iterable<RulesChange>): Steps<Rules | RulesRejection> {
     const revision = this.revision + 1;
     let { state } = this;
     for (const change of changes) {
-      const next = yield* changed(state, change, revision);
+      const next = yield* applyChange(state, change, revision);
       if ("reason" in next) return next;
       state = next;
     }
@@ -131,14 +131,14 @@ export class Rules {
   private writeHead(writer: ByteWriter): void {
     writer.u53(this.revision);
     writer.u8(this.enabled ? 1 : 0);
-    writeShort(writer, this.secret);
+    writeShortBytes(writer, this.secret);
     writer.u32(this.users.size);
   }
 
   /** The checksum and length of the encoding. Computed from those of the users and roles, without encoding them. */
   get checksum(): PartChecksum {
     const { users, roles } = this.state;
-    return (this.joined ??= joinChecksums(
+    return (this.cachedChecksum ??= combineChecksums(
       checksumOfWritten((writer) => this.writeHead(writer)),
       [
         ...Array.from(users.values(), ({ checksum }) => checksum),
@@ -151,7 +151,7 @@ export class Rules {
   /** The inverse of {@link encode}. Throws {@link CorruptError}. */
   static decode(reader: ByteReader): Rules {
     const revision = reader.u53();
-    const head = { enabled: reader.u8() === 1, secret: readShort(reader) };
+    const head = { enabled: reader.u8() === 1, secret: readShortBytes(reader) };
     const users: User[] = [];
     for (let left = reader.u32(); left > 0; left--) users.push(readUser(reader));
     const roles: Role[] = [];

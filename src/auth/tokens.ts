@@ -28,7 +28,7 @@ export interface Claims {
  * The signing key: the policy's secret, bound to one cluster, because a cluster restored from a snapshot has the same
  * secret.
  */
-export interface Seal {
+export interface SigningKey {
   readonly secret: Uint8Array;
   readonly clusterId: string;
 }
@@ -36,7 +36,7 @@ export interface Seal {
 const kinds = { user: 1, node: 2, forwarded: 3 } as const;
 const kindOf = [null, "user", "node", "forwarded"] as const;
 
-export function writeToken(claims: Claims, seal: Seal): string {
+export function writeToken(claims: Claims, signingKey: SigningKey): string {
   const writer = new ByteWriter(64);
   writer.u8(kinds[claims.kind]);
   writer.u53(claims.expiresAt);
@@ -44,16 +44,17 @@ export function writeToken(claims: Claims, seal: Seal): string {
   writeName(writer, claims.name);
   if (claims.idleMs !== undefined) writer.u53(claims.idleMs);
   const bytes = writer.take();
-  return `${Buffer.from(bytes).toString("base64url")}.${Buffer.from(signatureOf(bytes, seal)).toString("base64url")}`;
+  return `${Buffer.from(bytes).toString("base64url")}.${Buffer.from(signatureOf(bytes, signingKey)).toString("base64url")}`;
 }
 
 /** The claims of `token`; null if it was not signed with this secret. The caller must check the expiry. */
-export function readToken(token: string, seal: Seal): Claims | null {
+export function readToken(token: string, signingKey: SigningKey): Claims | null {
   const [claims = "", signature = ""] = token.split(".");
   const bytes = new Uint8Array(Buffer.from(claims, "base64url"));
-  const given = new Uint8Array(Buffer.from(signature, "base64url"));
-  const expected = signatureOf(bytes, seal);
-  if (seal.secret.length === 0 || given.length !== expected.length || !timingSafeEqual(given, expected)) return null;
+  const actual = new Uint8Array(Buffer.from(signature, "base64url"));
+  const expected = signatureOf(bytes, signingKey);
+  if (signingKey.secret.length === 0 || actual.length !== expected.length || !timingSafeEqual(actual, expected))
+    return null;
   try {
     const reader = new ByteReader(bytes);
     const kind = kindOf[reader.u8()] ?? null;
@@ -72,6 +73,6 @@ export function readToken(token: string, seal: Seal): Claims | null {
   }
 }
 
-function signatureOf(claims: Uint8Array, { secret, clusterId }: Seal): Uint8Array {
+function signatureOf(claims: Uint8Array, { secret, clusterId }: SigningKey): Uint8Array {
   return createHmac("sha256", secret).update(`proa token ${clusterId}\n`).update(claims).digest();
 }

@@ -86,8 +86,8 @@ function unknownField(name: string, known: readonly string[], what: string): Err
   const start = name.replaceAll("_", "").toLowerCase();
   const similar =
     known.find((each) => each.toLowerCase().startsWith(start)) ?? (name.length > 3 ? nearest(name, known) : null);
-  const advice = similar === null ? `expected ${known.join(", ")}` : `did you mean ${similar}?`;
-  return invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${advice}`);
+  const hint = similar === null ? `expected ${known.join(", ")}` : `did you mean ${similar}?`;
+  return invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);
 }
 
 /** Unlike `typeof`, distinguishes null, arrays, promises and other built-in classes from plain objects. */

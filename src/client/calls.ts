@@ -61,7 +61,7 @@ export type Condition =
  * Lease options of a put. The key is deleted when its lease ends. A put without either option detaches the key from its
  * previous lease.
  */
-export interface Hanging {
+export interface LeaseOptions {
   /** The id of an existing lease. The call rejects with `LEASE_NOT_FOUND` if the lease does not exist. */
   readonly lease?: number | undefined;
   /**
@@ -72,7 +72,7 @@ export interface Hanging {
 }
 
 /** A write that took effect. */
-export interface Written {
+export interface WriteResult {
   readonly ok: true;
   /** The store's revision after the write. For a put, this is also the key's `modRevision`. */
   readonly revision: number;
@@ -81,7 +81,7 @@ export interface Written {
 }
 
 /** A successful delete, even if no key matched. */
-export interface Deleted extends Written {
+export interface DeleteResult extends WriteResult {
   /** The number of deleted keys. */
   readonly deleted: number;
 }

@@ -2,27 +2,27 @@
  * The client library's main class. It finds the leader, reconnects, and retries calls by the rules of retry.ts.
  */
 import { ProaError } from "../lib/errors.ts";
-import { isSpaceName, spaceNameProblem } from "../lib/space_name.ts";
+import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
-import { leaseError, readGranted } from "../wire/mod.ts";
+import { leaseError, readGrantedLease } from "../wire/mod.ts";
 import type { CommandResult, KeyRange, PutCommand } from "../wire/mod.ts";
 import type {
   CallOptions,
   Condition,
   ConditionFailed,
   ConnectOptions,
-  Deleted,
-  Hanging,
+  DeleteResult,
+  LeaseOptions,
   HistoryOptions,
   RangeOptions,
   ReadOptions,
   TlsFiles,
   WatchOptions,
   WatchSelection,
-  Written,
+  WriteResult,
 } from "./calls.ts";
 import { authorizationOf } from "./credentials.ts";
-import { defaultEndpoints, isNamedSecure, readClientEndpoint } from "./endpoints.ts";
+import { defaultEndpoints, hasSecureScheme, readClientEndpoint } from "./endpoints.ts";
 import { bytesOf } from "./keys/key_value.ts";
 import type { Bytes, KeyValue } from "./keys/key_value.ts";
 import {
@@ -39,7 +39,7 @@ import type { Selection } from "./keys/selection.ts";
 import { txnOperation } from "./keys/txn.ts";
 import type { Txn, TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
-import { takeLock } from "./leases/lock.ts";
+import { acquireLock } from "./leases/lock.ts";
 import type { Lock, LockOptions } from "./leases/lock.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
@@ -48,7 +48,7 @@ import { Router } from "./rpc/router.ts";
 import type { ClientClock } from "./rpc/router.ts";
 import { processSecurity } from "./security.ts";
 import type { Security } from "./security.ts";
-import { stateThenChanges } from "./watch/initial_state.ts";
+import { watchWithInitialState } from "./watch/initial_state.ts";
 import { watchRange } from "./watch/watch.ts";
 import type { WatchedRevision } from "./watch/watch.ts";
 import { checkFields, shapes, wrongType } from "./arguments.ts";
@@ -59,7 +59,7 @@ import { type Update, View } from "./views/view.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
-const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
+const emptyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /**
  * A connection to a cluster. Any number of calls may be in flight, and calls made in the same tick are batched.
@@ -81,37 +81,47 @@ export class Client {
     checkFields(options, shapes.connect, "connect options");
     if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
-    const places = endpoints.map((text) => endpointOf(text));
-    if (places.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
+    const addresses = endpoints.map((text) => endpointOf(text));
+    if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
     this.lease = new ClientLeases({ client: this, clock, closing: this.closing.signal });
     const { credentials } = options;
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
     const security = securityFor(endpoints, options.tls);
-    this.router = new Router({ endpoints: places, clock, security, authorization, space: checkedSpace(options.space) });
+    this.router = new Router({
+      endpoints: addresses,
+      clock,
+      security,
+      authorization,
+      space: checkedSpace(options.space),
+    });
     this.pipeline = new Pipeline({ router: this.router, clock, repeatUnknown });
     this.updater = new Updater(this, clock, this.timeoutMs);
     this.root = new View({ store: this, updater: this.updater }, "", textCodec);
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
-  put(key: Bytes, value: Bytes, options?: CallOptions & Hanging): Promise<Written>;
-  put(key: Bytes, value: Bytes, options: CallOptions & Hanging & Condition): Promise<Written | ConditionFailed>;
+  put(key: Bytes, value: Bytes, options?: CallOptions & LeaseOptions): Promise<WriteResult>;
+  put(
+    key: Bytes,
+    value: Bytes,
+    options: CallOptions & LeaseOptions & Condition,
+  ): Promise<WriteResult | ConditionFailed>;
   async put(
     key: Bytes,
     value: Bytes,
-    options: CallOptions & Hanging & Partial<Condition> = {},
-  ): Promise<Written | ConditionFailed> {
+    options: CallOptions & LeaseOptions & Partial<Condition> = {},
+  ): Promise<WriteResult | ConditionFailed> {
     checkFields(options, shapes.put, "put options");
     const ifRevision = revisionOf(options);
-    const command = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision, ...hangingOf(options) };
+    const command = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision, ...leaseFieldsOf(options) };
     const result = await this.run(putOperation(command), options);
     const missing = leaseError("put", result);
     if (missing !== null) throw outcomeError(missing);
-    const failed = conditional(result);
+    const failed = conditionFailureOf(result);
     if (failed !== null) return failed;
-    const granted = options.ttlMs === undefined ? {} : { lease: readGranted(result).id };
+    const granted = options.ttlMs === undefined ? {} : { lease: readGrantedLease(result).id };
     return { ok: true, revision: result.revision, ...granted };
   }
 
@@ -123,22 +133,22 @@ export class Client {
   }
 
   /** Deletes a key. If the key does not exist, nothing changes and `deleted` is 0. */
-  delete(key: Bytes, options?: CallOptions): Promise<Deleted>;
-  delete(key: Bytes, options: CallOptions & { readonly ifRevision: number }): Promise<Deleted | ConditionFailed>;
+  delete(key: Bytes, options?: CallOptions): Promise<DeleteResult>;
+  delete(key: Bytes, options: CallOptions & { readonly ifRevision: number }): Promise<DeleteResult | ConditionFailed>;
   async delete(
     key: Bytes,
     options: CallOptions & { readonly ifRevision?: number } = {},
-  ): Promise<Deleted | ConditionFailed> {
+  ): Promise<DeleteResult | ConditionFailed> {
     checkFields(options, shapes.delete, "delete options");
     const ifRevision = revisionOf(options);
     const result = await this.run(deleteOperation({ key: bytesOf(key), ifRevision }), options);
-    return conditional(result) ?? deletion(result);
+    return conditionFailureOf(result) ?? deleteResultOf(result);
   }
 
   /** Deletes all keys of a range in one revision. */
-  async deleteRange(selection: Selection, options: CallOptions = {}): Promise<Deleted> {
+  async deleteRange(selection: Selection, options: CallOptions = {}): Promise<DeleteResult> {
     checkFields(options, shapes.call, "deleteRange options");
-    return deletion(await this.run(deleteRangeOperation(rangeToDelete(selection)), options));
+    return deleteResultOf(await this.run(deleteRangeOperation(rangeToDelete(selection)), options));
   }
 
   /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
@@ -199,8 +209,14 @@ export class Client {
         const query = { ...page, limit: null, keysOnly: false, revision };
         return this.run(rangeOperation(query, "linearizable"), { signal });
       };
-      const state = only === "delete" ? noKeys : range; // existing keys are reported as puts
-      return stateThenChanges({ range: state, read, changes: (next) => changes(Promise.resolve(next)), signal, clock });
+      const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts
+      return watchWithInitialState({
+        range: state,
+        read,
+        changes: (next) => changes(Promise.resolve(next)),
+        signal,
+        clock,
+      });
     }
     const begin = from === null ? this.revision(options).then((revision) => revision + 1) : Promise.resolve(from);
     begin.catch(() => undefined); // the error is thrown when the first change is read
@@ -213,7 +229,7 @@ export class Client {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     checkFields(options, shapes.lock, "lock options");
-    return takeLock(name, options, {
+    return acquireLock(name, options, {
       client: this,
       clock: this.clock,
       closing: this.closing.signal,
@@ -251,7 +267,7 @@ export class Client {
 
   /** Returns the store's current revision, by a linearizable read. */
   async revision({ timeoutMs, signal }: CallOptions = {}): Promise<number> {
-    return (await this.range(noKeys, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
+    return (await this.range(emptyRange, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
   }
 
   /** Closes the connection and rejects every call in flight. */
@@ -285,18 +301,18 @@ function revisionOf({
   throw invalidCall(`Cannot write: ifRevision is ${ifRevision}, not a revision`);
 }
 
-function hangingOf({ lease, ttlMs }: Hanging): Pick<PutCommand, "lease" | "ttlMs"> {
+function leaseFieldsOf({ lease, ttlMs }: LeaseOptions): Pick<PutCommand, "lease" | "ttlMs"> {
   if (lease === undefined) return ttlMs === undefined ? {} : { ttlMs };
   if (ttlMs !== undefined) throw invalidCall("Cannot put: lease and ttlMs are mutually exclusive");
   if (Number.isSafeInteger(lease) && lease > 0) return { lease };
   throw invalidCall(`Cannot put: lease is ${lease}, not the id of a lease`);
 }
 
-function conditional({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
+function conditionFailureOf({ status, revision, modRevision }: CommandResult): ConditionFailed | null {
   return status === "ok" ? null : { ok: false, revision, modRevision };
 }
 
-function deletion({ revision, changed }: CommandResult): Deleted {
+function deleteResultOf({ revision, changed }: CommandResult): DeleteResult {
   return { ok: true, revision, deleted: changed };
 }
 
@@ -314,7 +330,7 @@ function checkedLimit(limit: number | undefined): number | null {
 
 function checkedSpace(space: string | undefined): string | null {
   if (space === undefined || isSpaceName(space)) return space ?? null;
-  throw invalidCall(`Cannot connect to the space ${JSON.stringify(space)}: ${spaceNameProblem(space)}`);
+  throw invalidCall(`Cannot connect to the space ${JSON.stringify(space)}: ${spaceNameError(space)}`);
 }
 
 function checkedTimeout(timeoutMs: number): number {
@@ -324,10 +340,10 @@ function checkedTimeout(timeoutMs: number): number {
 
 /** Throws a `NotAppliedError` if a TLS file is unreadable, or if the endpoints mix plain HTTP and TLS. */
 function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): Security {
-  const said = new Set(endpoints.flatMap((text) => isNamedSecure(text) ?? []));
-  if (said.size > 1 || (said.has(false) && tls !== undefined))
+  const schemes = new Set(endpoints.flatMap((text) => hasSecureScheme(text) ?? []));
+  if (schemes.size > 1 || (schemes.has(false) && tls !== undefined))
     throw invalidCall("Cannot connect: the endpoints mix http:// and TLS");
-  if (tls === undefined && !said.has(true)) return processSecurity();
+  if (tls === undefined && !schemes.has(true)) return processSecurity();
   try {
     const files = new ClientFiles({ ca: tls?.ca ?? null, cert: tls?.cert ?? null, key: tls?.key ?? null });
     files.materialFor();
@@ -339,8 +355,8 @@ function securityFor(endpoints: readonly string[], tls: TlsFiles | undefined): S
 
 function endpointOf(text: string): string {
   if (typeof text !== "string") throw wrongType("endpoint", "a string", text);
-  const reading = readClientEndpoint(text);
-  if (reading.ok) return reading.endpoint;
-  const more = reading.reason === null ? "" : `: ${reading.reason}`;
-  throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${more}`);
+  const result = readClientEndpoint(text);
+  if (result.ok) return result.endpoint;
+  const detail = result.reason === null ? "" : `: ${result.reason}`;
+  throw invalidCall(`Cannot connect: the endpoint ${JSON.stringify(text)} is not host:port${detail}`);
 }

@@ -4,7 +4,7 @@ import { isAbsolute, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { errorCode } from "../lib/system_errors.ts";
-import { isNamedSecure, readClientEndpoint } from "./endpoints.ts";
+import { hasSecureScheme, readClientEndpoint } from "./endpoints.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -39,9 +39,9 @@ export function withContext(
   if (context === null) return given;
   const saved = contextNamed(all, context);
   if (requested === null && !isSameCluster(given, saved)) return given;
-  const isSecure = saved.endpoints.some((endpoint) => isNamedSecure(endpoint) === true);
+  const isSecure = saved.endpoints.some((endpoint) => hasSecureScheme(endpoint) === true);
   const withScheme = (endpoint: string): string =>
-    isSecure && isNamedSecure(endpoint) === null ? `https://${endpoint}` : endpoint;
+    isSecure && hasSecureScheme(endpoint) === null ? `https://${endpoint}` : endpoint;
   const user = given.user ?? (given.token === undefined ? saved.user : undefined);
   return {
     context,
@@ -60,12 +60,12 @@ export function withContext(
 function isSameCluster({ endpoints, ca, cert }: ConnectionSettings, saved: SavedContext): boolean {
   const known = saved.endpoints.map(addressOf);
   const isPinned = saved.ca !== undefined && ca === undefined && cert === undefined;
-  return (endpoints ?? []).every((each) => known.includes(addressOf(each)) || (isPinned && isNamedSecure(each)));
+  return (endpoints ?? []).every((each) => known.includes(addressOf(each)) || (isPinned && hasSecureScheme(each)));
 }
 
 function addressOf(endpoint: string): string {
-  const reading = readClientEndpoint(endpoint);
-  return reading.ok ? reading.endpoint : endpoint;
+  const result = readClientEndpoint(endpoint);
+  return result.ok ? result.endpoint : endpoint;
 }
 
 /** The password and token in the environment, and `user`, which may be `name:password`. */
@@ -105,9 +105,9 @@ export function readContexts(env: Variables): Contexts {
   } catch (error) {
     throw invalid(errorCode(error) ?? String(error));
   }
-  const reading = readJson(bytes);
-  if (!reading.ok) throw invalid(reading.reason);
-  const { version, current = null, contexts } = isRecord(reading.value) ? reading.value : {};
+  const result = readJson(bytes);
+  if (!result.ok) throw invalid(result.reason);
+  const { version, current = null, contexts } = isRecord(result.value) ? result.value : {};
   if (version !== contextsVersion) throw invalid(`expected "version": ${contextsVersion}`);
   if (!isRecord(contexts)) throw invalid('"contexts" must be an object');
   if (current !== null && typeof current !== "string") throw invalid('"current" must be a name or null');

@@ -14,15 +14,15 @@ export function authorizationOf(credentials: Credentials): string {
   return `Basic ${btoa(String.fromCharCode(...bytes))}`;
 }
 
-let ofProcess: string | null = null;
+let defaultAuthorization: string | null = null;
 
 /** Sets the default `Authorization` header for requests of this process; null sends none. Nodes set it per request. */
 export function setProcessAuthorization(authorization: string | null): void {
-  ofProcess = authorization;
+  defaultAuthorization = authorization;
 }
 
 export function processAuthorization(): string | null {
-  return ofProcess;
+  return defaultAuthorization;
 }
 
 /** The `Authorization` header, or no header for null. */

@@ -7,27 +7,27 @@ import type { ProaError } from "../lib/errors.ts";
 import { backoffMs, pause } from "./retry.ts";
 
 /** Why an endpoint did not serve a request. */
-export interface Setback {
+export interface EndpointFailure {
   readonly reason: string;
   /** The connection was refused, or the host is unknown. */
-  readonly isAbsent?: boolean;
+  readonly isDown?: boolean;
   /** The error that explains the failure, if the node or its certificate gave one. */
-  readonly refusal?: ProaError | undefined;
+  readonly rejection?: ProaError | undefined;
   /** A retry would fail in the same way. */
   readonly isPermanent?: boolean;
 }
 
 export interface Search<T> {
   /** The time limit for one endpoint in the first round. It doubles with each round. */
-  readonly shareMs: number;
+  readonly attemptMs: number;
   /** Tries the endpoints once; null if none served. */
-  round(shareMs: number): Promise<T | null>;
+  round(attemptMs: number): Promise<T | null>;
   /** How long the search may continue after `rounds` failed rounds; 0 ends it. */
   remainingMs(rounds: number): number;
 }
 
 export class Discovery {
-  readonly setbacks = new Map<string, Setback>();
+  readonly failures = new Map<string, EndpointFailure>();
   private latencyMs: number | null = null;
 
   constructor(
@@ -38,7 +38,7 @@ export class Discovery {
   /** The result of the first successful round; null if the search ended without one. */
   async search<T>(search: Search<T>): Promise<T | null> {
     for (let rounds = 1; ; rounds++) {
-      const found = await search.round(search.shareMs * 2 ** (rounds - 1));
+      const found = await search.round(search.attemptMs * 2 ** (rounds - 1));
       if (found !== null) return found;
       const remainingMs = search.remainingMs(rounds);
       if (remainingMs > 0) await pause(this.clock, Math.min(backoffMs(rounds), remainingMs));
@@ -57,20 +57,20 @@ export class Discovery {
   }
 
   /** Whether every configured endpoint is absent or rejects this client permanently. */
-  get isHopeless(): boolean {
+  get allFailedPermanently(): boolean {
     return this.endpoints.every((endpoint) => {
-      const setback = this.setbacks.get(endpoint);
-      return setback?.isAbsent === true || setback?.isPermanent === true;
+      const failure = this.failures.get(endpoint);
+      return failure?.isDown === true || failure?.isPermanent === true;
     });
   }
 
   /** The error of the last endpoint that gave one. */
-  get refusal(): ProaError | null {
-    return [...this.setbacks.values()].findLast(({ refusal }) => refusal !== undefined)?.refusal ?? null;
+  get rejection(): ProaError | null {
+    return [...this.failures.values()].findLast(({ rejection }) => rejection !== undefined)?.rejection ?? null;
   }
 
   /** One line for each failed endpoint, for error messages. */
   get tried(): readonly string[] {
-    return [...this.setbacks].map(([endpoint, { reason }]) => `${endpoint}: ${reason}`);
+    return [...this.failures].map(([endpoint, { reason }]) => `${endpoint}: ${reason}`);
   }
 }

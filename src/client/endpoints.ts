@@ -13,7 +13,7 @@ function isPort(digits: string): boolean {
   return Number(digits) >= 1 && Number(digits) <= 65_535;
 }
 
-export type EndpointReading =
+export type EndpointParseResult =
   | { readonly ok: true; readonly endpoint: string }
   /** `reason` is appended to "expected host:port, such as 127.0.0.1:5001"; null if there is no further detail. */
   | { readonly ok: false; readonly reason: string | null };
@@ -22,7 +22,7 @@ export type EndpointReading =
 const isSecureScheme: Readonly<Record<string, boolean>> = { http: false, ws: false, https: true, wss: true };
 
 /** Whether the scheme of `text` selects TLS; null if it has no known scheme. */
-export function isNamedSecure(text: string): boolean | null {
+export function hasSecureScheme(text: string): boolean | null {
   const [, scheme = ""] = /^\s*([a-z]+):\/\//i.exec(text) ?? [];
   return isSecureScheme[scheme.toLowerCase()] ?? null;
 }
@@ -36,52 +36,52 @@ export function splitEndpoints(list: string): readonly string[] {
  * Like {@link readEndpoint}, but also accepts the URL of a reverse proxy: a path prefix is kept, as `host:port/prefix`, and
  * the port may be the default of the scheme.
  */
-export function readClientEndpoint(text: string): EndpointReading {
+export function readClientEndpoint(text: string): EndpointParseResult {
   const [, origin, path = ""] = /^((?:\w+:\/\/)?[^/]+)((?:\/[\w.~%-]+)*)\/*$/.exec(text.trim()) ?? [];
   const isApiPath = /^\/(?:api\/status|v1|v1\/kv.*|rpc|readyz|healthz|metrics)$/.test(path);
   if (origin === undefined || isApiPath) return readEndpoint(text);
-  const isSecure = isNamedSecure(origin);
+  const isSecure = hasSecureScheme(origin);
   const hasDefaultPort = !/:\d*$/.test(origin) && (isSecure === true || (isSecure === false && path !== ""));
-  const reading = readEndpoint(hasDefaultPort ? `${origin}:${isSecure ? 443 : 80}` : origin);
-  return reading.ok ? { ok: true, endpoint: reading.endpoint + path } : reading;
+  const result = readEndpoint(hasDefaultPort ? `${origin}:${isSecure ? 443 : 80}` : origin);
+  return result.ok ? { ok: true, endpoint: result.endpoint + path } : result;
 }
 
 /** Parses an endpoint leniently: accepts a URL, upper case, surrounding whitespace and an unbracketed IPv6 address. */
-export function readEndpoint(text: string): EndpointReading {
+export function readEndpoint(text: string): EndpointParseResult {
   const [, scheme = "http", rest = ""] = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(.*)$/is.exec(text.trim()) ?? [];
   if (isSecureScheme[scheme.toLowerCase()] === undefined)
-    return refused(`the scheme must be http:// or https://, not ${scheme}://`);
-  const place = rest.replace(/\/+$/, "").toLowerCase();
-  if (/[/?#@]/.test(place)) return refused("an endpoint cannot have a path or a user");
-  if (/^:?\d+$/.test(place)) return refused(`the host is missing: write 127.0.0.1:${place.replace(":", "")}`);
-  if (/^\[?[0-9a-f:]+%/.test(place))
-    return refused("a URL cannot hold the zone of an IPv6 address: use a host name or another address");
-  const port = /(?<=^[^:]+:|\]:)\d+$/.exec(place)?.[0];
-  if (port !== undefined && !isPort(port)) return refused(`a port is a number from 1 to 65535, not ${port}`);
-  const colons = place.split(":").length - 1;
-  if (colons > 1 && !place.startsWith("[")) return readBareAddress(place);
-  if (isEndpoint(place)) return { ok: true, endpoint: place.replace(/^\[([\d.]+)\]/, "$1") };
-  const hasNoPort = isEndpoint(`${place}:1`);
-  return refused(hasNoPort ? `${place} has no port: the service port is needed, such as ${place}:5001` : null);
+    return invalid(`the scheme must be http:// or https://, not ${scheme}://`);
+  const address = rest.replace(/\/+$/, "").toLowerCase();
+  if (/[/?#@]/.test(address)) return invalid("an endpoint cannot have a path or a user");
+  if (/^:?\d+$/.test(address)) return invalid(`the host is missing: write 127.0.0.1:${address.replace(":", "")}`);
+  if (/^\[?[0-9a-f:]+%/.test(address))
+    return invalid("a URL cannot hold the zone of an IPv6 address: use a host name or another address");
+  const port = /(?<=^[^:]+:|\]:)\d+$/.exec(address)?.[0];
+  if (port !== undefined && !isPort(port)) return invalid(`a port is a number from 1 to 65535, not ${port}`);
+  const colons = address.split(":").length - 1;
+  if (colons > 1 && !address.startsWith("[")) return readBareAddress(address);
+  if (isEndpoint(address)) return { ok: true, endpoint: address.replace(/^\[([\d.]+)\]/, "$1") };
+  const hasNoPort = isEndpoint(`${address}:1`);
+  return invalid(hasNoPort ? `${address} has no port: the service port is needed, such as ${address}:5001` : null);
 }
 
 /**
  * Parses an unbracketed IPv6 address with a port. `fe80::1:5001` is also a valid address without a port, so the port is
  * split off only if the whole text is not an address, or if the host is `::1`.
  */
-function readBareAddress(text: string): EndpointReading {
+function readBareAddress(text: string): EndpointParseResult {
   const at = text.lastIndexOf(":");
   const endpoint = `[${text.slice(0, at)}]:${text.slice(at + 1)}`;
-  const isWhole = isAddress(text.slice(0, at)) && isEndpoint(endpoint);
-  if (isWhole && (!isAddress(text) || /^::1:\d{4}$/.test(text))) return { ok: true, endpoint };
-  if (!isAddress(text)) return refused(null);
-  return refused(`an IPv6 address needs brackets before its port: ${isWhole ? endpoint : `[${text}]:5001`}`);
+  const isValid = isAddress(text.slice(0, at)) && isEndpoint(endpoint);
+  if (isValid && (!isAddress(text) || /^::1:\d{4}$/.test(text))) return { ok: true, endpoint };
+  if (!isAddress(text)) return invalid(null);
+  return invalid(`an IPv6 address needs brackets before its port: ${isValid ? endpoint : `[${text}]:5001`}`);
 }
 
 function isAddress(text: string): boolean {
   return URL.canParse(`http://[${text}]`);
 }
 
-function refused(reason: string | null): EndpointReading {
+function invalid(reason: string | null): EndpointParseResult {
   return { ok: false, reason };
 }

@@ -13,7 +13,7 @@ export interface Operation<T> {
   /** Applies to reads; writes are linearizable. */
   readonly consistency: Consistency;
   /** The operation's name in error messages, after "Cannot ": "put greeting". */
-  readonly doing: string;
+  readonly operationName: string;
   /** The approximate size of the request or its response in a frame. */
   readonly bytes: number;
   /** Appends exactly one command or query, again for each retry. Throws a {@link ProaError} if it is invalid. */

@@ -17,12 +17,12 @@ export type Failure =
   | { readonly kind: "refused"; readonly error: ProaError; readonly isTransient: boolean };
 
 /** `fail`: report the node's error. `unknown`: report that the write may have been applied. */
-export type Verdict = "retry" | "fail" | "unknown";
+export type RetryDecision = "retry" | "fail" | "unknown";
 
 /** The longest timeout that a node accepts for one request. */
 export const nodeTimeoutMsMax = 60_000;
 /** How many lost attempts an error lists. */
-const lossesMax = 8;
+const lostAttemptsMax = 8;
 
 /** The failed attempts of one request. */
 export class Attempts {
@@ -36,7 +36,7 @@ export class Attempts {
   }
 
   /** Records a failed attempt and decides what happens next. */
-  after(kind: RequestKind, endpoint: string, failure: Failure): Verdict {
+  after(kind: RequestKind, endpoint: string, failure: Failure): RetryDecision {
     this.count++;
     if (failure.kind === "refused") {
       const isLost = kind === "identified" && failure.error.code === "OUTCOME_UNKNOWN";
@@ -51,25 +51,25 @@ export class Attempts {
   }
 
   private addLoss(line: string): void {
-    this.lost[Math.min(this.lost.length, lossesMax - 1)] = line;
+    this.lost[Math.min(this.lost.length, lostAttemptsMax - 1)] = line;
   }
 }
 
 /**
- * How long to wait for the response to one attempt. A repeatable request gets `shareMs`, which leaves time to try another
+ * How long to wait for the response to one attempt. A repeatable request gets `attemptMs`, which leaves time to try another
  * node, but never less than the measured `travelMs` of the network.
  */
 export function attemptTimeoutMs(
   kind: RequestKind,
   {
     remainingMs,
-    shareMs,
+    attemptMs,
     travelMs,
-  }: { readonly remainingMs: number; readonly shareMs: number; readonly travelMs: number },
+  }: { readonly remainingMs: number; readonly attemptMs: number; readonly travelMs: number },
 ): number {
   if (kind === "write") return remainingMs;
-  const fairMs = kind === "read" ? shareMs : Math.min(shareMs, remainingMs / 2);
-  return Math.min(remainingMs, Math.max(fairMs, travelMs));
+  const budgetMs = kind === "read" ? attemptMs : Math.min(attemptMs, remainingMs / 2);
+  return Math.min(remainingMs, Math.max(budgetMs, travelMs));
 }
 
 /** The pause after `failures` consecutive failures, from 1. An election takes a few of the longest pauses. */

@@ -18,13 +18,13 @@ export interface Security {
 /** Connections without TLS. */
 export const plainHttp: Security = { materialFor: () => null, explain: () => Promise.resolve(null) };
 
-let ofProcess = plainHttp;
+let defaultSecurity = plainHttp;
 
 /** The process-wide default for requests that specify no TLS settings. */
 export function processSecurity(): Security {
-  return ofProcess;
+  return defaultSecurity;
 }
 
 export function setProcessSecurity(security: Security): void {
-  ofProcess = security;
+  defaultSecurity = security;
 }

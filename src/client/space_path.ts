@@ -4,18 +4,18 @@ import { ProaError } from "../lib/errors.ts";
 const prefix = "/v1/spaces/";
 
 /** The per-space paths that are outside `/v1` for the space `default`. */
-const elsewhere: Readonly<Record<string, string>> = { status: "/api/status", readyz: "/readyz", rpc: "/rpc" };
+const unversionedPaths: Readonly<Record<string, string>> = { status: "/api/status", readyz: "/readyz", rpc: "/rpc" };
 
 /** The remaining per-space paths. All other paths concern the node or the whole cluster. */
-const ofSpaces =
+const spacePathPattern =
   /^\/v1\/(?=(?:kv|batch|txn|leases|history|watch|events|nodes|settings|snapshot|leader\/transfer|compact)(?:[/?]|$))/;
 
 /** Converts a path of `default`, with its query, to the equivalent path in `space`. Null means `default`. */
 export function pathInSpace(path: string, space: string | null): string {
   if (space === null || space === "default") return path;
   const start = `${prefix}${encodeURIComponent(space)}/`;
-  const name = Object.keys(elsewhere).find((other) => elsewhere[other] === path);
-  return name === undefined ? path.replace(ofSpaces, start) : `${start}${name}`;
+  const name = Object.keys(unversionedPaths).find((other) => unversionedPaths[other] === path);
+  return name === undefined ? path.replace(spacePathPattern, start) : `${start}${name}`;
 }
 
 /** The inverse of {@link pathInSpace}: the undecoded space name and the path in `default`; null without a space. */
@@ -25,12 +25,12 @@ export function spaceInPath(path: string): { readonly space: string; readonly pa
   const rest = path.slice(slash + 1);
   return {
     space: path.slice(prefix.length, slash),
-    path: Object.hasOwn(elsewhere, rest) ? (elsewhere[rest] ?? "") : `/v1/${rest}`,
+    path: Object.hasOwn(unversionedPaths, rest) ? (unversionedPaths[rest] ?? "") : `/v1/${rest}`,
   };
 }
 
 /** Replaces the "unknown path" error of a node that predates spaces with UPGRADE_NEEDED. Keeps other errors. */
-export function explainedBySpaces(error: ProaError, endpoint: string): ProaError {
+export function withSpacesUpgradeError(error: ProaError, endpoint: string): ProaError {
   if (error.code !== "INVALID_REQUEST" || !error.message.startsWith(`Cannot serve ${prefix.slice(0, -1)}`))
     return error;
   return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a version without spaces`, {

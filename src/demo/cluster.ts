@@ -48,25 +48,25 @@ const clusterName = "demo";
 /** The number of log lines that are shown when a node fails. */
 const failureLogLines = 10;
 /** How many milliseconds a start waits for a majority while injected faults may prevent one. */
-const brokenPatienceMs = 3000;
+const faultyQuorumTimeoutMs = 3000;
 
 export class LocalCluster {
   readonly layout: Layout;
   private readonly runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">;
-  private readonly isBreakable: boolean;
+  private readonly allowsFaults: boolean;
   private readonly children = new Map<number, NodeChild>();
   /** The unread part of each child's log. */
   private readonly logs = new Map<number, LogFile>();
 
-  /** `directory` is absolute, and is created at the first start. `isBreakable` enables fault injection. */
+  /** `directory` is absolute, and is created at the first start. `allowsFaults` enables fault injection. */
   constructor(
     directory: string,
     runtime: Pick<Runtime, "nodeEnvironment" | "openSqlite" | "self">,
-    { isBreakable = false } = {},
+    { allowsFaults = false } = {},
   ) {
     this.layout = new Layout(directory);
     this.runtime = runtime;
-    this.isBreakable = isBreakable;
+    this.allowsFaults = allowsFaults;
   }
 
   /** The configuration of the last start, or null. The nodes may have stopped since. */
@@ -84,7 +84,7 @@ export class LocalCluster {
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       accessSync(directory, constants.W_OK);
     } catch (error) {
-      throw unusable(directory, error);
+      throw unusableDirectoryError(directory, error);
     }
     return this.lockOn(directory);
   }
@@ -123,7 +123,7 @@ export class LocalCluster {
   }
 
   /** Whether any data directory is locked. Unlike {@link running}, this includes nodes that are starting or exiting. */
-  holdsData(): boolean {
+  isDataLocked(): boolean {
     const { runtime, layout } = this;
     return layout.nodeIds().some((id) => directoryInUse({ runtime, directory: layout.nodeDirectory(id) }));
   }
@@ -160,23 +160,23 @@ export class LocalCluster {
     for (const { id } of file.servers) {
       if (this.process(id) === null) await this.startNode(id, file);
     }
-    const failure = await this.becomesReady(file.servers, deadline);
+    const failure = await this.waitUntilReady(file.servers, deadline);
     if (failure === null) this.publishEndpoints(file);
     return failure;
   }
 
   /** Waits until all nodes can serve linearizable requests; at `deadline` a majority is enough. Null when they can. */
-  async becomesReady(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
-    if (this.isBroken()) return this.answersWhileBroken(servers, deadline);
+  async waitUntilReady(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
+    if (this.hasFaults()) return this.waitReadyWithFaults(servers, deadline);
     const waiting = new Map(servers.map((server) => [server.id, server]));
-    const decided = async (): Promise<boolean> => {
+    const isSettled = async (): Promise<boolean> => {
       if (servers.some(({ id }) => this.ended(id) !== null)) return true;
-      const asked = [...waiting.values()].map(async (server) => ({ ...server, isReady: await this.isReady(server) }));
-      for (const { id, isReady } of await Promise.all(asked)) if (isReady) waiting.delete(id);
+      const checks = [...waiting.values()].map(async (server) => ({ ...server, isReady: await this.isReady(server) }));
+      for (const { id, isReady } of await Promise.all(checks)) if (isReady) waiting.delete(id);
       return waiting.size === 0;
     };
-    await waitUntil(deadline, decided);
-    const failure = this.firstEnded(servers);
+    await waitUntil(deadline, isSettled);
+    const failure = this.firstExited(servers);
     if (failure !== null) return failure;
     const [late] = waiting.keys();
     if (late === undefined || waiting.size < servers.length / 2) return null;
@@ -202,7 +202,7 @@ export class LocalCluster {
     if (etcdPort !== undefined) command.push("--etcd-port", String(etcdPort));
     const attached = mode === "foreground";
     if (attached) command.push("--exit-with-parent");
-    if (this.isBreakable) command.push("--allow-faults", this.layout.faultsDirectory);
+    if (this.allowsFaults) command.push("--allow-faults", this.layout.faultsDirectory);
     const log = new LogFile(this.layout.nodeLog(id));
     log.skipToEnd();
     this.logs.set(id, log);
@@ -217,13 +217,13 @@ export class LocalCluster {
   }
 
   /** Waits until a node from {@link startNode} responds, with or without a leader. Returns null on success. */
-  async nodeServes({ id, service }: ServerAddress, deadline: number): Promise<StartFailure | null> {
+  async waitUntilServing({ id, service }: ServerAddress, deadline: number): Promise<StartFailure | null> {
     const child = this.children.get(id);
     assert(child !== undefined, "waiting for a process that is no child");
     const { security } = this;
     const serves = async (): Promise<boolean> => (await nodeView(formatHostPort(service), security))?.pid === child.pid;
-    const decided = await waitUntil(deadline, async () => this.ended(id) !== null || (await serves()));
-    const reason = this.ended(id) ?? (decided ? null : "did not respond in time");
+    const isSettled = await waitUntil(deadline, async () => this.ended(id) !== null || (await serves()));
+    const reason = this.ended(id) ?? (isSettled ? null : "did not respond in time");
     return reason === null ? null : this.failure(id, reason);
   }
 
@@ -234,22 +234,22 @@ export class LocalCluster {
   }
 
   /** Resumes all paused nodes. */
-  wakeAll(): void {
+  resumeAll(): void {
     for (const { pid } of this.running()) signalProcess(pid, "SIGCONT");
   }
 
   /** Kills nodes with SIGKILL. Throws LOCAL_RESOURCE if one is still running at `deadline`. */
   async kill(nodes: readonly NodeFile[], deadline: number): Promise<void> {
-    const gone = await Promise.all(nodes.map((node) => killNode(node, deadline)));
-    if (gone.includes(false)) throw cannotEnd(nodes.filter((_, at) => gone[at] === false));
+    const killed = await Promise.all(nodes.map((node) => killNode(node, deadline)));
+    if (killed.includes(false)) throw cannotStopError(nodes.filter((_, at) => killed[at] === false));
   }
 
   /** Stops nodes gracefully, and kills those that take too long. Throws LOCAL_RESOURCE if one survives. */
   async stop(nodes: readonly { readonly pid: number }[]): Promise<void> {
     const ended = await Promise.all(nodes.map((node) => stopNode(node, performance.now() + stopMs)));
     const remaining = nodes.filter((_, at) => ended[at] === false);
-    const gone = await Promise.all(remaining.map((node) => killNode(node, performance.now() + stopMs)));
-    if (gone.includes(false)) throw cannotEnd(remaining.filter((_, at) => gone[at] === false));
+    const killed = await Promise.all(remaining.map((node) => killNode(node, performance.now() + stopMs)));
+    if (killed.includes(false)) throw cannotStopError(remaining.filter((_, at) => killed[at] === false));
   }
 
   /** Stops the nodes that this process started. */
@@ -267,13 +267,13 @@ export class LocalCluster {
   }
 
   /** Whether link faults are injected or nodes are paused. */
-  private isBroken(): boolean {
-    if (!this.isBreakable) return false;
+  private hasFaults(): boolean {
+    if (!this.allowsFaults) return false;
     return readFaults(this.layout.faultsDirectory).length > 0 || this.running().some(({ pid }) => processIsPaused(pid));
   }
 
   /** Faults may keep nodes from becoming ready. Waits until the unpaused nodes respond, then briefly for a majority. */
-  private async answersWhileBroken(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
+  private async waitReadyWithFaults(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
     const waiting = new Map(servers.map((server) => [server.id, formatHostPort(server.service)]));
     const { security } = this;
     for (const { id, pid } of this.running()) if (processIsPaused(pid)) waiting.delete(id);
@@ -282,18 +282,18 @@ export class LocalCluster {
       for (const [id, service] of waiting) if ((await nodeView(service, security)) !== null) waiting.delete(id);
       return waiting.size === 0;
     });
-    const failure = this.firstEnded(servers);
+    const failure = this.firstExited(servers);
     if (failure !== null) return failure;
     const [late] = waiting.keys();
     if (late !== undefined) return this.failure(late, "did not respond in time");
-    await waitUntil(Math.min(deadline, performance.now() + brokenPatienceMs), async () => {
+    await waitUntil(Math.min(deadline, performance.now() + faultyQuorumTimeoutMs), async () => {
       const ready = await Promise.all(servers.map(({ service }) => nodeIsReady(formatHostPort(service), security)));
       return ready.filter(Boolean).length > servers.length / 2;
     });
     return null;
   }
 
-  private firstEnded(servers: readonly ServerAddress[]): StartFailure | null {
+  private firstExited(servers: readonly ServerAddress[]): StartFailure | null {
     for (const { id } of servers) {
       const reason = this.ended(id);
       if (reason !== null) return this.failure(id, reason);
@@ -329,7 +329,7 @@ export function leaderOf(states: readonly NodeState[]): number | null {
   return leaders.toSorted((a, b) => b.term - a.term)[0]?.id ?? null;
 }
 
-function unusable(directory: string, cause: unknown): ProaError {
+function unusableDirectoryError(directory: string, cause: unknown): ProaError {
   const reason = cause instanceof Error && "code" in cause ? String(cause.code) : String(cause);
   return new ProaError("LOCAL_RESOURCE", `Cannot store a cluster in ${directory}: ${reason}`, {
     hint: "specify a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME",
@@ -337,7 +337,7 @@ function unusable(directory: string, cause: unknown): ProaError {
   });
 }
 
-function cannotEnd(processes: readonly { readonly pid: number }[]): ProaError {
+function cannotStopError(processes: readonly { readonly pid: number }[]): ProaError {
   const pids = processes.map(({ pid }) => pid).join(", ");
   return new ProaError("LOCAL_RESOURCE", `Cannot stop process ${pids}: it is still running after SIGKILL`, {
     hint: "it may be blocked on disk I/O; check with `ps -o pid,stat,wchan,args -p PID`",

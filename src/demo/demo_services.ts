@@ -1,6 +1,6 @@
 /** Finds the endpoints of the user's running demo. */
 import { readFileSync } from "node:fs";
-import { isEndpoint, isNamedSecure } from "../client/endpoints.ts";
+import { isEndpoint, hasSecureScheme } from "../client/endpoints.ts";
 import { demoEndpointsFile, type PathEnvironment } from "./paths.ts";
 
 export interface DemoServices {
@@ -16,8 +16,8 @@ export function demoServices(env: PathEnvironment): DemoServices | null {
     .split("\n")
     .filter((line) => line !== "");
   const endpoints = lines.map((line) => line.replace("https://", ""));
-  const isWhole = endpoints.length > 0 && endpoints.every(isEndpoint);
-  return isWhole ? { endpoints, isSecure: isNamedSecure(lines[0] ?? "") === true } : null;
+  const isValid = endpoints.length > 0 && endpoints.every(isEndpoint);
+  return isValid ? { endpoints, isSecure: hasSecureScheme(lines[0] ?? "") === true } : null;
 }
 
 function readIfPresent(path: string): string {

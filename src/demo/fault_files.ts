@@ -26,9 +26,9 @@ export interface LinkFaultJson {
  * Creates the directory and its secret if they are missing, and returns the secret. Only this user can read it.
  * Concurrent processes may each create a secret and the last write wins, so callers must not cache it.
  */
-export function secretIn(directory: string): string {
+export function ensureSecret(directory: string): string {
   try {
-    return keepSecret(directory);
+    return readOrCreateSecret(directory);
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
@@ -39,7 +39,7 @@ export function secretIn(directory: string): string {
   }
 }
 
-function keepSecret(directory: string): string {
+function readOrCreateSecret(directory: string): string {
   const path = join(directory, "secret");
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (!existsSync(path)) replaceFile(path, randomBytes(32).toString("hex"));

@@ -19,7 +19,7 @@ export interface RelayOptions {
 }
 
 /** A relay stops reading a stream once it holds this many bytes, about the size of a socket buffer. */
-const heldBytesMax = 4 * 1024 * 1024;
+const bufferedBytesMax = 4 * 1024 * 1024;
 
 export class LossyRelays {
   private readonly sockets = new Set<Socket>();
@@ -40,17 +40,17 @@ export class LossyRelays {
   private async openDatagrams({ host, port }: HostPort): Promise<HostPort> {
     const { runtime, random, lossRate } = this.options;
     const to = { address: host, port };
-    let passing: UdpPacket[] = [];
+    let pending: UdpPacket[] = [];
     const socket = await runtime.openUdp({
       hostname: host,
       port: 0,
       receive: (datagram) => {
         if (random.next() < lossRate) return;
-        passing.push({ datagram, to });
-        if (passing.length > 1) return;
+        pending.push({ datagram, to });
+        if (pending.length > 1) return;
         setImmediate(() => {
-          socket.send(passing);
-          passing = [];
+          socket.send(pending);
+          pending = [];
         });
       },
     });
@@ -59,10 +59,10 @@ export class LossyRelays {
   }
 
   private async openStreams(target: HostPort): Promise<HostPort> {
-    const server = createServer({ noDelay: true }, (near) => {
-      const far = connect({ ...target, noDelay: true });
-      this.pass(near, far);
-      this.pass(far, near);
+    const server = createServer({ noDelay: true }, (inbound) => {
+      const outbound = connect({ ...target, noDelay: true });
+      this.forward(inbound, outbound);
+      this.forward(outbound, inbound);
     });
     this.ports.push(server);
     await new Promise<void>((resolve, reject) => {
@@ -75,14 +75,14 @@ export class LossyRelays {
   }
 
   /** Forwards the data of `source`, delayed by its simulated losses. */
-  private pass(source: Socket, sink: Socket): void {
+  private forward(source: Socket, sink: Socket): void {
     const { lossRate, random } = this.options;
     const stream = new LossyStream(lossRate, random);
     let timer: ReturnType<typeof setTimeout> | undefined;
     let wakesAt = Infinity;
     const deliver = (): void => {
       for (const bytes of stream.take(performance.now())) sink.write(bytes);
-      if (stream.heldBytes < heldBytesMax && sink.writableLength < heldBytesMax) source.resume();
+      if (stream.heldBytes < bufferedBytesMax && sink.writableLength < bufferedBytesMax) source.resume();
       if (stream.deadline === wakesAt) return;
       clearTimeout(timer); // new data may reveal a loss earlier
       wakesAt = stream.deadline;
@@ -95,7 +95,7 @@ export class LossyRelays {
     this.sockets.add(source);
     source.on("data", (bytes: Uint8Array) => {
       stream.push(bytes, performance.now());
-      if (stream.heldBytes >= heldBytesMax || sink.writableLength >= heldBytesMax) source.pause();
+      if (stream.heldBytes >= bufferedBytesMax || sink.writableLength >= bufferedBytesMax) source.pause();
       deliver();
     });
     sink.on("drain", deliver);

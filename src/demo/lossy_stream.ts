@@ -21,24 +21,24 @@ const tailProbeMs = 10;
 const timeoutMs = 200;
 
 /** The data of one write. */
-interface Held {
+interface BufferedWrite {
   readonly bytes: Uint8Array;
   /** How many of its segments have not arrived. */
   missingCount: number;
 }
 
 /** A segment whose transmissions have all been lost. */
-interface Missing {
-  readonly held: Held;
+interface LostSegment {
+  readonly held: BufferedWrite;
   /** The time of its retransmission; Infinity until its loss is detected. */
   dueAt: number;
 }
 
 export class LossyStream {
-  private readonly held = new RingQueue<Held>();
+  private readonly held = new RingQueue<BufferedWrite>();
   private bytes = 0;
   /** In the order of the stream. */
-  private readonly missing: Missing[] = [];
+  private readonly missing: LostSegment[] = [];
   /** When the retransmission timeout of the first missing segment expires. */
   private timeoutAt = Infinity;
   /** The number of consecutive timeouts. */
@@ -62,18 +62,18 @@ export class LossyStream {
 
   /** Sends the bytes of one write at `now`. {@link take} returns them once they have arrived. */
   push(bytes: Uint8Array, now: number): void {
-    this.repeatUntil(now);
+    this.retransmitUntil(now);
     const held = { bytes, missingCount: 0 };
     const count = Math.ceil(bytes.length / segmentBytes);
     let isEndLost = false;
-    for (let which = 0; which < count; which++) {
+    for (let index = 0; index < count; index++) {
       isEndLost = this.isLost();
-      if (isEndLost) this.miss(held, now);
-      else this.tellOfLosses(now);
+      if (isEndLost) this.markLost(held, now);
+      else this.detectLosses(now);
     }
-    const isUnknown = this.missing.every(({ dueAt }) => dueAt === Infinity);
+    const isUndetected = this.missing.every(({ dueAt }) => dueAt === Infinity);
     const end = this.missing.at(-1);
-    if (end !== undefined && isEndLost && isUnknown && (count > 1 || this.missing.length > 1)) {
+    if (end !== undefined && isEndLost && isUndetected && (count > 1 || this.missing.length > 1)) {
       end.dueAt = now + tailProbeMs;
     }
     this.held.push(held);
@@ -82,7 +82,7 @@ export class LossyStream {
 
   /** What has arrived at `now`, in order. */
   take(now: number): readonly Uint8Array[] {
-    this.repeatUntil(now);
+    this.retransmitUntil(now);
     const arrived: Uint8Array[] = [];
     for (let first = this.held.peek(); first?.missingCount === 0; first = this.held.peek()) {
       this.held.shift();
@@ -92,18 +92,18 @@ export class LossyStream {
     return arrived;
   }
 
-  private miss(held: Held, now: number): void {
+  private markLost(held: BufferedWrite, now: number): void {
     held.missingCount++;
     this.missing.push({ held, dueAt: Infinity });
     if (this.missing.length === 1) this.restartTimeout(now);
   }
 
   /** Performs the retransmissions that are due by `now`, each at its scheduled time. */
-  private repeatUntil(now: number): void {
-    for (let at = this.deadline; at <= now; at = this.deadline) this.repeat(at);
+  private retransmitUntil(now: number): void {
+    for (let at = this.deadline; at <= now; at = this.deadline) this.retransmit(at);
   }
 
-  private repeat(at: number): void {
+  private retransmit(at: number): void {
     const [first] = this.missing;
     if (first !== undefined && this.timeoutAt <= at) {
       first.dueAt = at;
@@ -116,18 +116,18 @@ export class LossyStream {
     }
   }
 
-  private arrive(segment: Missing, at: number): void {
+  private arrive(segment: LostSegment, at: number): void {
     const wasFirst = this.missing[0] === segment;
     segment.held.missingCount--;
     this.missing.splice(this.missing.indexOf(segment), 1);
-    this.tellOfLosses(at);
+    this.detectLosses(at);
     if (!wasFirst) return;
     this.timeouts = 0;
     this.restartTimeout(at);
   }
 
   /** A segment sent at `now` has arrived, which reveals the loss of all missing segments. */
-  private tellOfLosses(now: number): void {
+  private detectLosses(now: number): void {
     for (const segment of this.missing) segment.dueAt = Math.min(segment.dueAt, now + roundTripMs);
   }
 

@@ -1,5 +1,5 @@
 /** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
-import { exchange, type HttpAnswer } from "../client/http/exchange.ts";
+import { exchange, type HttpResponse } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import { isPositiveInteger } from "../host/state_file.ts";
@@ -13,13 +13,13 @@ export interface NodeView {
 }
 
 /** The timeout in milliseconds: long enough for a busy machine, and short enough to wait for a paused node. */
-const answerMs = 1000;
+const responseTimeoutMs = 1000;
 
 /** The node's own view; null if no node responds at `service` (`host:port`). */
 export async function nodeView(service: string, security?: Security): Promise<NodeView | null> {
-  const answer = await get(service, "/api/status", { security });
-  if (answer?.status === 401) return viewOfStranger(await get(service, "/livez", { security }));
-  const status = answer === null ? null : parseJson(answer.body);
+  const response = await get(service, "/api/status", { security });
+  if (response?.status === 401) return anonymousView(await get(service, "/livez", { security }));
+  const status = response === null ? null : parseJson(response.body);
   if (!isRecord(status)) return null;
   const { node_id: id, pid, role, term } = status;
   if (!isPositiveInteger(id) || !isPositiveInteger(pid)) return null;
@@ -27,8 +27,8 @@ export async function nodeView(service: string, security?: Security): Promise<No
 }
 
 /** The view that a node with authentication enabled gives to anonymous clients. */
-function viewOfStranger(answer: HttpAnswer | null): NodeView | null {
-  const number = (name: string): number => Number(answer?.headers.get(name) ?? 0);
+function anonymousView(response: HttpResponse | null): NodeView | null {
+  const number = (name: string): number => Number(response?.headers.get(name) ?? 0);
   const [id, pid] = [number("X-Proa-Node"), number("X-Proa-Pid")];
   if (!isPositiveInteger(id) || !isPositiveInteger(pid)) return null;
   return { id, pid, role: number("X-Proa-Leader") === id ? "leader" : "follower", term: number("X-Proa-Term") };
@@ -49,13 +49,13 @@ export interface ClusterView {
 }
 
 /** The cluster of the node at `service`; null if the node does not report it. */
-export async function clusterView(service: string, how: Manner = {}): Promise<ClusterView | null> {
-  const answer = await get(service, "/api/status", how);
-  return answer === null ? null : clusterViewIn(parseJson(answer.body));
+export async function clusterView(service: string, options: RequestOptions = {}): Promise<ClusterView | null> {
+  const response = await get(service, "/api/status", options);
+  return response === null ? null : parseClusterView(parseJson(response.body));
 }
 
 /** The same from a response to `GET /api/status`. */
-export function clusterViewIn(status: unknown): ClusterView | null {
+export function parseClusterView(status: unknown): ClusterView | null {
   if (!isRecord(status)) return null;
   const { cluster_id: clusterId, cluster, servers } = status;
   if (typeof clusterId !== "string" || typeof cluster !== "string" || !Array.isArray(servers)) return null;
@@ -74,13 +74,17 @@ export async function nodeIsReady(service: string, security?: Security): Promise
 }
 
 /** The TLS settings for the request. Default: those of this process. */
-interface Manner {
+interface RequestOptions {
   readonly security?: Security | undefined;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-async function get(service: string, path: string, { security, headers = {} }: Manner = {}): Promise<HttpAnswer | null> {
-  const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+async function get(
+  service: string,
+  path: string,
+  { security, headers = {} }: RequestOptions = {},
+): Promise<HttpResponse | null> {
+  const limits = { headersTimeoutMs: responseTimeoutMs, totalTimeoutMs: responseTimeoutMs };
   const result = await exchange(service, { method: "GET", path, headers }, limits, security);
-  return result.kind === "answered" ? result.answer : null;
+  return result.kind === "answered" ? result.response : null;
 }

@@ -37,7 +37,7 @@ export class Owner {
   async run(): Promise<void> {
     const { layout } = this.cluster;
     while (!this.stopping) {
-      this.reportEnds();
+      this.reportExits();
       for (const request of pendingRequests(layout)) {
         if (request.kind === "restart") await this.restart(request.id);
         finishRequest(layout, request);
@@ -51,7 +51,7 @@ export class Owner {
     this.stopping = true;
   }
 
-  private reportEnds(): void {
+  private reportExits(): void {
     for (const { id } of this.file.servers) {
       const child = this.cluster.child(id);
       if (child === null || child.end === null || this.reported.has(child)) continue;
@@ -68,7 +68,7 @@ export class Owner {
     if (child !== null) this.reported.add(child);
     if (this.stopping) return;
     await this.cluster.startNode(id, this.file);
-    const failure = await this.cluster.nodeServes(server, performance.now() + restartMs);
+    const failure = await this.cluster.waitUntilServing(server, performance.now() + restartMs);
     if (failure === null) this.events.onNodeStarted(id);
     else this.events.onStartFailed(failure);
   }

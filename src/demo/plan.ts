@@ -29,7 +29,7 @@ export async function planCluster(
 ): Promise<ClusterPlan> {
   const withData = layout.nodeIds().filter((id) => layout.nodeHasData(id));
   const fresh = withData.length === 0;
-  const count = fresh ? (nodes ?? nodesDefault) : nodesOfData(layout, withData);
+  const count = fresh ? (nodes ?? nodesDefault) : nodeCountOnDisk(layout, withData);
   if (nodes !== null && nodes !== count) {
     throw new ProaError("USAGE", `Cannot start ${nodes} nodes: ${layout.directory} holds a cluster of ${count}`, {
       hint:
@@ -42,7 +42,7 @@ export async function planCluster(
 }
 
 /** The size of the cluster on disk. Throws if the size is ambiguous or a node is missing. */
-function nodesOfData(layout: Layout, withData: readonly number[]): number {
+function nodeCountOnDisk(layout: Layout, withData: readonly number[]): number {
   const file = readClusterFile(layout);
   if (file === null) {
     throw new ProaError(

@@ -17,7 +17,7 @@ const blocksMax = 50;
 export const firstPortMax = portMax - servicePortOffset - blocksMax * blockStep;
 
 /** The range of {@link freePorts}: above the ports of known services and below the ephemeral ports. */
-const drawnPorts = { from: 16_384, to: 32_767 };
+const randomPortRange = { from: 16_384, to: 32_767 };
 
 const busyHint = "stop the process that listens there; `ss -ltnp` or `lsof -iTCP -sTCP:LISTEN` lists it";
 
@@ -90,10 +90,10 @@ function serversFrom(firstPort: number, count: number): readonly ServerAddress[]
   });
 }
 
-/** The next candidate of {@link drawnPorts}. */
-let nextDrawn = randomInt(drawnPorts.from, drawnPorts.to + 1);
+/** The next candidate of {@link randomPortRange}. */
+let nextRandomPort = randomInt(randomPortRange.from, randomPortRange.to + 1);
 
-/** The size of the ranges in which a process claims {@link drawnPorts}. */
+/** The size of the ranges in which a process claims {@link randomPortRange}. */
 const claimSize = 32;
 /** The socket that holds each range, by its first port; null if another process has the range. */
 const claims = new Map<number, Promise<Socket | null>>();
@@ -114,7 +114,7 @@ async function isClaimed(port: number): Promise<boolean> {
  * the ephemeral range, so an outgoing connection cannot take one before the node listens. Throws PORT_BUSY.
  */
 export async function freePorts(host: string, count: number): Promise<readonly number[]> {
-  const { from, to } = drawnPorts;
+  const { from, to } = randomPortRange;
   const free: number[] = [];
   for (let tries = 0; free.length < count; tries++) {
     if (tries > to - from) {
@@ -122,8 +122,8 @@ export async function freePorts(host: string, count: number): Promise<readonly n
         hint: busyHint,
       });
     }
-    const port = nextDrawn;
-    nextDrawn = port === to ? from : port + 1;
+    const port = nextRandomPort;
+    nextRandomPort = port === to ? from : port + 1;
     if ((await isClaimed(port)) && (await portIsFree(host, port)) && (await udpPortIsFree(host, port))) free.push(port);
   }
   return free;

@@ -7,25 +7,25 @@ import type { Millis } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 
 /** The size of one request. */
-export interface Burden {
+export interface RequestSize {
   readonly bytes: number;
   readonly count: number;
 }
 
 /** The lowest value of the adaptive limit. Bytes. */
-const boundBytesMin = 1024 * 1024;
+const limitBytesMin = 1024 * 1024;
 /** The initial limit, before the machine's speed is known. Bytes. */
-const boundBytesFirst = 4 * 1024 * 1024;
+const initialLimitBytes = 4 * 1024 * 1024;
 
 export class Admission {
   private bytes = 0;
   private count = 0;
-  private boundBytes: number;
+  private limitBytes: number;
   /** When the limit was last lowered. Requests admitted earlier say nothing about the new limit. */
   private loweredAt: Millis = -Infinity;
 
   constructor(private readonly limits: Pick<ReplicaLimits, "waitingBytesMax" | "waitingWritesMax" | "waitGoalMs">) {
-    this.boundBytes = Math.min(boundBytesFirst, limits.waitingBytesMax);
+    this.limitBytes = Math.min(initialLimitBytes, limits.waitingBytesMax);
   }
 
   /** The number of admitted commands that have not completed. */
@@ -34,32 +34,32 @@ export class Admission {
   }
 
   /** Whether the request fits. A request always fits if nothing else is waiting. */
-  admits({ bytes, count }: Burden): boolean {
+  admits({ bytes, count }: RequestSize): boolean {
     if (this.count === 0) return true;
-    return this.bytes + bytes <= this.boundBytes && this.count + count <= this.limits.waitingWritesMax;
+    return this.bytes + bytes <= this.limitBytes && this.count + count <= this.limits.waitingWritesMax;
   }
 
-  enter({ bytes, count }: Burden): void {
+  acquire({ bytes, count }: RequestSize): void {
     this.bytes += bytes;
     this.count += count;
   }
 
   /** Releases a request that ended without being applied. */
-  leave({ bytes, count }: Burden): void {
+  release({ bytes, count }: RequestSize): void {
     this.bytes -= bytes;
     this.count -= count;
   }
 
   /** Releases an applied request and adapts the limit to its latency. */
-  leaveApplied(burden: Burden, { enteredAt, now }: { readonly enteredAt: Millis; readonly now: Millis }): void {
-    this.leave(burden);
+  releaseApplied(size: RequestSize, { admittedAt, now }: { readonly admittedAt: Millis; readonly now: Millis }): void {
+    this.release(size);
     const { waitGoalMs, waitingBytesMax } = this.limits;
-    const waitedMs = now - enteredAt;
-    if (waitedMs > waitGoalMs && enteredAt >= this.loweredAt) {
-      this.boundBytes = Math.max(Math.min(boundBytesMin, waitingBytesMax), this.boundBytes / 2);
+    const waitedMs = now - admittedAt;
+    if (waitedMs > waitGoalMs && admittedAt >= this.loweredAt) {
+      this.limitBytes = Math.max(Math.min(limitBytesMin, waitingBytesMax), this.limitBytes / 2);
       this.loweredAt = now;
     } else if (waitedMs < waitGoalMs / 2) {
-      this.boundBytes = Math.min(waitingBytesMax, this.boundBytes + burden.bytes);
+      this.limitBytes = Math.min(waitingBytesMax, this.limitBytes + size.bytes);
     }
   }
 }

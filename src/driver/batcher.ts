@@ -21,7 +21,7 @@ export interface Batch {
 }
 
 /** From this size on, copying into newly allocated memory costs more than a separate entry. Bytes. */
-const adoptedBytesMin = 16 * 1024;
+const zeroCopyBytesMin = 16 * 1024;
 
 export class Batcher {
   private readonly open = new ByteWriter(4096);
@@ -40,7 +40,7 @@ export class Batcher {
   add({ commands, owned, stamp = 0 }: WriteRequest, part: BatchPart): void {
     if (this.open.length > 0 && stamp !== this.stamp) this.seal();
     this.stamp = stamp;
-    if (owned === true && commands.length >= adoptedBytesMin) this.adopt(commands, part);
+    if (owned === true && commands.length >= zeroCopyBytesMin) this.addWithoutCopy(commands, part);
     else this.copy(commands, part);
   }
 
@@ -85,7 +85,7 @@ export class Batcher {
   }
 
   /** Queues the commands as a payload without copying them, writing the header into the preceding bytes. */
-  private adopt(commands: Uint8Array, part: BatchPart): void {
+  private addWithoutCopy(commands: Uint8Array, part: BatchPart): void {
     if (this.open.length > 0) this.seal();
     const headerBytes = this.format.headerBytes(this.stamp);
     const payload = new Uint8Array(commands.buffer, commands.byteOffset - headerBytes, commands.length + headerBytes);

@@ -22,5 +22,5 @@ export interface ReplicaConfig {
   /**
    * Whether the replicate port accepts unauthenticated peers from other hosts, which would bypass user authentication.
    */
-  readonly acceptsStrangers?: () => boolean;
+  readonly acceptsUnauthenticatedPeers?: () => boolean;
 }

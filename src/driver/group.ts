@@ -2,7 +2,7 @@
  * One replicated group on this node: its core, its state machine and their pending requests. Routes requests and
  * processes the core's output, except for what all groups share: disk, network and time.
  */
-import type { EventLog, Happened } from "../events/mod.ts";
+import type { EventLog, EventData } from "../events/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { Random } from "../lib/random.ts";
 import {
@@ -24,14 +24,14 @@ import { membershipCodec } from "../wire/membership_codec.ts";
 import { Applier } from "./applier.ts";
 import { CatchUp } from "./catch_up.ts";
 import { GroupMetrics } from "./group_metrics.ts";
-import { quietHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
+import { idleHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
 import type { Machine, MachineContext, PayloadFormat } from "./state_machine.ts";
 import type { MembershipOutcome } from "./membership.ts";
-import { MembershipChanges, type MembershipWish } from "./membership_changes.ts";
-import type { Refusal, TransferOutcome, WriteOutcome } from "./outcomes.ts";
+import { MembershipChanges, type MembershipChangeOptions } from "./membership_changes.ts";
+import type { Rejection, TransferOutcome, WriteOutcome } from "./outcomes.ts";
 import type { ReadRequest } from "./read_queue.ts";
 import { Reads } from "./reads.ts";
-import { refuse, refuseAsNonLeader } from "./refusals.ts";
+import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { Consistency, Propose, WriteRequest } from "./requests.ts";
 import { Snapshotter } from "./snapshotter.ts";
 import { Transfers } from "./transfers.ts";
@@ -77,7 +77,7 @@ export class Group<M extends Machine = Machine> {
   private readonly changes: MembershipChanges;
   private readonly applier: Applier;
   /** The unreadable entry that was last logged. */
-  private unreadableLogged = 0;
+  private loggedUnreadableIndex = 0;
   private wasReady = false;
   private wasRemoved = false;
   private stopping = false;
@@ -103,15 +103,15 @@ export class Group<M extends Machine = Machine> {
       now: ports.now,
     });
     const snapshot = this.snapshotter.restore(restored.snapshot);
-    const restAfterMs = options.group === 0 ? Infinity : options.limits.restAfterMs; // other groups depend on group 0
-    const quietHeartbeatMs = quietHeartbeatMsOf(options.limits);
-    const raftOptions = { ...options.limits, ...options, restAfterMs, quietHeartbeatMs, codec: membershipCodec };
+    const quiesceAfterMs = options.group === 0 ? Infinity : options.limits.quiesceAfterMs; // other groups depend on group 0
+    const idleHeartbeatMs = idleHeartbeatMsOf(options.limits);
+    const raftOptions = { ...options.limits, ...options, quiesceAfterMs, idleHeartbeatMs, codec: membershipCodec };
     this.raft = new Raft(raftOptions, restored, ports.log, random, now);
     if (snapshot !== null) this.raft.snapshotRestored(snapshot);
     this.catchUp = new CatchUp(this.raft.view);
     this.catchUp.onApplied(machine.appliedIndex);
     const { index: lastIndex, term: lastTerm } = this.raft.view.log.last;
-    this.tell({ kind: "started", facts: { isNew: restored.boot === 1, lastIndex, lastTerm } });
+    this.emit({ kind: "started", facts: { isNew: restored.boot === 1, lastIndex, lastTerm } });
     this.writes = new Writes(options.limits, this.raft, {
       now: ports.now,
       metrics: this.metrics,
@@ -120,7 +120,7 @@ export class Group<M extends Machine = Machine> {
     this.reads = new Reads(options.limits, {
       raft: this.raft,
       machine,
-      onAnswered: (count) => {
+      onResponded: (count) => {
         this.metrics.reads += count;
       },
       wake,
@@ -137,8 +137,8 @@ export class Group<M extends Machine = Machine> {
   }
 
   /** Emits an event that does not come from the core. */
-  tell(happened: Happened): void {
-    this.events.add({ ...happened, term: this.raft.view.term });
+  emit(event: EventData): void {
+    this.events.add({ ...event, term: this.raft.view.term });
   }
 
   /** Whether a leader is known and has committed in its term, so that requests need not wait for that. */
@@ -154,19 +154,19 @@ export class Group<M extends Machine = Machine> {
 
   /** Queues commands to be proposed at the end of the loop iteration, or rejects them immediately. */
   write(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
-    const refusal = this.refusal();
-    if (refusal !== null) done(refusal);
+    const rejection = this.rejection();
+    if (rejection !== null) done(rejection);
     else this.writes.admit(request, done);
   }
 
-  private refusal(): Refusal | null {
+  private rejection(): Rejection | null {
     const { view } = this.raft;
-    if (this.stopping) return refuse(view, "stopping");
-    return view.role.kind === "leader" ? null : refuseAsNonLeader(view);
+    if (this.stopping) return reject(view, "stopping");
+    return view.role.kind === "leader" ? null : rejectAsNonLeader(view);
   }
 
   read(request: ReadRequest, consistency: Consistency): void {
-    if (this.stopping) request.done(refuse(this.raft.view, "stopping"));
+    if (this.stopping) request.done(reject(this.raft.view, "stopping"));
     else this.reads.add(request, consistency);
   }
 
@@ -183,25 +183,25 @@ export class Group<M extends Machine = Machine> {
   }
 
   transferLeader(to: number | null, now: Millis, done: (outcome: TransferOutcome) => void): void {
-    if (this.stopping) return done(refuse(this.raft.view, "stopping"));
+    if (this.stopping) return done(reject(this.raft.view, "stopping"));
     this.submitAll(now); // propose earlier requests before the transfer
     this.transfers.start(to, now, done);
   }
 
-  changeMembership(wish: MembershipWish, now: Millis, done: (outcome: MembershipOutcome) => void): void {
-    const refusal = this.refusal();
-    if (refusal !== null) return done(refusal);
+  changeMembership(change: MembershipChangeOptions, now: Millis, done: (outcome: MembershipOutcome) => void): void {
+    const rejection = this.rejection();
+    if (rejection !== null) return done(rejection);
     this.submitAll(now); // propose earlier requests before the change
-    this.changes.start(wish, now, done);
+    this.changes.start(change, now, done);
   }
 
   /** Handles a message from a peer. */
   step(message: Message, now: Millis): void {
     this.catchUp.onMessage(message);
-    this.raft.step(message.kind === "AppendEntries" ? readable(message, this.machine.format) : message, now);
+    this.raft.step(message.kind === "AppendEntries" ? truncateUnreadable(message, this.machine.format) : message, now);
     const { unreadable } = this.raft.view;
-    if (unreadable === null || unreadable.index === this.unreadableLogged) return;
-    this.unreadableLogged = unreadable.index;
+    if (unreadable === null || unreadable.index === this.loggedUnreadableIndex) return;
+    this.loggedUnreadableIndex = unreadable.index;
     this.logger.log("error", "entry refused", {
       ...unreadable,
       hint: "start this node with the same version of proa as the leader",
@@ -222,12 +222,12 @@ export class Group<M extends Machine = Machine> {
 
   /** `lateMs` is how late this node's last timer fired. */
   tick(now: Millis, lateMs: Millis): void {
-    if (this.raft.view.rests) this.raft.passTime(now);
-    if (lateMs > 0) this.raft.ranLate(lateMs, now);
+    if (this.raft.view.quiescent) this.raft.advanceTime(now);
+    if (lateMs > 0) this.raft.reportLateness(lateMs, now);
     if (now >= this.raft.deadline) this.raft.tick(now);
     this.writes.tick(now);
     if (now >= this.changes.deadline) this.changes.fail("leadershipLost");
-    this.transfers.onTime(now, this.raft.view.leader);
+    this.transfers.failExpired(now, this.raft.view.leader);
     this.machine.tick?.(now);
   }
 
@@ -241,7 +241,7 @@ export class Group<M extends Machine = Machine> {
   }
 
   private submitAll(now: Millis): void {
-    if (this.raft.view.rests) this.raft.passTime(now);
+    if (this.raft.view.quiescent) this.raft.advanceTime(now);
     this.reads.requestIndex(now, { leasedOnly: false });
     this.writes.propose();
   }
@@ -251,7 +251,7 @@ export class Group<M extends Machine = Machine> {
     return this.raft.ready({ takesCommitted: !this.applier.isBehind });
   }
 
-  /** Whether an entry is partly applied, so that {@link goOnApplying} must be called in the next loop iteration. */
+  /** Whether an entry is partly applied, so that {@link resumeApply} must be called in the next loop iteration. */
   get isApplying(): boolean {
     return this.applier.isBehind;
   }
@@ -261,15 +261,15 @@ export class Group<M extends Machine = Machine> {
     return this.writes.isChecking;
   }
 
-  goOnApplying(): void {
+  resumeApply(): void {
     this.apply();
     this.reads.onApplied();
     if (this.catchUp.onApplied(this.machine.appliedIndex)) this.onChange();
   }
 
   /** Continues the long reads. Call once per loop iteration. */
-  goOnReading(): void {
-    this.reads.goOn();
+  resumeReads(): void {
+    this.reads.resume();
   }
 
   private apply(): void {
@@ -280,13 +280,13 @@ export class Group<M extends Machine = Machine> {
     if (this.machine.appliedIndex === appliedIndex) return;
     this.raft.applied(this.machine.appliedIndex);
     const { appliedIndex: last, revision } = this.machine;
-    this.tell({ kind: "applied", facts: { first: appliedIndex + 1, last, revision } });
+    this.emit({ kind: "applied", facts: { first: appliedIndex + 1, last, revision } });
     if (!this.stopping && this.raft.view.role.kind === "leader" && this.ready)
       this.machine.onAppliedAsLeader?.(this.now());
   }
 
   /** Processes the group-local part of `ready`, after its messages and its write were submitted. */
-  carryOut(ready: Ready, now: Millis): void {
+  processReady(ready: Ready, now: Millis): void {
     if (ready.softState !== null) this.onSoftState(ready.softState, now);
     this.metrics.onCommitted(this.raft.view.log.commitIndex, this.now);
     if (this.raft.view.isRemoved && !this.wasRemoved) this.onRemoved();
@@ -295,7 +295,7 @@ export class Group<M extends Machine = Machine> {
       this.apply();
     }
     for (const chunk of ready.chunks) {
-      if (!this.snapshotter.keep(this.raft, chunk)) continue;
+      if (!this.snapshotter.storeChunk(this.raft, chunk)) continue;
       this.applier.clear();
       this.machine.onSnapshotInstalled?.();
       this.writes.onSkipped(this.machine.appliedIndex);
@@ -303,7 +303,7 @@ export class Group<M extends Machine = Machine> {
     }
     for (const read of ready.reads) this.reads.onDecided(read);
     this.reads.onApplied();
-    this.reads.refuseLeaderless();
+    this.reads.rejectLeaderless();
     const hasCaughtUp = this.catchUp.onApplied(this.machine.appliedIndex);
     if (hasCaughtUp || ready.softState !== null || this.ready !== this.wasReady) {
       this.wasReady = this.ready;
@@ -311,11 +311,11 @@ export class Group<M extends Machine = Machine> {
     }
   }
 
-  private onSoftState(soft: SoftState, now: Millis): void {
-    this.logger.log("info", "role", { role: soft.role, term: soft.term, leader: soft.leader });
-    this.metrics.onRole(soft);
-    this.machine.onLeadershipChange?.(soft.role === "leader", now);
-    if (soft.role === "leader") {
+  private onSoftState(softState: SoftState, now: Millis): void {
+    this.logger.log("info", "role", { role: softState.role, term: softState.term, leader: softState.leader });
+    this.metrics.onRole(softState);
+    this.machine.onLeadershipChange?.(softState.role === "leader", now);
+    if (softState.role === "leader") {
       const inLog = (id: EntryId): boolean => this.raft.view.log.matches(id);
       this.changes.onLeadershipWon(inLog);
       this.writes.onLeadershipWon(inLog);
@@ -323,11 +323,11 @@ export class Group<M extends Machine = Machine> {
       this.writes.onLeadershipLost(now + this.raft.view.campaignMs);
       this.changes.onLeadershipLost(now + 2 * this.raft.view.campaignMs);
     }
-    this.transfers.onChange(soft);
+    this.transfers.onChange(softState);
   }
 
   private onRemoved(): void {
-    this.tell({ kind: "removed", facts: {} });
+    this.emit({ kind: "removed", facts: {} });
     this.wasRemoved = true;
     this.logger.log("warn", "this node has left the cluster permanently", {
       advice: "stop it and delete its directory",
@@ -347,16 +347,16 @@ export class Group<M extends Machine = Machine> {
     this.writes.stop();
     this.reads.stop();
     this.changes.fail("stopping");
-    this.transfers.refuseAll();
+    this.transfers.rejectAll();
     this.snapshotter.close();
   }
 }
 
 /** Cuts the batch before the first entry that this build cannot apply, which must not enter its log (rule X4). */
-function readable(message: AppendEntries, format: PayloadFormat): AppendEntries {
+function truncateUnreadable(message: AppendEntries, format: PayloadFormat): AppendEntries {
   for (const [position, { kind, payload }] of message.entries.entries()) {
-    const problem = kind === "commands" ? format.check(payload) : null;
-    if (problem !== null) return { ...message, entries: message.entries.slice(0, position), unreadable: problem };
+    const error = kind === "commands" ? format.check(payload) : null;
+    if (error !== null) return { ...message, entries: message.entries.slice(0, position), unreadable: error };
   }
   return message;
 }

@@ -1,12 +1,12 @@
 /** A group's counters and timings. They are only read by `GET /metrics` and never affect behavior. */
-import { Durations } from "../lib/duration_histogram.ts";
+import { DurationHistogram } from "../lib/duration_histogram.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { Index, Millis, NodeId, RaftState, SoftState, Term } from "../raft/mod.ts";
 import type { Transport } from "../transport/mod.ts";
-import type { Refusal, WriteOutcome } from "./outcomes.ts";
+import type { Rejection, WriteOutcome } from "./outcomes.ts";
 
 /** Why a write that this node accepted as leader was not confirmed. */
-export type WriteFailure = Refusal["reason"] | (WriteOutcome & { readonly kind: "unknown" })["reason"];
+export type WriteFailure = Rejection["reason"] | (WriteOutcome & { readonly kind: "unknown" })["reason"];
 
 export interface PeerLoad {
   readonly id: NodeId;
@@ -45,32 +45,32 @@ export class GroupMetrics {
   /** Queries that this node served from its store. */
   reads = 0;
   /** On the leader: from the proposal of an entry until a majority stores it. */
-  readonly commits = new Durations();
+  readonly commits = new DurationHistogram();
   /** Time spent applying committed entries, per loop iteration. */
-  readonly applies = new Durations();
+  readonly applies = new DurationHistogram();
   /** Proposed but uncommitted entries. Invariant: indexes strictly increase. */
-  private readonly underway = new RingQueue<{ readonly index: Index; readonly at: Millis }>();
+  private readonly inFlight = new RingQueue<{ readonly index: Index; readonly at: Millis }>();
   private leadership: { readonly leader: NodeId; readonly term: Term } | null = null;
 
   onRole({ leader, term, role }: SoftState): void {
     // Another leader may overwrite this node's proposals.
-    if (role !== "leader") while (this.underway.shift() !== undefined);
+    if (role !== "leader") while (this.inFlight.shift() !== undefined);
     if (leader === null || (leader === this.leadership?.leader && term === this.leadership.term)) return;
     this.leadership = { leader, term };
     this.leaderChanges++;
   }
 
   onProposed(index: Index, now: Millis): void {
-    this.underway.push({ index, at: now });
+    this.inFlight.push({ index, at: now });
   }
 
   /** Everything up to `index` is committed. Reads the clock only if a tracked proposal is affected. */
   onCommitted(index: Index, clock: () => Millis): void {
-    let first = this.underway.peek();
+    let first = this.inFlight.peek();
     if (first === undefined || first.index > index) return;
     const now = clock();
-    for (; first !== undefined && first.index <= index; first = this.underway.peek()) {
-      this.underway.shift();
+    for (; first !== undefined && first.index <= index; first = this.inFlight.peek()) {
+      this.inFlight.shift();
       this.commits.record(now - first.at);
     }
   }

@@ -3,7 +3,7 @@
  * for a write, and commit markers.
  */
 import type { EventLog } from "../events/mod.ts";
-import type { Due } from "../lib/deadline_heap.ts";
+import type { HeapItem } from "../lib/deadline_heap.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { GroupId, Membership, Message, Millis, Persist, Ready } from "../raft/mod.ts";
 import type { Storage } from "../storage/mod.ts";
@@ -13,7 +13,7 @@ import type { Group } from "./group.ts";
 import type { Machine } from "./state_machine.ts";
 
 /** How long writing a commit marker may be delayed, in milliseconds. */
-const notePauseMs = 10;
+const commitMarkerDelayMs = 10;
 
 export interface HostedGroupPorts<M extends Machine> {
   readonly id: GroupId;
@@ -26,25 +26,25 @@ export interface HostedGroupPorts<M extends Machine> {
   readonly onMembership: () => void;
 }
 
-export class HostedGroup<M extends Machine = Machine> implements Due {
+export class HostedGroup<M extends Machine = Machine> implements HeapItem {
   due: Millis = Infinity;
-  place = -1;
+  heapIndex = -1;
   readonly id: GroupId;
   readonly group: Group<M>;
   readonly events: EventLog;
   /** Whether the group is scheduled for the next loop iteration. */
-  isListed = false;
+  isQueued = false;
   /** Whether this node has stopped hosting the group. */
-  isGone = false;
+  isStopped = false;
   /** Writes that storage confirmed, not yet reported to the core. */
   private readonly confirmed = new RingQueue<number>();
   /** Messages to send once this group's write `seq` is durable. */
-  private readonly promised = new RingQueue<{ readonly seq: number; readonly messages: readonly Message[] }>();
+  private readonly heldMessages = new RingQueue<{ readonly seq: number; readonly messages: readonly Message[] }>();
   /** The configuration at the last call of `onMembership`. */
   private membership: Membership;
   /** The newest index that storage was asked to record as committed. */
-  private notedIndex = 0;
-  private noteIsDue = false;
+  private markedIndex = 0;
+  private isMarkerScheduled = false;
 
   constructor(private readonly ports: HostedGroupPorts<M>) {
     this.id = ports.id;
@@ -66,64 +66,66 @@ export class HostedGroup<M extends Machine = Machine> implements Due {
     return ready;
   }
 
-  sendChunks({ chunkOrders }: Ready): void {
+  sendChunks({ chunkRequests }: Ready): void {
     const { snapshotter, raft } = this.group;
-    const messages = chunkOrders.map((order) => snapshotter.read(raft, order)).filter((message) => message !== null);
+    const messages = chunkRequests
+      .map((request) => snapshotter.read(raft, request))
+      .filter((message) => message !== null);
     this.ports.transport.send(messages);
   }
 
   /** `write` is about to be handed to storage. */
   onWrite(write: Persist): void {
     this.group.snapshotter.onWrite(write);
-    if (write.thenSend.length > 0) this.promised.push({ seq: write.seq, messages: write.thenSend });
+    if (write.sendWhenDurable.length > 0) this.heldMessages.push({ seq: write.seq, messages: write.sendWhenDurable });
   }
 
-  /** Queues a write completion for {@link takeConfirmed}. */
+  /** Queues a write completion for {@link processPersisted}. */
   onPersisted(seq: number): void {
     this.confirmed.push(seq);
   }
 
   /** Reports durable writes to the core, and only then sends the messages that depend on them (rules P1 and P2). */
-  takeConfirmed(now: Millis): void {
-    const { group, confirmed, promised } = this;
+  processPersisted(now: Millis): void {
+    const { group, confirmed, heldMessages } = this;
     for (let seq = confirmed.shift(); seq !== undefined; seq = confirmed.shift()) {
       group.raft.persisted(seq, now);
       this.events.addAll(group.raft.takeEvents()); // emit the write's events before a peer can respond
       group.snapshotter.onPersisted(seq);
-      for (let first = promised.peek(); first !== undefined && first.seq <= seq; first = promised.peek()) {
-        this.ports.transport.send(this.stillTrue(first.messages));
-        promised.shift();
+      for (let first = heldMessages.peek(); first !== undefined && first.seq <= seq; first = heldMessages.peek()) {
+        this.ports.transport.send(this.withoutStaleAcks(first.messages));
+        heldMessages.shift();
       }
     }
   }
 
   /** Drops acknowledgements to an earlier leader: a later one may have truncated the entries meanwhile (rule P2). */
-  private stillTrue(promises: readonly Message[]): readonly Message[] {
+  private withoutStaleAcks(messages: readonly Message[]): readonly Message[] {
     const { term } = this.group.raft.view;
-    const isOld = (message: Message): boolean => message.kind === "AppendEntriesResponse" && message.term < term;
-    return promises.some(isOld) ? promises.filter((message) => !isOld(message)) : promises;
+    const isStale = (message: Message): boolean => message.kind === "AppendEntriesResponse" && message.term < term;
+    return messages.some(isStale) ? messages.filter((message) => !isStale(message)) : messages;
   }
 
   /** Records the commit index, so that after a restart the node can serve committed data without a quorum. */
   noteCommitted(): void {
-    const { committedHere } = this.group.raft.view.log;
-    if (this.noteIsDue || committedHere === null || committedHere.index <= this.notedIndex) return;
-    this.noteIsDue = true;
+    const { durableCommitted } = this.group.raft.view.log;
+    if (this.isMarkerScheduled || durableCommitted === null || durableCommitted.index <= this.markedIndex) return;
+    this.isMarkerScheduled = true;
     const { clock, storage } = this.ports;
     // Under load the marker piggybacks on the next write. A separate marker per write slows the disk by a tenth.
-    clock.at(clock.now() + notePauseMs, () => {
-      this.noteIsDue = false;
-      const newest = this.group.raft.view.log.committedHere;
-      if (this.isGone || newest === null) return;
-      this.notedIndex = newest.index;
+    clock.at(clock.now() + commitMarkerDelayMs, () => {
+      this.isMarkerScheduled = false;
+      const newest = this.group.raft.view.log.durableCommitted;
+      if (this.isStopped || newest === null) return;
+      this.markedIndex = newest.index;
       storage.noteCommitted(this.id, newest);
     });
   }
 
   /** Fails all pending requests and stops the group. */
   stop(): void {
-    if (this.isGone) return;
-    this.isGone = true;
+    if (this.isStopped) return;
+    this.isStopped = true;
     this.group.stop();
   }
 }

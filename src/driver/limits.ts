@@ -20,12 +20,12 @@ export interface ReplicaLimits {
    * How long a space's group is idle before it quiesces and stops its heartbeats. Quiescing and waking cost as many
    * messages as two heartbeat rounds, so this is short, but never reached under a stream of requests. Milliseconds.
    */
-  readonly restAfterMs: number;
+  readonly quiesceAfterMs: number;
   /**
    * How long a commit notification may wait to piggyback on the next entry. Sent alone, it costs as many messages as an
    * entry. Longer than a put takes, but too short for clients that watch a follower to notice. Milliseconds.
    */
-  readonly commitNewsMs: number;
+  readonly commitNotificationMs: number;
   /**
    * How long reads wait for an earlier read's round to complete, so that they can share the next round. Each round
    * costs every node a message and a loop iteration. Longer than a round between nearby machines. Milliseconds.
@@ -132,8 +132,8 @@ export const defaultReplicaLimits: ReplicaLimits = {
   silenceTimeoutsMax: 5,
   campaignTimeoutsMax: 10,
   heartbeatMs: 80,
-  restAfterMs: 250,
-  commitNewsMs: 5,
+  quiesceAfterMs: 250,
+  commitNotificationMs: 5,
   readRoundMs: 5,
   readsDelayedMin: 8,
   readDelayMs: 2,
@@ -170,7 +170,7 @@ export const defaultReplicaLimits: ReplicaLimits = {
  * fits three times into an election timeout, so that one late heartbeat causes no election, and is at most twice the
  * normal interval. Milliseconds.
  */
-export function quietHeartbeatMsOf({ electionTimeoutMs, heartbeatMs }: ReplicaLimits): number {
+export function idleHeartbeatMsOf({ electionTimeoutMs, heartbeatMs }: ReplicaLimits): number {
   return Math.max(heartbeatMs, Math.min(2 * heartbeatMs, 0.3 * electionTimeoutMs));
 }
 

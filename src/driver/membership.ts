@@ -1,6 +1,6 @@
 /** The membership changes that clients can request, and their translation for the core. Pure. */
-import type { Membership, MembershipRefusal, MembershipTarget, NodeId, Server } from "../raft/mod.ts";
-import type { Refusal } from "./outcomes.ts";
+import type { Membership, MembershipRejection, MembershipTarget, NodeId, Server } from "../raft/mod.ts";
+import type { Rejection } from "./outcomes.ts";
 
 export type MembershipRequest =
   /** Adds a learner. */
@@ -20,15 +20,15 @@ export type MembershipOutcome =
   | { readonly kind: "planned"; readonly before: Membership; readonly after: Membership }
   | {
       readonly kind: "refused";
-      readonly reason: Exclude<MembershipRefusal, "notLeader"> | WishProblem["reason"];
+      readonly reason: Exclude<MembershipRejection, "notLeader"> | MembershipRequestError["reason"];
       /** The nodes that the reason refers to. */
       readonly nodes: readonly NodeId[];
     }
-  | Refusal
+  | Rejection
   /** The change started, but this node cannot determine its outcome. */
   | { readonly kind: "unknown"; readonly reason: "leadershipLost" | "stopping" };
 
-export interface WishProblem {
+export interface MembershipRequestError {
   readonly reason: "unknownNode" | "alreadyMember" | "addressTaken";
   readonly nodes: readonly NodeId[];
 }
@@ -38,29 +38,29 @@ export function targetOf(
   current: Pick<Membership, "voters" | "learners" | "retired">,
   request: MembershipRequest,
   servers: readonly Server[],
-): MembershipTarget | WishProblem {
+): MembershipTarget | MembershipRequestError {
   const { voters, learners } = current;
-  const strangers = idsOf(request).filter((id) => !voters.includes(id) && !learners.includes(id));
+  const nonMembers = idsOf(request).filter((id) => !voters.includes(id) && !learners.includes(id));
   switch (request.kind) {
     case "add": {
       const { server } = request;
-      if (strangers.length === 0) return { reason: "alreadyMember", nodes: [server.id] };
-      const taken = servers.filter((other) => other.id !== server.id && sharesAddress(other, server));
-      if (taken.length > 0) return { reason: "addressTaken", nodes: taken.map(({ id }) => id) };
+      if (nonMembers.length === 0) return { reason: "alreadyMember", nodes: [server.id] };
+      const conflicting = servers.filter((other) => other.id !== server.id && sharesAddress(other, server));
+      if (conflicting.length > 0) return { reason: "addressTaken", nodes: conflicting.map(({ id }) => id) };
       return { voters, learners: [...learners, server.id], servers: [...servers, server] };
     }
     case "promote":
     case "set": {
-      if (strangers.length > 0) return { reason: "unknownNode", nodes: strangers };
+      if (nonMembers.length > 0) return { reason: "unknownNode", nodes: nonMembers };
       const wanted = request.kind === "set" ? request.voters : [...new Set([...voters, request.id])];
-      const staying = request.kind === "set" && request.demote === true ? [...voters, ...learners] : learners;
-      return { voters: wanted, learners: staying.filter((id) => !wanted.includes(id)), servers };
+      const remaining = request.kind === "set" && request.demote === true ? [...voters, ...learners] : learners;
+      return { voters: wanted, learners: remaining.filter((id) => !wanted.includes(id)), servers };
     }
     case "remove": {
-      if (strangers.length > 0 && !current.retired.includes(request.id))
-        return { reason: "unknownNode", nodes: strangers };
-      const stays = (id: NodeId): boolean => id !== request.id;
-      return { voters: voters.filter(stays), learners: learners.filter(stays), servers };
+      if (nonMembers.length > 0 && !current.retired.includes(request.id))
+        return { reason: "unknownNode", nodes: nonMembers };
+      const isKept = (id: NodeId): boolean => id !== request.id;
+      return { voters: voters.filter(isKept), learners: learners.filter(isKept), servers };
     }
   }
 }
@@ -79,6 +79,6 @@ export function addressBook(membership: Membership, given: readonly Server[]): r
   const { voters, outgoing, learners } = membership;
   if (voters.length === 0) return given; // a joining node knows no other addresses
   const members = new Set([...voters, ...outgoing, ...learners]);
-  const book = new Map([...membership.servers, ...given].map((server) => [server.id, server]));
-  return [...book.values()].filter(({ id }) => members.has(id)).sort((a, b) => a.id - b.id);
+  const addresses = new Map([...membership.servers, ...given].map((server) => [server.id, server]));
+  return [...addresses.values()].filter(({ id }) => members.has(id)).sort((a, b) => a.id - b.id);
 }

@@ -10,9 +10,9 @@ import {
   type Server,
 } from "../raft/mod.ts";
 import { type MembershipOutcome, type MembershipRequest, targetOf } from "./membership.ts";
-import { refuseAsNonLeader } from "./refusals.ts";
+import { rejectAsNonLeader } from "./rejections.ts";
 
-export interface MembershipWish {
+export interface MembershipChangeOptions {
   readonly request: MembershipRequest;
   /** The members' current addresses. */
   readonly servers: readonly Server[];
@@ -20,7 +20,7 @@ export interface MembershipWish {
   readonly plan: boolean;
 }
 
-interface WaitingChange {
+interface PendingChange {
   /** The change's first entry. */
   readonly id: EntryId;
   readonly before: Membership;
@@ -28,23 +28,23 @@ interface WaitingChange {
 }
 
 export class MembershipChanges {
-  private waiting: WaitingChange[] = [];
+  private waiting: PendingChange[] = [];
   /** When waiting clients get an unknown outcome; Infinity while this node is leader. */
   deadline: Millis = Infinity;
 
   constructor(private readonly raft: Raft) {}
 
-  start(wish: MembershipWish, now: Millis, done: (outcome: MembershipOutcome) => void): void {
+  start(options: MembershipChangeOptions, now: Millis, done: (outcome: MembershipOutcome) => void): void {
     const { raft } = this;
     const before = raft.view.membership;
-    const target = targetOf(before, wish.request, wish.servers);
+    const target = targetOf(before, options.request, options.servers);
     if ("reason" in target) return done({ kind: "refused", ...target });
-    const answer = wish.plan ? raft.planMembership(target, now) : raft.changeMembership(target, now);
-    if (!answer.ok) {
-      if (answer.reason === "notLeader") done(refuseAsNonLeader(raft.view));
-      else done({ kind: "refused", reason: answer.reason, nodes: answer.nodes });
-    } else if ("after" in answer) done({ kind: "planned", before, after: answer.after });
-    else this.waiting.push({ id: answer.id, before, done });
+    const result = options.plan ? raft.planMembership(target, now) : raft.changeMembership(target, now);
+    if (!result.ok) {
+      if (result.reason === "notLeader") done(rejectAsNonLeader(raft.view));
+      else done({ kind: "refused", reason: result.reason, nodes: result.nodes });
+    } else if ("after" in result) done({ kind: "planned", before, after: result.after });
+    else this.waiting.push({ id: result.id, before, done });
   }
 
   /** Called when `entry` is applied. `membership` returns the configuration in effect at that entry. */
@@ -78,7 +78,7 @@ export class MembershipChanges {
     this.end(() => ({ kind: "unknown", reason }));
   }
 
-  private end(outcomeOf: (change: WaitingChange) => MembershipOutcome | null): void {
+  private end(outcomeOf: (change: PendingChange) => MembershipOutcome | null): void {
     const { waiting } = this;
     this.waiting = [];
     for (const change of waiting) {

@@ -7,11 +7,11 @@
  * | the state machine interface | `state_machine.ts` |
  * | dependencies and settings | `ports.ts`, `clock.ts`, `config.ts`, `limits.ts` |
  * | the event loop, with one disk write for all groups | `turns.ts`, `hosted_group.ts` |
- * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `refusals.ts` |
+ * | one group and its requests | `group.ts`, `requests.ts`, `outcomes.ts`, `rejections.ts` |
  * | writes | `writes.ts`, `admission.ts`, `batcher.ts`, `waiters.ts`, `applier.ts` |
  * | reads | `reads.ts`, `read_queue.ts` |
  * | membership and leadership transfer | `membership_changes.ts`, `membership.ts`, `transfers.ts` |
- * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `trail.ts` |
+ * | snapshots and log retention | `snapshotter.ts`, `snapshot_readers.ts`, `log_sampler.ts` |
  * | monitoring | `status.ts`, `group_metrics.ts` |
  */
 export type { CatchUpState } from "./catch_up.ts";

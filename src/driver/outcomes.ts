@@ -3,7 +3,7 @@ import type { ProaError } from "../lib/errors.ts";
 import type { Index, NodeId } from "../raft/mod.ts";
 
 /** Why a node rejected a request before it could take effect. */
-export type RefusalReason =
+export type RejectionReason =
   /** Another node leads; `leader` names it. */
   | "notLeader"
   /** No leader is known. */
@@ -17,9 +17,9 @@ export type RefusalReason =
   /** This node was permanently removed from the cluster. */
   | "removed";
 
-export interface Refusal {
+export interface Rejection {
   readonly kind: "notApplied";
-  readonly reason: RefusalReason;
+  readonly reason: RejectionReason;
   readonly leader: NodeId | null;
   /** Set on an `overloaded` read whose response exceeded the size limit. Retrying it unchanged cannot help. */
   readonly isTooLarge?: true;
@@ -31,18 +31,18 @@ export interface Refusal {
 export type WriteOutcome =
   /** Committed and applied. `results` holds one encoded result for each command and is valid only during the call. */
   | { readonly kind: "applied"; readonly results: Uint8Array; readonly index: Index }
-  | Refusal
+  | Rejection
   /** The leader appended the write but lost leadership before committing it. It may or may not commit. */
   | { readonly kind: "unknown"; readonly reason: "leadershipLost" | "stopping" };
 
-/** The outcomes of a read. `answers` holds one encoded response per query and is valid only during the call. */
+/** The outcomes of a read. `responses` holds one encoded response per query and is valid only during the call. */
 export type ReadOutcome =
-  | { readonly kind: "answered"; readonly answers: Uint8Array; readonly appliedIndex: Index }
-  | Refusal;
+  | { readonly kind: "answered"; readonly responses: Uint8Array; readonly appliedIndex: Index }
+  | Rejection;
 
 /** The outcomes of a leadership transfer. */
 export type TransferOutcome =
   | { readonly kind: "transferred"; readonly leader: NodeId; readonly term: number }
   | { readonly kind: "refused"; readonly reason: "alreadyLeader" | "unknownNode" | "learner" | "transferring" }
   | { readonly kind: "timedOut"; readonly leader: NodeId | null }
-  | Refusal;
+  | Rejection;

@@ -4,7 +4,7 @@ import { RingQueue } from "../lib/ring_queue.ts";
 import type { QueryContinuation } from "./state_machine.ts";
 import type { Index, Millis, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
-import type { ReadOutcome, RefusalReason } from "./outcomes.ts";
+import type { ReadOutcome, RejectionReason } from "./outcomes.ts";
 
 /** One client request: `count` queries back to back. */
 export interface ReadRequest {
@@ -13,9 +13,9 @@ export interface ReadRequest {
   readonly done: (outcome: ReadOutcome) => void;
 }
 
-interface BegunRead {
+interface PartialRead {
   readonly request: ReadRequest;
-  readonly begun: QueryContinuation;
+  readonly continuation: QueryContinuation;
 }
 
 interface ReadGroup {
@@ -29,18 +29,18 @@ export class ReadQueue {
   /** The other reads, possibly including some from earlier iterations. */
   private arrived: ReadRequest[] = [];
   /** The length of `arrived` in the previous iteration, and when its first read arrived. */
-  private arrivedSeen = 0;
-  private arrivedFrom: Millis = 0;
+  private previousArrivedCount = 0;
+  private firstArrivalAt: Millis = 0;
   /** The number of reads in the last batch. */
-  private askedLast = 0;
+  private lastBatchSize = 0;
   /** Reads whose index was requested, by token. */
-  private readonly asked = new Map<number, readonly ReadRequest[]>();
+  private readonly requested = new Map<number, readonly ReadRequest[]>();
   /** Reads whose index is not yet applied. Unordered, because the list is short and usually empty. */
   private confirmed: ReadGroup[] = [];
   /** Long reads that continue in a later turn. */
-  private readonly begun = new RingQueue<BegunRead>();
+  private readonly continuation = new RingQueue<PartialRead>();
   /** The long read in progress. It precedes {@link begun}, so that only one read holds partial responses. */
-  private running: BegunRead | null = null;
+  private running: PartialRead | null = null;
   private token = 0;
   /** The number of pending reads, and the size of their queries. */
   private count = 0;
@@ -53,7 +53,7 @@ export class ReadQueue {
 
   add(request: ReadRequest, { lease }: { readonly lease: boolean }): void {
     (lease ? this.leased : this.arrived).push(request);
-    this.remember(request);
+    this.track(request);
   }
 
   /**
@@ -63,10 +63,10 @@ export class ReadQueue {
    */
   waitsForMore(now: Millis, { readsDelayedMin, readDelayMs }: ReplicaLimits): boolean {
     const { length } = this.arrived;
-    if (this.arrivedSeen === 0) this.arrivedFrom = now;
-    if (length <= this.arrivedSeen || this.askedLast < readsDelayedMin) return false;
-    if (now >= this.arrivedFrom + readDelayMs) return false;
-    this.arrivedSeen = length;
+    if (this.previousArrivedCount === 0) this.firstArrivalAt = now;
+    if (length <= this.previousArrivedCount || this.lastBatchSize < readsDelayedMin) return false;
+    if (now >= this.firstArrivalAt + readDelayMs) return false;
+    this.previousArrivedCount = length;
     return true;
   }
 
@@ -78,14 +78,14 @@ export class ReadQueue {
   }): readonly { readonly token: number; readonly lease: boolean }[] {
     const requests: { readonly token: number; readonly lease: boolean }[] = [];
     if (this.leased.length > 0) {
-      this.asked.set(++this.token, this.leased);
+      this.requested.set(++this.token, this.leased);
       requests.push({ token: this.token, lease: true });
       this.leased = [];
     }
     if (this.arrived.length > 0 && !leasedOnly) {
-      this.askedLast = this.arrived.length;
-      this.arrivedSeen = 0;
-      this.asked.set(++this.token, this.arrived);
+      this.lastBatchSize = this.arrived.length;
+      this.previousArrivedCount = 0;
+      this.requested.set(++this.token, this.arrived);
       requests.push({ token: this.token, lease: false });
       this.arrived = [];
     }
@@ -94,42 +94,42 @@ export class ReadQueue {
 
   /** The core resolved a token: its reads either have an index or have failed. Returns the failed reads. */
   onDecided(state: ReadState): readonly ReadRequest[] {
-    const requests = this.asked.get(state.token);
+    const requests = this.requested.get(state.token);
     assert(requests !== undefined, "a read was decided twice");
-    this.asked.delete(state.token);
+    this.requested.delete(state.token);
     if (state.index !== null) {
       this.confirmed.push({ index: state.index, requests });
       return [];
     }
-    this.forget(requests);
+    this.untrack(requests);
     return requests;
   }
 
   /** Removes and returns the reads that can be served at `appliedIndex`. */
-  takeAnswerable(appliedIndex: Index): readonly ReadRequest[] {
+  takeServable(appliedIndex: Index): readonly ReadRequest[] {
     if (this.confirmed.length === 0) return [];
-    const answerable: ReadRequest[] = [];
+    const servable: ReadRequest[] = [];
     const later: ReadGroup[] = [];
     for (const group of this.confirmed) {
       if (group.index > appliedIndex) later.push(group);
-      else for (const request of group.requests) answerable.push(request);
+      else for (const request of group.requests) servable.push(request);
     }
     this.confirmed = later;
-    this.forget(answerable);
-    return answerable;
+    this.untrack(servable);
+    return servable;
   }
 
   /** Queues a read until `index` is applied, without contacting a leader. */
   addConfirmed(request: ReadRequest, index: Index): void {
     this.confirmed.push({ index, requests: [request] });
-    this.remember(request);
+    this.track(request);
   }
 
-  /** Queues a partly served read. {@link takeBegun} returns such reads one at a time. */
-  addBegun(request: ReadRequest, begun: QueryContinuation, { isRunning = false } = {}): void {
-    if (isRunning) this.running = { request, begun };
-    else this.begun.push({ request, begun });
-    this.remember(request);
+  /** Queues a partly served read. {@link takePartial} returns such reads one at a time. */
+  addPartial(request: ReadRequest, begun: QueryContinuation, { isRunning = false } = {}): void {
+    if (isRunning) this.running = { request, continuation: begun };
+    else this.continuation.push({ request, continuation: begun });
+    this.track(request);
   }
 
   /** Whether a long read has paused until the next turn. */
@@ -137,11 +137,11 @@ export class ReadQueue {
     return this.running !== null;
   }
 
-  takeBegun(): BegunRead | null {
-    const first = this.running ?? this.begun.shift();
+  takePartial(): PartialRead | null {
+    const first = this.running ?? this.continuation.shift();
     this.running = null;
     if (first === undefined) return null;
-    this.forget([first.request]);
+    this.untrack([first.request]);
     return first;
   }
 
@@ -150,37 +150,37 @@ export class ReadQueue {
     if (this.confirmed.length === 0) return [];
     const requests = this.confirmed.filter(({ index }) => index > commitIndex).flatMap((group) => group.requests);
     this.confirmed = this.confirmed.filter(({ index }) => index <= commitIndex);
-    this.forget(requests);
+    this.untrack(requests);
     return requests;
   }
 
   /** Rejects all pending reads. */
-  refuseAll(reason: RefusalReason): void {
-    for (let read = this.takeBegun(); read !== null; read = this.takeBegun())
+  rejectAll(reason: RejectionReason): void {
+    for (let read = this.takePartial(); read !== null; read = this.takePartial())
       read.request.done({ kind: "notApplied", reason, leader: null });
     const groups = [
       this.leased,
       this.arrived,
-      ...this.asked.values(),
+      ...this.requested.values(),
       ...this.confirmed.map((group) => group.requests),
     ];
     this.leased = [];
     this.arrived = [];
-    this.arrivedSeen = 0;
-    this.asked.clear();
+    this.previousArrivedCount = 0;
+    this.requested.clear();
     this.confirmed = [];
     this.count = 0;
     this.bytes = 0;
     for (const request of groups.flat()) request.done({ kind: "notApplied", reason, leader: null });
   }
 
-  private remember(request: ReadRequest): void {
+  private track(request: ReadRequest): void {
     this.count++;
     this.bytes += request.queries.length;
   }
 
   /** Removes `requests` from the totals. */
-  private forget(requests: readonly ReadRequest[]): void {
+  private untrack(requests: readonly ReadRequest[]): void {
     this.count -= requests.length;
     for (const { queries } of requests) this.bytes -= queries.length;
   }

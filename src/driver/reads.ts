@@ -4,14 +4,14 @@ import type { QueryContinuation, Machine } from "./state_machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";
-import { refuse, refuseAsNonLeader } from "./refusals.ts";
+import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { Consistency } from "./requests.ts";
 
 export interface ReadsPorts {
   readonly raft: Raft;
   readonly machine: Machine;
   /** Called with the number of queries in each request served. */
-  readonly onAnswered: (count: number) => void;
+  readonly onResponded: (count: number) => void;
   /** Schedules another loop iteration, for work that no incoming request would trigger. */
   readonly wake: () => void;
 }
@@ -27,7 +27,7 @@ const longTurnBytesMax = 1024 * 1024;
 export class Reads {
   private turnBytes = 0;
   private readonly queue = new ReadQueue();
-  private readonly answers = new ByteWriter(4096);
+  private readonly responses = new ByteWriter(4096);
   private readonly committedAtStart: Index;
 
   constructor(
@@ -40,8 +40,8 @@ export class Reads {
   add(request: ReadRequest, consistency: Consistency): void {
     const hasRoom = request.count === 1 || this.turnBytes <= turnBytesMax;
     if (!hasRoom) this.ports.wake();
-    if (consistency === "stale" && this.hasReplayed && hasRoom) this.answer(request);
-    else if (this.queue.isFull(this.limits)) request.done(refuse(this.ports.raft.view, "overloaded"));
+    if (consistency === "stale" && this.hasReplayed && hasRoom) this.respond(request);
+    else if (this.queue.isFull(this.limits)) request.done(reject(this.ports.raft.view, "overloaded"));
     else if (consistency === "stale") this.queue.addConfirmed(request, this.committedAtStart);
     else this.queue.add(request, { lease: consistency === "lease" });
   }
@@ -54,28 +54,30 @@ export class Reads {
     return this.ports.machine.appliedIndex >= this.committedAtStart;
   }
 
-  /** `begun` continues a query from an earlier turn. */
-  private answer(request: ReadRequest, begun: QueryContinuation | null = null): void {
-    const { answers } = this;
-    const { raft, machine, onAnswered, wake } = this.ports;
-    answers.reset();
-    const end = begun === null ? (machine.query?.(request.queries, answers) ?? "answered") : begun(answers);
-    this.turnBytes += answers.length;
-    if (end === "answered" || typeof end === "object") {
-      onAnswered(request.count);
-      const appliedIndex = end === "answered" ? machine.appliedIndex : end.answeredAt;
-      return request.done({ kind: "answered", answers: answers.peek(), appliedIndex });
+  /** `continuation` continues a query from an earlier turn. */
+  private respond(request: ReadRequest, continuation: QueryContinuation | null = null): void {
+    const { responses } = this;
+    const { raft, machine, onResponded, wake } = this.ports;
+    responses.reset();
+    const result =
+      continuation === null ? (machine.query?.(request.queries, responses) ?? "answered") : continuation(responses);
+    this.turnBytes += responses.length;
+    if (result === "answered" || typeof result === "object") {
+      onResponded(request.count);
+      const appliedIndex = result === "answered" ? machine.appliedIndex : result.servedAt;
+      return request.done({ kind: "answered", responses: responses.peek(), appliedIndex });
     }
-    switch (end) {
+    switch (result) {
       case "needsLeader":
-        return request.done(refuseAsNonLeader(raft.view));
+        return request.done(rejectAsNonLeader(raft.view));
       case "unsettled":
         return this.queue.addConfirmed(request, machine.appliedIndex + 1);
       case "tooLarge":
-        return request.done({ ...refuse(raft.view, "overloaded"), isTooLarge: true });
+        return request.done({ ...reject(raft.view, "overloaded"), isTooLarge: true });
       default:
-        if (begun === null && this.queue.isFull(this.limits)) return request.done(refuse(raft.view, "overloaded"));
-        this.queue.addBegun(request, end, { isRunning: begun !== null });
+        if (continuation === null && this.queue.isFull(this.limits))
+          return request.done(reject(raft.view, "overloaded"));
+        this.queue.addPartial(request, result, { isRunning: continuation !== null });
         wake();
     }
   }
@@ -88,33 +90,33 @@ export class Reads {
   }
 
   /** Requests a read index for all new reads, or only for the lease reads. */
-  requestIndex(now: Millis, which: { readonly leasedOnly: boolean }): void {
-    for (const request of this.queue.takeArrived(which)) this.ports.raft.requestRead(request, now);
+  requestIndex(now: Millis, options: { readonly leasedOnly: boolean }): void {
+    for (const request of this.queue.takeArrived(options)) this.ports.raft.requestRead(request, now);
   }
 
   onDecided(read: ReadState): void {
-    const refusal = refuseAsNonLeader(this.ports.raft.view);
-    for (const request of this.queue.onDecided(read)) request.done(refusal);
+    const rejection = rejectAsNonLeader(this.ports.raft.view);
+    for (const request of this.queue.onDecided(read)) request.done(rejection);
   }
 
   /** Serves the reads whose index is applied. */
   onApplied(): void {
     const { machine, wake } = this.ports;
-    for (const request of this.queue.takeAnswerable(machine.appliedIndex)) {
-      if (this.turnBytes <= turnBytesMax) this.answer(request);
+    for (const request of this.queue.takeServable(machine.appliedIndex)) {
+      if (this.turnBytes <= turnBytesMax) this.respond(request);
       else {
-        this.queue.addBegun(request, (answers) => machine.query?.(request.queries, answers) ?? "answered");
+        this.queue.addPartial(request, (responses) => machine.query?.(request.queries, responses) ?? "answered");
         wake();
       }
     }
   }
 
   /** Continues the long reads in order, until one of them pauses. Call once per loop iteration. */
-  goOn(): void {
+  resume(): void {
     const { queue } = this;
     this.turnBytes = 0;
-    for (let first = queue.takeBegun(); first !== null; first = queue.takeBegun()) {
-      this.answer(first.request, first.begun);
+    for (let first = queue.takePartial(); first !== null; first = queue.takePartial()) {
+      this.respond(first.request, first.continuation);
       this.ports.wake(); // more may be queued
       if (queue.hasRunning || this.turnBytes > longTurnBytesMax) return;
     }
@@ -124,13 +126,13 @@ export class Reads {
    * While no leader is known, rejects reads that wait for an uncommitted index. They could wait forever: a node that
    * was removed without being notified receives no more entries (rule R3).
    */
-  refuseLeaderless(): void {
+  rejectLeaderless(): void {
     const { view } = this.ports.raft;
     if (view.leader !== null) return;
-    for (const request of this.queue.takeBeyond(view.log.commitIndex)) request.done(refuseAsNonLeader(view));
+    for (const request of this.queue.takeBeyond(view.log.commitIndex)) request.done(rejectAsNonLeader(view));
   }
 
   stop(): void {
-    this.queue.refuseAll("stopping");
+    this.queue.rejectAll("stopping");
   }
 }

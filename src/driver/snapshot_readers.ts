@@ -1,7 +1,7 @@
 /** Reads snapshots for sending. Keeps one open file per follower for the duration of its transfer. */
 import { assert } from "../lib/assert.ts";
 import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
-import type { ChunkOrder, EntryId, GroupId, InstallSnapshot, NodeId, RaftState } from "../raft/mod.ts";
+import type { ChunkRequest, EntryId, GroupId, InstallSnapshot, NodeId, RaftState } from "../raft/mod.ts";
 import { snapshotName, type SnapshotReader, type SnapshotStore } from "../storage/snapshots.ts";
 
 interface OpenReader {
@@ -19,7 +19,7 @@ export class SnapshotReaders {
   ) {}
 
   /** Builds the message for `order`. Throws {@link CorruptError} if the snapshot is corrupt. */
-  read({ message, length }: ChunkOrder): InstallSnapshot {
+  read({ message, length }: ChunkRequest): InstallSnapshot {
     const { reader, progress } = this.readerFor(message);
     progress(message.offset, message.bytes);
     assert(reader.bytes === message.bytes, "the snapshot file has another length than the one that is sent");
@@ -45,7 +45,7 @@ export class SnapshotReaders {
     }
   }
 
-  private readerFor({ to, snapshot: { index, term } }: ChunkOrder["message"]): OpenReader {
+  private readerFor({ to, snapshot: { index, term } }: ChunkRequest["message"]): OpenReader {
     const name = snapshotName({ group: this.group, index, term });
     const open = this.open.get(to);
     if (open?.name === name) return open;
@@ -62,7 +62,7 @@ export class SnapshotReaders {
   }
 
   /** Closes the readers of transfers that have ended. */
-  tidy({ role }: Readonly<RaftState>): void {
+  closeUnused({ role }: Readonly<RaftState>): void {
     for (const [to, { name, reader }] of this.open) {
       const sending = role.kind === "leader" ? (role.progress.get(to)?.sending ?? null) : null;
       const { index, term } = sending?.snapshot ?? { index: 0, term: 0 };

@@ -8,7 +8,7 @@ import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_
 import type { Random } from "../lib/random.ts";
 import type { ImageSink, ImageSource, Machine } from "./state_machine.ts";
 import type {
-  ChunkOrder,
+  ChunkRequest,
   Entry,
   EntryId,
   GroupId,
@@ -21,7 +21,7 @@ import type {
 import { snapshotName, type SnapshotMeta, type SnapshotStore, type SnapshotWriter } from "../storage/snapshots.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
-import { type Stretch, Trail } from "./trail.ts";
+import { type LogSpan, LogSampler } from "./log_sampler.ts";
 
 export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;
@@ -30,16 +30,16 @@ export interface SnapshotterPorts extends ProgressPorts {
 }
 
 /** A snapshot that is being written, from the state machine. */
-interface Taking {
+interface SnapshotInProgress {
   readonly meta: SnapshotMeta;
   readonly writer: SnapshotWriter;
   readonly image: ImageSource;
   /** The part of the log that it covers and the previous snapshot does not. */
-  readonly covered: Stretch;
+  readonly covered: LogSpan;
 }
 
 /** A snapshot that is being received. It has no effect until it is complete. */
-interface Receiving {
+interface IncomingSnapshot {
   readonly meta: SnapshotMeta;
   readonly writer: SnapshotWriter;
   readonly sink: ImageSink;
@@ -62,11 +62,11 @@ export class Snapshotter {
   /** Whether the next snapshot is due at once and keeps no trailing entries. */
   private isUrgent = false;
   private readonly readers: SnapshotReaders;
-  private taking: Taking | null = null;
-  private receiving: Receiving | null = null;
-  private trail: Trail;
+  private taking: SnapshotInProgress | null = null;
+  private receiving: IncomingSnapshot | null = null;
+  private logSampler: LogSampler;
   /** What was applied since the newest snapshot. */
-  private sinceSnapshot: Stretch = { entries: 0, bytes: 0 };
+  private sinceSnapshot: LogSpan = { entries: 0, bytes: 0 };
   /** Payload applied since the last snapshot slice was written. Bytes. */
   private appliedSinceSlice = 0;
   /**
@@ -78,9 +78,9 @@ export class Snapshotter {
   /** The size of the newest snapshot. */
   private imageBytes = 0;
   /** The current jitter factor on the snapshot thresholds, from 1 to 1.5. */
-  private slack: number;
+  private jitterFactor: number;
   /** The index of the snapshot that replaced a corrupt one; 0 if there was none. */
-  private mendedIndex: Index = 0;
+  private repairedIndex: Index = 0;
   /** Complete snapshots that no log write records yet, oldest first. */
   private unrecorded: readonly string[] = [];
   /** In-flight writes that record a snapshot, oldest first. */
@@ -93,8 +93,8 @@ export class Snapshotter {
   ) {
     this.readers = new SnapshotReaders(group, ports);
     this.replayProgress = progressLog(ports, "replaying log", "entries");
-    this.trail = this.newTrail(0);
-    this.slack = this.drawSlack();
+    this.logSampler = this.newLogSampler(0);
+    this.jitterFactor = this.drawJitter();
   }
 
   /**
@@ -111,15 +111,15 @@ export class Snapshotter {
     const sink = machine.restore(index);
     const progress = progressLog(this.ports, "loading snapshot", "bytes", { index });
     let loadedBytes = 0;
-    reader.readAll((piece) => {
-      sink.push(piece);
-      loadedBytes += piece.length;
+    reader.readAll((chunk) => {
+      sink.push(chunk);
+      loadedBytes += chunk.length;
       progress(loadedBytes, reader.bytes);
     });
     sink.finish();
     const { bytes, meta } = reader;
     reader.close();
-    this.restartAfter({ index, bytes });
+    this.resetTo({ index, bytes });
     return { index, term, membership: meta.membership, bytes };
   }
 
@@ -129,7 +129,7 @@ export class Snapshotter {
       bytes: this.sinceSnapshot.bytes + entry.payload.length,
     };
     if (this.taking !== null) this.appliedSinceSlice += entry.payload.length;
-    this.trail.add(entry);
+    this.logSampler.add(entry);
     const left = (this.replayEnd ?? 0) - entry.index;
     if (left > 0) this.replayProgress(this.sinceSnapshot.entries, this.sinceSnapshot.entries + left);
   }
@@ -146,8 +146,8 @@ export class Snapshotter {
 
   /** Does one step of work, if there is any. Returns whether there may be more. */
   work(raft: Raft): boolean {
-    this.tidy(raft);
-    if (this.taking === null && (this.isDue(raft) || raft.view.snapshotIsDamaged)) this.startTaking(raft);
+    this.closeUnused(raft);
+    if (this.taking === null && (this.isDue(raft) || raft.view.snapshotIsCorrupt)) this.startTaking(raft);
     if (this.taking === null) return false;
     this.takeSlice(raft, this.taking);
     return true;
@@ -161,7 +161,7 @@ export class Snapshotter {
     if (this.isUrgent && entries > 0) return true;
     const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes / 2);
     const entriesMax = snapshotEntries * Math.max(1, this.imageBytes / largeSnapshotBytes);
-    return entries >= entriesMax * this.slack || bytes >= bytesMax * this.slack;
+    return entries >= entriesMax * this.jitterFactor || bytes >= bytesMax * this.jitterFactor;
   }
 
   private startTaking(raft: Raft): void {
@@ -177,7 +177,7 @@ export class Snapshotter {
     this.ports.logger.log("info", "snapshot begins", { index, term: meta.term });
   }
 
-  private takeSlice(raft: Raft, { meta, writer, image, covered }: Taking): void {
+  private takeSlice(raft: Raft, { meta, writer, image, covered }: SnapshotInProgress): void {
     const { snapshotSliceBytes } = this.limits;
     const paced = Math.min(paceFactor * this.appliedSinceSlice, slicesAtOnceMax * snapshotSliceBytes);
     this.appliedSinceSlice = 0;
@@ -191,9 +191,9 @@ export class Snapshotter {
     this.unrecorded = [...this.unrecorded, writer.name];
     const { index, term, membership } = meta;
     const { bytes } = writer;
-    if (raft.view.snapshotIsDamaged) this.mendedIndex = index;
+    if (raft.view.snapshotIsCorrupt) this.repairedIndex = index;
     this.imageBytes = bytes;
-    this.slack = this.drawSlack();
+    this.jitterFactor = this.drawJitter();
     this.sinceSnapshot = {
       entries: this.sinceSnapshot.entries - covered.entries,
       bytes: this.sinceSnapshot.bytes - covered.bytes,
@@ -209,10 +209,10 @@ export class Snapshotter {
    */
   private compactTo(raft: Raft, index: Index): Index {
     const { trailingEntries, trailingBytes, largeSnapshotBytes } = this.limits;
-    const trailing = this.trail.back({ entries: trailingEntries, bytes: trailingBytes });
+    const trailing = this.logSampler.oldestWithin({ entries: trailingEntries, bytes: trailingBytes });
     // A follower that is still receiving the previous snapshot, or the log after it, must not have to start again.
     const previous = this.imageBytes > largeSnapshotBytes ? (raft.view.snapshot?.index ?? 0) : Infinity;
-    const oldest = raft.neededIndex >= previous ? previous : this.trail.back(this.longest);
+    const oldest = raft.neededIndex >= previous ? previous : this.logSampler.oldestWithin(this.trailingSpanMax);
     const target = Math.min(index, trailing, Math.max(raft.neededIndex, oldest));
     return Math.max(target, raft.view.log.compacted.index);
   }
@@ -222,23 +222,23 @@ export class Snapshotter {
    * immediately written to a new snapshot. Throws {@link CorruptError} if that replacement is corrupt too, because the
    * disk is then unusable.
    */
-  read(raft: Raft, order: ChunkOrder): InstallSnapshot | null {
-    const { snapshot } = order.message;
+  read(raft: Raft, request: ChunkRequest): InstallSnapshot | null {
+    const { snapshot } = request.message;
     // An order from the same loop iteration.
-    if (raft.view.snapshotIsDamaged && raft.view.snapshot?.index === snapshot.index) return null;
+    if (raft.view.snapshotIsCorrupt && raft.view.snapshot?.index === snapshot.index) return null;
     try {
-      return this.readers.read(order);
+      return this.readers.read(request);
     } catch (error) {
-      if (!(error instanceof CorruptError) || snapshot.index === this.mendedIndex) throw error;
+      if (!(error instanceof CorruptError) || snapshot.index === this.repairedIndex) throw error;
       this.ports.logger.log("error", "snapshot damaged", { index: snapshot.index, reason: error.message });
       this.readers.drop(snapshot);
-      raft.snapshotDamaged(snapshot);
+      raft.snapshotCorrupted(snapshot);
       return null;
     }
   }
 
   /** Stores a chunk. Returns whether it completed a snapshot that replaced the state machine's state. */
-  keep(raft: Raft, { snapshot, membership, bytes, offset, chunk }: InstallSnapshot): boolean {
+  storeChunk(raft: Raft, { snapshot, membership, bytes, offset, chunk }: InstallSnapshot): boolean {
     if (offset === 0) this.startReceiving({ group: this.group, ...snapshot, membership });
     const { receiving } = this;
     if (receiving === null) return false; // an earlier chunk was corrupt
@@ -247,7 +247,7 @@ export class Snapshotter {
     receiving.progress(receiving.writer.bytes, bytes);
     const isLast = offset + chunk.length === bytes;
     if (isLast && !raft.canInstall(snapshot)) {
-      this.giveUpReceiving(); // the log has caught up meanwhile
+      this.abortReceiving(); // the log has caught up meanwhile
       return false;
     }
     try {
@@ -256,29 +256,29 @@ export class Snapshotter {
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       this.ports.logger.log("warn", "snapshot refused", { index: snapshot.index, reason: error.message });
-      this.giveUpReceiving();
-      raft.refuseInstall(snapshot);
+      this.abortReceiving();
+      raft.rejectInstall(snapshot);
       return false;
     }
     return isLast;
   }
 
   private startReceiving(meta: SnapshotMeta): void {
-    this.giveUpReceiving();
+    this.abortReceiving();
     const { store, machine } = this.ports;
     const progress = progressLog(this.ports, "receiving snapshot", "bytes", { index: meta.index });
     this.receiving = { meta, writer: store.create(meta), sink: machine.restore(meta.index), progress };
   }
 
   /** Commits the file first. The core then records the snapshot and the new log start in one write (rule S3). */
-  private install(raft: Raft, { meta, writer, sink }: Receiving, bytes: number): void {
+  private install(raft: Raft, { meta, writer, sink }: IncomingSnapshot, bytes: number): void {
     const { index, term, membership } = meta;
     sink.finish();
     writer.commit();
     this.unrecorded = [...this.unrecorded, writer.name];
     this.receiving = null;
-    this.giveUpTaking();
-    this.restartAfter({ index, bytes });
+    this.abortTaking();
+    this.resetTo({ index, bytes });
     raft.install({ index, term, membership, bytes });
     this.ports.logger.log("info", "snapshot installed", { index, term, bytes });
   }
@@ -302,49 +302,49 @@ export class Snapshotter {
   }
 
   /** Closes what the core no longer sends or receives. */
-  private tidy(raft: Raft): void {
+  private closeUnused(raft: Raft): void {
     const { role } = raft.view;
-    this.readers.tidy(raft.view);
-    if (this.receiving !== null && (role.kind !== "follower" || role.receiving === null)) this.giveUpReceiving();
+    this.readers.closeUnused(raft.view);
+    if (this.receiving !== null && (role.kind !== "follower" || role.receiving === null)) this.abortReceiving();
   }
 
   /** Aborts all work in progress. */
   close(): void {
-    this.giveUpTaking();
-    this.giveUpReceiving();
+    this.abortTaking();
+    this.abortReceiving();
     this.readers.close();
   }
 
-  private giveUpTaking(): void {
+  private abortTaking(): void {
     this.taking?.image.close();
     this.taking?.writer.abort();
     this.taking = null;
   }
 
-  private giveUpReceiving(): void {
+  private abortReceiving(): void {
     this.receiving?.writer.abort();
     this.receiving = null;
   }
 
   /** Resets the bookkeeping to the snapshot at `index`, with no knowledge of the earlier log. */
-  private restartAfter({ index, bytes }: { readonly index: Index; readonly bytes: number }): void {
+  private resetTo({ index, bytes }: { readonly index: Index; readonly bytes: number }): void {
     this.imageBytes = bytes;
     this.sinceSnapshot = { entries: 0, bytes: 0 };
-    this.trail = this.newTrail(index);
+    this.logSampler = this.newLogSampler(index);
   }
 
-  private get longest(): Stretch {
+  private get trailingSpanMax(): LogSpan {
     return {
       entries: trailingFactorMax * this.limits.trailingEntries,
       bytes: trailingFactorMax * this.limits.trailingBytes,
     };
   }
 
-  private newTrail(start: Index): Trail {
-    return new Trail(this.longest, start);
+  private newLogSampler(start: Index): LogSampler {
+    return new LogSampler(this.trailingSpanMax, start);
   }
 
-  private drawSlack(): number {
+  private drawJitter(): number {
     return 1 + this.ports.random.next() / 2;
   }
 

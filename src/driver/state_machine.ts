@@ -18,10 +18,10 @@ export interface Machine extends MachineHooks {
    */
   apply(entry: Entry, results: ByteWriter | null): boolean;
   /**
-   * Appends the responses to `queries` to `answers`, without changing the state. If a machine omits this method, a read
+   * Appends the responses to `queries` to `responses`, without changing the state. If a machine omits this method, a read
    * is a barrier: its callback runs when the state may be read.
    */
-  query?(queries: Uint8Array, answers: ByteWriter): QueryResult;
+  query?(queries: Uint8Array, responses: ByteWriter): QueryResult;
   /** Captures the state at {@link appliedIndex}. Further entries may be applied while the source is read. */
   snapshot(): ImageSource;
   /** Starts to replace the state with a snapshot taken at `index`. Nothing changes until {@link ImageSink.finish}. */
@@ -63,8 +63,8 @@ export interface PayloadFormat {
 }
 
 /**
- * Unless the query is answered, the driver discards what was written to `answers`.
- * - `answeredAt`: the responses reflect the state at this index, at which a query of several turns began.
+ * Unless the query is answered, the driver discards what was written to `responses`.
+ * - `servedAt`: the responses reflect the state at this index, at which a query of several turns began.
  * - `needsLeader`: only the leader can respond.
  * - `tooLarge`: the response exceeds its limit.
  * - `unsettled`: the query must be repeated after the entry that is being applied.
@@ -72,13 +72,13 @@ export interface PayloadFormat {
  */
 export type QueryResult =
   | "answered"
-  | { readonly answeredAt: Index }
+  | { readonly servedAt: Index }
   | "needsLeader"
   | "tooLarge"
   | "unsettled"
   | QueryContinuation;
 
-export type QueryContinuation = (answers: ByteWriter) => QueryResult;
+export type QueryContinuation = (responses: ByteWriter) => QueryResult;
 
 /** Snapshot data as a stream. The bytes do not depend on how the stream is sliced (rule S7). */
 export interface ImageSource {

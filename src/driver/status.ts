@@ -127,7 +127,7 @@ export function replicaStatus(node: StatusSources): ReplicaStatus {
     },
     removed: raft.isRemoved,
     unreadable: raft.unreadable === null ? null : `entry ${raft.unreadable.index}: ${raft.unreadable.reason}`,
-    accepts_strangers: options.acceptsStrangers?.() ?? false,
+    accepts_strangers: options.acceptsUnauthenticatedPeers?.() ?? false,
     servers: node.servers,
     peers: peers(raft),
     load: { reads: counted.reads, commits: counted.commits.cumulative() },
@@ -153,17 +153,17 @@ function peers(raft: Readonly<RaftState>): readonly PeerStatus[] {
 }
 
 function stateOf({
-  isRefused,
+  isDirectoryRejected,
   hasReverted,
   cannotRead,
   state,
 }: {
-  readonly isRefused: boolean;
+  readonly isDirectoryRejected: boolean;
   readonly hasReverted: boolean;
   readonly cannotRead: boolean;
   readonly state: PeerStatus["state"];
 }): PeerStatus["state"] {
-  if (isRefused) return "refused";
+  if (isDirectoryRejected) return "refused";
   if (hasReverted) return "reverted";
   return cannotRead ? "unreadable" : state;
 }

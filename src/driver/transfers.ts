@@ -1,9 +1,9 @@
 /** Starts leadership transfers and reports their outcomes to the requesting clients. */
 import type { Millis, NodeId, Raft, SoftState, Term } from "../raft/mod.ts";
 import type { TransferOutcome } from "./outcomes.ts";
-import { refuseAsNonLeader } from "./refusals.ts";
+import { rejectAsNonLeader } from "./rejections.ts";
 
-interface WaitingTransfer {
+interface PendingTransfer {
   readonly from: NodeId;
   readonly term: Term;
   readonly deadline: Millis;
@@ -11,7 +11,7 @@ interface WaitingTransfer {
 }
 
 export class Transfers {
-  private waiting: WaitingTransfer[] = [];
+  private waiting: PendingTransfer[] = [];
 
   constructor(private readonly raft: Raft) {}
 
@@ -22,7 +22,7 @@ export class Transfers {
     if (start.ok) {
       // The core gives up after one timeout; the target may by then be in an election that takes another.
       this.waiting.push({ from: id, term, deadline: now + 2 * this.raft.view.campaignMs, done });
-    } else if (start.reason === "notLeader") done(refuseAsNonLeader(this.raft.view));
+    } else if (start.reason === "notLeader") done(rejectAsNonLeader(this.raft.view));
     else done({ kind: "refused", reason: start.reason });
   }
 
@@ -32,24 +32,24 @@ export class Transfers {
   }
 
   /** Completes the pending transfers once a later term has a leader. */
-  onChange(soft: SoftState): void {
+  onChange(softState: SoftState): void {
     this.end((transfer) =>
-      soft.leader !== null && soft.term > transfer.term
-        ? { kind: "transferred", leader: soft.leader, term: soft.term }
+      softState.leader !== null && softState.term > transfer.term
+        ? { kind: "transferred", leader: softState.leader, term: softState.term }
         : null,
     );
   }
 
   /** Fails the transfers that timed out. */
-  onTime(now: Millis, leader: NodeId | null): void {
+  failExpired(now: Millis, leader: NodeId | null): void {
     this.end((transfer) => (now >= transfer.deadline ? { kind: "timedOut", leader } : null));
   }
 
-  refuseAll(): void {
+  rejectAll(): void {
     this.end(() => ({ kind: "notApplied", reason: "stopping", leader: null }));
   }
 
-  private end(outcomeOf: (transfer: WaitingTransfer) => TransferOutcome | null): void {
+  private end(outcomeOf: (transfer: PendingTransfer) => TransferOutcome | null): void {
     const { waiting } = this;
     this.waiting = [];
     for (const transfer of waiting) {

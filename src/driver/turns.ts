@@ -35,13 +35,13 @@ export interface TurnPorts {
   /** The group that a message is for, which the message may create; null if this node does not host it. */
   readonly groupFor: (message: Message, now: Millis) => HostedGroup | null;
   /** Called before messages are sent. Returns them, plus any messages to piggyback. */
-  readonly joining?: (messages: readonly Message[], now: Millis) => readonly Message[];
+  readonly piggyback?: (messages: readonly Message[], now: Millis) => readonly Message[];
   /** Called at the end of each turn with the groups that it processed. */
-  readonly onTurned?: (groups: readonly HostedGroup[]) => void;
+  readonly afterTurn?: (groups: readonly HostedGroup[]) => void;
 }
 
 /** A core's output and its group. */
-interface Work {
+interface GroupReady {
   readonly hosted: HostedGroup;
   readonly ready: Ready;
 }
@@ -49,7 +49,7 @@ interface Work {
 export class Turns {
   private readonly inbox = new RingQueue<Message>();
   /** The groups scheduled for the next turn. */
-  private listed: HostedGroup[] = [];
+  private queued: HostedGroup[] = [];
   private readonly deadlines = new DeadlineHeap<HostedGroup>();
   private isScheduled = false;
   private cancelTimer: () => void = () => undefined;
@@ -92,7 +92,7 @@ export class Turns {
 
   /** Schedules a group for the next turn. */
   wake(hosted: HostedGroup): void {
-    this.list(hosted);
+    this.enqueue(hosted);
     this.schedule();
   }
 
@@ -101,10 +101,10 @@ export class Turns {
     this.cancelTimer();
   }
 
-  private list(hosted: HostedGroup): void {
-    if (hosted.isListed) return;
-    hosted.isListed = true;
-    this.listed.push(hosted);
+  private enqueue(hosted: HostedGroup): void {
+    if (hosted.isQueued) return;
+    hosted.isQueued = true;
+    this.queued.push(hosted);
   }
 
   private schedule(): void {
@@ -118,25 +118,25 @@ export class Turns {
     this.isScheduled = false;
     if (this.stopped) return;
     const now = this.ports.clock.now();
-    for (const hosted of this.listed) if (!hosted.isGone) hosted.takeConfirmed(now);
+    for (const hosted of this.queued) if (!hosted.isStopped) hosted.processPersisted(now);
     this.takeMessages(now);
     const lateMs = this.takeLateness(now);
-    this.listDue(now);
-    const groups = this.takeListed();
+    this.enqueueDue(now);
+    const groups = this.takeQueued();
     for (const { group } of groups) {
-      if (group.raft.isRefused) throw refusedDirectory(this.ports.self, group.raft.view);
+      if (group.raft.isDirectoryRejected) throw directoryRejectedError(this.ports.self, group.raft.view);
       group.onTurnStart(groups.length);
       group.tick(now, lateMs);
       group.submit(now);
     }
     const applying = groups.filter(({ group }) => group.isApplying);
-    this.carryOutAll(groups, now);
+    this.processAllReady(groups, now);
     for (const hosted of applying) {
-      hosted.group.goOnApplying(); // after the messages, so that heartbeats do not wait for it
+      hosted.group.resumeApply(); // after the messages, so that heartbeats do not wait for it
       if (hosted.group.raft.hasMore) this.wake(hosted); // the core held back later entries meanwhile
     }
     for (const hosted of groups) this.endTurnOf(hosted);
-    this.ports.onTurned?.(groups);
+    this.ports.afterTurn?.(groups);
     this.setTimer();
   }
 
@@ -144,79 +144,79 @@ export class Turns {
     for (let message = this.inbox.shift(); message !== undefined; message = this.inbox.shift()) {
       const hosted = this.ports.groupFor(message, now);
       if (hosted === null) continue;
-      this.list(hosted);
+      this.enqueue(hosted);
       hosted.group.step(message, now);
     }
   }
 
-  private listDue(now: Millis): void {
+  private enqueueDue(now: Millis): void {
     const { deadlines } = this;
     for (let first = deadlines.peek(); first !== undefined && first.due <= now; first = deadlines.peek()) {
-      this.list(first);
+      this.enqueue(first);
       deadlines.move(first, Infinity); // until the end of the turn
     }
   }
 
-  private takeListed(): readonly HostedGroup[] {
-    const { listed } = this;
-    this.listed = [];
-    for (const hosted of listed) hosted.isListed = false;
-    return listed.some(({ isGone }) => isGone) ? listed.filter(({ isGone }) => !isGone) : listed;
+  private takeQueued(): readonly HostedGroup[] {
+    const { queued } = this;
+    this.queued = [];
+    for (const hosted of queued) hosted.isQueued = false;
+    return queued.some(({ isStopped }) => isStopped) ? queued.filter(({ isStopped }) => !isStopped) : queued;
   }
 
   /** Polls the cores round-robin, so that no group gets a second round before all have had their first. */
-  private carryOutAll(groups: readonly HostedGroup[], now: Millis): void {
+  private processAllReady(groups: readonly HostedGroup[], now: Millis): void {
     const rounds = Math.max(1, Math.floor(roundsPerTurnMax / groups.length));
-    let working = groups;
+    let active = groups;
     this.appliedBytes = 0;
-    for (let round = 0; round < rounds && working.length > 0 && this.appliedBytes < appliedPerTurnMax; round++)
-      working = this.carryOut(working, now);
-    const isCutShort = groups.length > 1 || this.appliedBytes >= appliedPerTurnMax;
-    if (isCutShort) for (const hosted of working) this.wake(hosted); // they may have more to do
+    for (let round = 0; round < rounds && active.length > 0 && this.appliedBytes < appliedPerTurnMax; round++)
+      active = this.processReady(active, now);
+    const isBudgetLimited = groups.length > 1 || this.appliedBytes >= appliedPerTurnMax;
+    if (isBudgetLimited) for (const hosted of active) this.wake(hosted); // they may have more to do
   }
 
   /** Polls each core once and processes its output. Returns the groups that had any. */
-  private carryOut(groups: readonly HostedGroup[], now: Millis): readonly HostedGroup[] {
-    const { transport, joining } = this.ports;
-    const works: Work[] = [];
+  private processReady(groups: readonly HostedGroup[], now: Millis): readonly HostedGroup[] {
+    const { transport, piggyback } = this.ports;
+    const outputs: GroupReady[] = [];
     for (const hosted of groups) {
       const ready = hosted.takeReady();
-      if (ready !== null) works.push({ hosted, ready });
+      if (ready !== null) outputs.push({ hosted, ready });
     }
     // Followers write in parallel with the leader, which sends entries before they are on its disk (thesis §10.2.1).
-    const messages = messagesOf(works);
-    if (messages.length > 0) transport.send(joining?.(messages, now) ?? messages);
-    for (const { hosted, ready } of works) if (ready.chunkOrders.length > 0) hosted.sendChunks(ready);
-    this.persist(works, now);
-    for (const { hosted, ready } of works) {
+    const messages = messagesOf(outputs);
+    if (messages.length > 0) transport.send(piggyback?.(messages, now) ?? messages);
+    for (const { hosted, ready } of outputs) if (ready.chunkRequests.length > 0) hosted.sendChunks(ready);
+    this.persist(outputs, now);
+    for (const { hosted, ready } of outputs) {
       for (const { payload } of ready.committed) this.appliedBytes += payload.length;
-      hosted.group.carryOut(ready, now);
-      hosted.takeConfirmed(now);
+      hosted.group.processReady(ready, now);
+      hosted.processPersisted(now);
       if (hosted.group.raft.hasMore) this.wake(hosted);
     }
-    return works.map(({ hosted }) => hosted);
+    return outputs.map(({ hosted }) => hosted);
   }
 
-  private persist(works: readonly Work[], now: Millis): void {
+  private persist(outputs: readonly GroupReady[], now: Millis): void {
     const writes: Persist[] = [];
-    for (const { hosted, ready } of works) {
+    for (const { hosted, ready } of outputs) {
       if (ready.persist === null) continue;
       hosted.onWrite(ready.persist);
       writes.push(ready.persist);
     }
     if (writes.length === 0) return;
     this.ports.storage.persist(writes);
-    for (const { hosted } of works) hosted.takeConfirmed(now);
+    for (const { hosted } of outputs) hosted.processPersisted(now);
   }
 
   private endTurnOf(hosted: HostedGroup): void {
     const { group, events } = hosted;
-    group.goOnReading();
+    group.resumeReads();
     if (group.snapshotter.work(group.raft) || group.isApplying || group.isChecking) this.wake(hosted);
     hosted.noteCommitted();
     group.machine.onTurnEnd?.();
-    events.settle(group.raft.view.term);
-    if (hosted.place !== -1) this.deadlines.move(hosted, group.deadline);
+    events.flushSkipped(group.raft.view.term);
+    if (hosted.heapIndex !== -1) this.deadlines.move(hosted, group.deadline);
   }
 
   /** How late this node is running: its timer either fired late or is overdue. */
@@ -251,16 +251,16 @@ export class Turns {
   }
 }
 
-function messagesOf(works: readonly Work[]): readonly Message[] {
-  const [first] = works;
-  return works.length === 1 && first !== undefined
+function messagesOf(outputs: readonly GroupReady[]): readonly Message[] {
+  const [first] = outputs;
+  return outputs.length === 1 && first !== undefined
     ? first.ready.messages
-    : works.flatMap(({ ready }) => ready.messages);
+    : outputs.flatMap(({ ready }) => ready.messages);
 }
 
 /** The error is fatal, because none of this node's votes or acknowledgements would count. */
-function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>): ProaError {
-  const unused = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
+function directoryRejectedError(id: NodeId, { membership }: Readonly<RaftState>): ProaError {
+  const unusedId = 1 + Math.max(id, ...membersOf(membership), ...membership.retired);
   return new ProaError(
     "DATA_FOREIGN",
     `Cannot run as node ${id}: the cluster has registered another data directory, and this one does not hold ` +
@@ -268,8 +268,8 @@ function refusedDirectory(id: NodeId, { membership }: Readonly<RaftState>): Proa
     {
       hint:
         "start it on its original directory; if that is lost, replace the node by one with an id that was never " +
-        `used: proa cluster remove ${id}, then proa cluster add ${unused} HOST:PORT, and on an empty directory ` +
-        `proa node start --id ${unused} --join ENDPOINT`,
+        `used: proa cluster remove ${id}, then proa cluster add ${unusedId} HOST:PORT, and on an empty directory ` +
+        `proa node start --id ${unusedId} --join ENDPOINT`,
     },
   );
 }

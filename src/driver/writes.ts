@@ -8,8 +8,8 @@ import { Batcher, type BatchPart } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import type { PayloadFormat } from "./state_machine.ts";
-import type { Refusal, WriteOutcome } from "./outcomes.ts";
-import { refuse, refuseAsNonLeader } from "./refusals.ts";
+import type { Rejection, WriteOutcome } from "./outcomes.ts";
+import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
@@ -50,19 +50,19 @@ export class Writes {
     const check = request.check ?? null;
     const error = isImmediate && check !== null ? runToEnd(check(commands)) : null;
     if (error !== null) return done(this.rejection(error));
-    const burden = { bytes: commands.length, count };
-    if (!admission.admits(burden)) {
+    const size = { bytes: commands.length, count };
+    if (!admission.admits(size)) {
       metrics.failedWrites.overloaded++;
-      return done(refuse(this.raft.view, "overloaded"));
+      return done(reject(this.raft.view, "overloaded"));
     }
-    const enteredAt = now();
-    admission.enter(burden);
+    const admittedAt = now();
+    admission.acquire(size);
     const part: BatchPart = {
       count,
       done: (outcome) => {
-        if (outcome.kind === "applied") admission.leaveApplied(burden, { enteredAt, now: now() });
+        if (outcome.kind === "applied") admission.releaseApplied(size, { admittedAt, now: now() });
         else {
-          admission.leave(burden);
+          admission.release(size);
           if (!("error" in outcome)) metrics.failedWrites[outcome.reason]++;
         }
         done(outcome);
@@ -72,8 +72,8 @@ export class Writes {
     else this.checks.add(request, part);
   }
 
-  private rejection(error: ProaError): Refusal {
-    return { ...refuse(this.raft.view, "overloaded"), error };
+  private rejection(error: ProaError): Rejection {
+    return { ...reject(this.raft.view, "overloaded"), error };
   }
 
   onTurnStart(groupCount: number): void {
@@ -110,7 +110,7 @@ export class Writes {
       const proposal = this.raft.propose(batch.payload);
       if (!proposal.ok) {
         // Keep the batches during a transfer or while the tail is full, as both are temporary.
-        if (proposal.reason === "notLeader") this.refuseQueued();
+        if (proposal.reason === "notLeader") this.rejectQueued();
         return;
       }
       this.batcher.drop();
@@ -119,9 +119,9 @@ export class Writes {
     }
   }
 
-  private refuseQueued(): void {
-    const refusal = refuseAsNonLeader(this.raft.view);
-    for (const part of this.takeQueued()) part.done(refusal);
+  private rejectQueued(): void {
+    const rejection = rejectAsNonLeader(this.raft.view);
+    for (const part of this.takeQueued()) part.done(rejection);
   }
 
   private takeQueued(): readonly BatchPart[] {
@@ -150,7 +150,7 @@ export class Writes {
   /** Waits until `deadline` for proposed entries, which may still commit. */
   onLeadershipLost(deadline: Millis): void {
     this.waiters.onLeadershipLost(deadline);
-    this.refuseQueued();
+    this.rejectQueued();
   }
 
   /** When {@link tick} has something to do next. */
@@ -163,7 +163,7 @@ export class Writes {
   }
 
   stop(): void {
-    for (const part of this.takeQueued()) part.done(refuse(this.raft.view, "stopping"));
+    for (const part of this.takeQueued()) part.done(reject(this.raft.view, "stopping"));
     this.waiters.fail("stopping");
   }
 }
@@ -171,7 +171,7 @@ export class Writes {
 /** What the checks of one turn may cost, in the units of {@link Steps}. The groups of a turn share this budget. */
 const turnCostMax = 16_384;
 
-interface Waiting {
+interface PendingCheck {
   readonly request: WriteRequest;
   readonly part: BatchPart;
   readonly steps: Steps<ProaError | null> | null;
@@ -179,7 +179,7 @@ interface Waiting {
 
 /** The writes whose check is still running, and the writes that arrived after them. They leave in arrival order. */
 class WriteChecks {
-  private readonly queue = new RingQueue<Waiting>();
+  private readonly queue = new RingQueue<PendingCheck>();
   private costLeft = turnCostMax;
 
   constructor(private readonly onChecked: (request: WriteRequest, part: BatchPart, error: ProaError | null) => void) {}

@@ -5,14 +5,14 @@
 import type { FactsOf, NodeEvent } from "./event.ts";
 
 export class Causes {
-  /** Possible causes, keyed by {@link nameOf}. The events of one node are in their original order. */
-  private readonly named = new Map<string, NodeEvent[]>();
+  /** Possible causes, keyed by {@link keyOf}. The events of one node are in their original order. */
+  private readonly byKey = new Map<string, NodeEvent[]>();
 
   add(event: NodeEvent): void {
-    const name = nameOf(event);
+    const name = keyOf(event);
     if (name === null) return;
-    const others = this.named.get(name);
-    if (others === undefined) this.named.set(name, [event]);
+    const others = this.byKey.get(name);
+    if (others === undefined) this.byKey.set(name, [event]);
     else others.push(event);
   }
 
@@ -77,20 +77,20 @@ export class Causes {
     const covers = (event: NodeEvent): boolean => "last" in event.facts && hasIndex(event.facts, index);
     if (storedBy.length > 0) {
       return storedBy.map((voter) =>
-        this.named
+        this.byKey
           .get(`entries-stored ${voter}`)
           ?.find((event) => covers(event) && event.kind === "entries-stored" && event.facts.entryTerm === entryTerm),
       );
     }
     const leader = this.first(`elected ${term}`)?.node;
     if (leader === undefined || leader === node) return [];
-    return [this.named.get(`committed ${leader}`)?.find((event) => covers(event) && event.term <= term)];
+    return [this.byKey.get(`committed ${leader}`)?.find((event) => covers(event) && event.term <= term)];
   }
 
   /** The message that delivered entry `index` to a node: the first that carried it after the node's last rejection. */
   private sent({ to, index, term }: { readonly to: number; readonly index: number; readonly term: number }) {
     let found: NodeEvent | undefined;
-    for (const event of this.named.get(`entries-sent ${to}`) ?? []) {
+    for (const event of this.byKey.get(`entries-sent ${to}`) ?? []) {
       if (event.term > term) continue;
       if (event.kind === "follower-behind" && event.facts.next <= index) found = undefined;
       const isEarlier = found === undefined || found.term < event.term;
@@ -100,11 +100,11 @@ export class Causes {
   }
 
   private first(name: string): NodeEvent | undefined {
-    return this.named.get(name)?.[0];
+    return this.byKey.get(name)?.[0];
   }
 
   private last(name: string): NodeEvent | undefined {
-    return this.named.get(name)?.at(-1);
+    return this.byKey.get(name)?.at(-1);
   }
 }
 
@@ -113,7 +113,7 @@ function hasIndex({ first, last }: { readonly first: number; readonly last: numb
 }
 
 /** The lookup key of an event as a cause; null if the event causes nothing on other nodes. */
-function nameOf({ kind, facts, node, term }: NodeEvent): string | null {
+function keyOf({ kind, facts, node, term }: NodeEvent): string | null {
   switch (kind) {
     case "pre-votes-asked":
       return `${kind} ${node} ${facts.forTerm}`;

@@ -6,7 +6,7 @@ const peer = integer("the other node");
 
 export const memberKinds = {
   "members-changed": kind({
-    about: "a node adopts a new configuration, as soon as it is in the node's log",
+    description: "a node adopts a new configuration, as soon as it is in the node's log",
     facts: {
       index: integer("the entry that holds the configuration"),
       voters: integers("the nodes that vote"),
@@ -20,13 +20,13 @@ export const memberKinds = {
     },
   }),
   "voters-bound": kind({
-    about: "the configuration binds each voter to its data directory",
+    description: "the configuration binds each voter to its data directory",
     facts: { index: integer("the index of the configuration entry"), nodes: integers("all nodes that are bound now") },
     text: ({ index, nodes }) =>
       `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${String(index)}`,
   }),
   removed: kind({
-    about: "a node learns that it was removed from the cluster",
+    description: "a node learns that it was removed from the cluster",
     facts: {},
     text: () => "was removed from the cluster",
   }),
@@ -34,12 +34,12 @@ export const memberKinds = {
 
 export const peerKinds = {
   "peer-lost": kind({
-    about: "a leader has heard nothing from a node for an election timeout",
+    description: "a leader has heard nothing from a node for an election timeout",
     facts: { peer, silentMs: millis("for how long it has been silent") },
     text: ({ peer, silentMs }) => `has heard nothing from node ${String(peer)} for ${durationText(silentMs)}`,
   }),
   "peer-back": kind({
-    about: "an unreachable node responds to the leader again",
+    description: "an unreachable node responds to the leader again",
     facts: { peer, silentMs: millis("for how long it was silent") },
     text: ({ peer, silentMs }) => `hears from node ${String(peer)} again, after ${durationText(silentMs)}`,
   }),
@@ -47,7 +47,7 @@ export const peerKinds = {
 
 export const faultKinds = {
   "faults-set": kind({
-    about: "network faults are injected or cleared",
+    description: "network faults are injected or cleared",
     facts: { links: string("the active faults, such as 1 ↔ 2 cut; 2 → 3 delay 50ms; empty if there are none") },
     text: ({ links }) => (links === "" ? "clears all network faults" : `injects network faults: ${links}`),
   }),
@@ -55,7 +55,7 @@ export const faultKinds = {
 
 export const nodeKinds = {
   started: kind({
-    about: "a node starts",
+    description: "a node starts",
     facts: {
       lastIndex: integer("the last entry in its log"),
       lastTerm: integer("the term of that entry"),
@@ -64,5 +64,5 @@ export const nodeKinds = {
     text: ({ isNew, ...log }, { term }) =>
       isNew ? "starts for the first time" : `restarts in term ${String(term)} (${logEndText(log)})`,
   }),
-  stopping: kind({ about: "a node is asked to stop", facts: {}, text: () => "stops" }),
+  stopping: kind({ description: "a node is asked to stop", facts: {}, text: () => "stops" }),
 } as const;

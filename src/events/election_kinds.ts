@@ -1,5 +1,5 @@
 /** The events of elections and of leadership (§5.2, §5.4.1; pre-vote and transfer: thesis §9.6 and §3.10). */
-import { choice, integer, integerOrNone, integers, kind, millis } from "./facts.ts";
+import { choice, integer, integerOrNull, integers, kind, millis } from "./facts.ts";
 import { durationText, logEndText, nodesText } from "./phrases.ts";
 
 const lastIndex = integer("the index of the last entry in its log; 0 for an empty log");
@@ -8,7 +8,7 @@ const silentMs = millis("the time since it last heard from a leader");
 const candidate = integer("the candidate");
 const forTerm = integer("the term that the candidate wants to lead");
 
-const refusalReasons = [
+const rejectionReasons = [
   "hears-leader",
   "leads",
   "past-term",
@@ -17,18 +17,18 @@ const refusalReasons = [
   "log-behind",
   "directory",
 ] as const;
-const refusal = {
+const rejectionFacts = {
   candidate,
   forTerm,
-  reason: choice("why it refuses", refusalReasons),
-  leader: integerOrNone("the leader that it knows"),
-  votedFor: integerOrNone("the node that it has voted for in its own term"),
+  reason: choice("why it refuses", rejectionReasons),
+  leader: integerOrNull("the leader that it knows"),
+  votedFor: integerOrNull("the node that it has voted for in its own term"),
   lastIndex,
   lastTerm,
 };
 
-interface Refusal {
-  readonly reason: (typeof refusalReasons)[number];
+interface VoteRejection {
+  readonly reason: (typeof rejectionReasons)[number];
   readonly leader: number | null;
   readonly votedFor: number | null;
   readonly lastIndex: number;
@@ -36,7 +36,7 @@ interface Refusal {
 }
 
 /** Why a vote is refused, for `node 2: <reason>`. */
-function refusalText(facts: Refusal, term: number): string {
+function rejectionText(facts: VoteRejection, term: number): string {
   switch (facts.reason) {
     case "hears-leader":
       return facts.leader === null
@@ -61,86 +61,86 @@ const stepDownReasons = ["later-term", "leader-heard", "refused", "no-quorum", "
 
 export const electionKinds = {
   "election-timeout": kind({
-    about: "a node's election timeout expires without contact from a leader",
-    facts: { leader: integerOrNone("the leader that it followed"), silentMs },
+    description: "a node's election timeout expires without contact from a leader",
+    facts: { leader: integerOrNull("the leader that it followed"), silentMs },
     text: ({ leader, silentMs }) =>
       leader === null
         ? `election timeout: no leader for ${durationText(silentMs)}`
         : `election timeout: no heartbeat from leader ${String(leader)} for ${durationText(silentMs)}`,
   }),
   "pre-votes-asked": kind({
-    about: "a node checks whether it could win an election, before it starts a term",
+    description: "a node checks whether it could win an election, before it starts a term",
     facts: { forTerm, silentMs, lastIndex, lastTerm },
     text: ({ forTerm, silentMs, ...log }) =>
       `no heartbeat for ${durationText(silentMs)}: asks for pre-votes for term ${String(forTerm)} ` +
       `(${logEndText(log)})`,
   }),
   "pre-vote-granted": kind({
-    about: "a node grants a pre-vote, which is not binding",
+    description: "a node grants a pre-vote, which is not binding",
     facts: { candidate, forTerm },
     text: ({ candidate, forTerm }) => `would vote for node ${String(candidate)} in term ${String(forTerm)}`,
   }),
   "pre-vote-refused": kind({
-    about: "a node rejects a pre-vote",
-    facts: refusal,
+    description: "a node rejects a pre-vote",
+    facts: rejectionFacts,
     text: ({ candidate, forTerm, ...facts }, { term }) =>
-      `would not vote for node ${String(candidate)} in term ${String(forTerm)}: ${refusalText(facts, term)}`,
+      `would not vote for node ${String(candidate)} in term ${String(forTerm)}: ${rejectionText(facts, term)}`,
   }),
   "votes-asked": kind({
-    about: "a candidate begins a term, votes for itself and asks for votes",
+    description: "a candidate begins a term, votes for itself and asks for votes",
     facts: {
       silentMs,
       lastIndex,
       lastTerm,
       preVotes: integers("the nodes that granted pre-votes, including itself; empty in a leadership transfer"),
-      transferFrom: integerOrNone("the leader that transferred leadership to it"),
+      transferFrom: integerOrNull("the leader that transferred leadership to it"),
     },
     text: ({ silentMs, transferFrom, ...log }, { term }) => {
-      const why =
+      const reasonText =
         transferFrom === null
           ? `no heartbeat for ${durationText(silentMs)}`
           : `leader ${String(transferFrom)} transfers leadership to it`;
-      return `${why}: asks for votes in term ${String(term)} (${logEndText(log)})`;
+      return `${reasonText}: asks for votes in term ${String(term)} (${logEndText(log)})`;
     },
   }),
   "vote-granted": kind({
-    about: "a node votes for a candidate",
+    description: "a node votes for a candidate",
     facts: { candidate },
     text: ({ candidate }, { term }) => `votes for node ${String(candidate)} in term ${String(term)}`,
   }),
   "vote-refused": kind({
-    about: "a node refuses its vote",
-    facts: refusal,
+    description: "a node refuses its vote",
+    facts: rejectionFacts,
     text: ({ candidate, forTerm, ...facts }, { term }) =>
-      `does not vote for node ${String(candidate)} in term ${String(forTerm)}: ${refusalText(facts, term)}`,
+      `does not vote for node ${String(candidate)} in term ${String(forTerm)}: ${rejectionText(facts, term)}`,
   }),
   elected: kind({
-    about: "a candidate has the votes of a majority",
+    description: "a candidate has the votes of a majority",
     facts: { votes: integers("the nodes that voted for it"), voters: integer("the number of voters") },
     text: ({ votes, voters }, { term }) =>
       `is elected leader of term ${String(term)} with ${String(votes.length)} of ${String(voters)} votes (${nodesText(votes)})`,
   }),
   "leader-followed": kind({
-    about: "a node hears from the leader of its term for the first time",
+    description: "a node hears from the leader of its term for the first time",
     facts: { leader: integer("the leader") },
     text: ({ leader }, { term }) => `follows node ${String(leader)}, the leader of term ${String(term)}`,
   }),
   "stepped-down": kind({
-    about: "a leader or candidate becomes a follower",
+    description: "a leader or candidate becomes a follower",
     facts: {
       role: choice("its previous role", ["leader", "candidate", "preCandidate"]),
       reason: choice("why it stepped down", stepDownReasons),
-      from: integerOrNone("the node whose message made it step down"),
+      from: integerOrNull("the node whose message made it step down"),
       refusedBy: integers("the nodes that refused to vote for it; empty for other reasons"),
       forTerm: integer("the term in which it was leader or candidate"),
     },
     text: ({ role, reason, from, refusedBy, forTerm }, { term }) => {
-      const what =
+      const action =
         role === "leader"
           ? `steps down as leader of term ${String(forTerm)}`
           : `gives up its candidacy for term ${String(forTerm)}`;
       const sender = from === null ? "another node" : `node ${String(from)}`;
-      const why = {
+      const reasonText = {
         "later-term": `${sender} is in term ${String(term)}`,
         "leader-heard": `${sender} leads`,
         refused: `${nodesText(refusedBy)} refused, so it cannot win a majority`,
@@ -148,21 +148,21 @@ export const electionKinds = {
         disk: "its disk is stalled",
         removed: "it is no longer a member",
       };
-      return `${what}: ${why[reason]}`;
+      return `${action}: ${reasonText[reason]}`;
     },
   }),
   "transfer-started": kind({
-    about: "a leader starts a leadership transfer and pauses writes",
+    description: "a leader starts a leadership transfer and pauses writes",
     facts: { to: integer("the target node") },
     text: ({ to }) => `starts transferring leadership to node ${String(to)} and pauses writes`,
   }),
   "transfer-ordered": kind({
-    about: "the transfer target has caught up and is told to start an election",
+    description: "the transfer target has caught up and is told to start an election",
     facts: { to: integer("the target node") },
     text: ({ to }) => `tells node ${String(to)}, which has caught up, to start an election`,
   }),
   "transfer-failed": kind({
-    about: "the transfer target did not take over in time",
+    description: "the transfer target did not take over in time",
     facts: { to: integer("the transfer target") },
     text: ({ to }) => `remains leader: node ${String(to)} did not take over in time`,
   }),

@@ -27,25 +27,25 @@ export type EventKind = keyof typeof kinds;
 export type FactsOf<K extends EventKind> = (typeof kinds)[K] extends Kind<infer F> ? ValuesOf<F> : never;
 
 /** A kind with its fields, as a discriminated union. */
-export type Happened = {
+export type EventData = {
   readonly [K in EventKind]: { readonly kind: K; readonly facts: FactsOf<K> };
 }[EventKind];
 
 /** The content of an event, before the node adds its id and the time. */
-export type EventContent = Happened & {
+export type EventContent = EventData & {
   /** The term that the node is in. */
   readonly term: number;
 };
 
-const flowKinds: ReadonlySet<string> = new Set(
-  Object.entries(kinds).flatMap(([kind, { isFlow }]: [string, { readonly isFlow?: true }]) =>
-    isFlow === true ? [kind] : [],
+const perEntryKinds: ReadonlySet<string> = new Set(
+  Object.entries(kinds).flatMap(([kind, { isPerEntry }]: [string, { readonly isPerEntry?: true }]) =>
+    isPerEntry === true ? [kind] : [],
   ),
 );
 
 /** Whether events of this kind are emitted per entry, which means thousands per second under load. */
-export function isFlowKind(kind: EventKind): boolean {
-  return flowKinds.has(kind);
+export function isPerEntryKind(kind: EventKind): boolean {
+  return perEntryKinds.has(kind);
 }
 
 /** An event of a running node. */

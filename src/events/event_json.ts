@@ -66,9 +66,9 @@ export function readEventJson(value: unknown): ReceivedEvent | null {
   if (!isRecord(value) || !isEventJson(value)) return null;
   const number = /^\d+-(\d+)$/.exec(value.id)?.[1];
   const micros = /\.\d{3}(\d{3})Z$/.exec(value.time)?.[1] ?? "0";
-  const place = { number: Number(number), time: Date.parse(value.time) + Number(micros) / 1000 };
-  if (number === undefined || Number.isNaN(place.time)) return null;
-  return { json: value, ...place, known: knownEvent(value, place) };
+  const position = { number: Number(number), time: Date.parse(value.time) + Number(micros) / 1000 };
+  if (number === undefined || Number.isNaN(position.time)) return null;
+  return { json: value, ...position, known: knownEvent(value, position) };
 }
 
 function isEventJson(value: Readonly<Record<string, unknown>>): value is EventJson & Readonly<Record<string, unknown>> {
@@ -80,7 +80,7 @@ function isEventJson(value: Readonly<Record<string, unknown>>): value is EventJs
 
 function knownEvent(
   { kind, facts, node, boot, term, space }: EventJson,
-  place: { readonly number: number; readonly time: number },
+  position: { readonly number: number; readonly time: number },
 ): NodeEvent | null {
   if (!Object.hasOwn(kinds, kind)) return null;
   const definition: Facts = kinds[kind as EventKind].facts;
@@ -90,11 +90,11 @@ function knownEvent(
     if (!isValueOf(fact, value)) return null;
     values.set(name, value);
   }
-  return { ...place, node, boot, space, kind, term, facts: Object.fromEntries(values) } as NodeEvent;
+  return { ...position, node, boot, space, kind, term, facts: Object.fromEntries(values) } as NodeEvent;
 }
 
-function isValueOf({ type, mayBeNone, choices }: Fact<unknown>, value: unknown): boolean {
-  if (value === null) return mayBeNone === true;
+function isValueOf({ type, nullable, choices }: Fact<unknown>, value: unknown): boolean {
+  if (value === null) return nullable === true;
   if (type === "integers") return Array.isArray(value) && value.every(Number.isSafeInteger);
   if (type === "integer") return Number.isSafeInteger(value);
   if (typeof value === "string") return type === "string" && (choices === undefined || choices.includes(value));

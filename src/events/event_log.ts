@@ -2,15 +2,15 @@
  * The latest events of a node, in bounded memory. Per-entry events have their own ring buffer, so that load cannot
  * evict elections. They are also rate-limited, with one summary event per second for the omitted ones.
  */
-import { type EventContent, type EventKind, isFlowKind, type NodeEvent } from "./event.ts";
+import { type EventContent, type EventKind, isPerEntryKind, type NodeEvent } from "./event.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 
 /** The capacity of each ring. On a quiet cluster, the ring of rare events covers weeks. */
 const eventsMax = 4096;
 /** The limit of per-entry events in one second. Interactive use stays below it. */
-const flowPerSecondMax = 200;
+const perEntryRateMax = 200;
 /** The lower limit after a second that exceeded the limit, so that sustained load is cheap for listeners. */
-const flowUnderLoadMax = 20;
+const perEntryRateUnderLoadMax = 20;
 
 export interface EventLogOptions {
   readonly node: number;
@@ -37,7 +37,7 @@ export interface EventPage {
   readonly hasGap: boolean;
 }
 
-interface Skipped {
+interface SkippedRange {
   count: number;
   firstIndex: number;
   lastIndex: number;
@@ -45,21 +45,21 @@ interface Skipped {
 
 export class EventLog {
   private readonly rare: EventRing;
-  private readonly flow: EventRing;
+  private readonly perEntry: EventRing;
   private readonly listeners = new Set<(event: NodeEvent) => void>();
   private newest = 0;
   /** The current window of the rate limit, in seconds since 1970. */
   private second = 0;
-  private flowInSecond = 0;
-  private flowMaxInSecond = flowPerSecondMax;
+  private windowCount = 0;
+  private windowCountMax = perEntryRateMax;
   /** The number of events omitted in this window and the entries that they covered; null if none were omitted. */
-  private skipped: Skipped | null = null;
+  private skipped: SkippedRange | null = null;
   private commitIndex = 0;
 
   constructor(private readonly options: EventLogOptions) {
     const { max = eventsMax } = options;
-    this.rare = new EventRing({ max, isFlow: false });
-    this.flow = new EventRing({ max, isFlow: true });
+    this.rare = new EventRing({ max, isPerEntry: false });
+    this.perEntry = new EventRing({ max, isPerEntry: true });
   }
 
   get boot(): number {
@@ -76,15 +76,15 @@ export class EventLog {
   }
 
   add(content: EventContent): void {
-    if (!isFlowKind(content.kind)) this.keep(this.rare, content, this.options.timeOfDay());
-    else this.addFlow(content);
+    if (!isPerEntryKind(content.kind)) this.append(this.rare, content, this.options.timeOfDay());
+    else this.addPerEntry(content);
   }
 
-  private addFlow(content: EventContent): void {
+  private addPerEntry(content: EventContent): void {
     if (content.kind === "committed") this.commitIndex = content.facts.last;
     const time = this.options.timeOfDay();
-    this.enter(time, content.term);
-    if (this.flowInSecond++ < this.flowMaxInSecond) this.keep(this.flow, content, time);
+    this.advanceWindow(time, content.term);
+    if (this.windowCount++ < this.windowCountMax) this.append(this.perEntry, content, time);
     else if ("last" in content.facts) this.skip(content.facts);
   }
 
@@ -97,23 +97,23 @@ export class EventLog {
   }
 
   /** Emits the summary of omitted events once their window has ended. Must be called periodically. */
-  settle(term: number): void {
-    if (this.skipped !== null) this.enter(this.options.timeOfDay(), term);
+  flushSkipped(term: number): void {
+    if (this.skipped !== null) this.advanceWindow(this.options.timeOfDay(), term);
   }
 
-  private enter(time: number, term: number): void {
+  private advanceWindow(time: number, term: number): void {
     const second = Math.floor(time / 1000);
     if (second === this.second) return;
     this.second = second;
-    this.flowInSecond = 0;
+    this.windowCount = 0;
     const { skipped, commitIndex } = this;
-    this.flowMaxInSecond = skipped === null ? flowPerSecondMax : flowUnderLoadMax;
+    this.windowCountMax = skipped === null ? perEntryRateMax : perEntryRateUnderLoadMax;
     if (skipped === null) return;
     this.skipped = null;
-    this.keep(this.flow, { kind: "flow-skipped", term, facts: { ...skipped, commitIndex } }, time);
+    this.append(this.perEntry, { kind: "flow-skipped", term, facts: { ...skipped, commitIndex } }, time);
   }
 
-  private keep(ring: EventRing, content: EventContent, time: number): void {
+  private append(ring: EventRing, content: EventContent, time: number): void {
     const { node, boot, space } = this.options;
     const event = { number: ++this.newest, time, node, boot, space, ...content };
     ring.push(event);
@@ -122,14 +122,14 @@ export class EventLog {
 
   /** At most `max` events of the `wanted` kinds after event `after`, the oldest first. */
   read({ after, wanted, max }: EventQuery): EventPage {
-    const rings = [this.rare, this.flow].filter(({ isFlow }) =>
-      [...wanted].some((kind) => isFlowKind(kind) === isFlow),
+    const rings = [this.rare, this.perEntry].filter(({ isPerEntry }) =>
+      [...wanted].some((kind) => isPerEntryKind(kind) === isPerEntry),
     );
-    const hasGap = rings.some(({ lost }) => lost > after);
-    const places = rings.map((ring) => ({ ring, at: ring.placeAfter(after) }));
+    const hasGap = rings.some(({ lastEvicted }) => lastEvicted > after);
+    const cursors = rings.map((ring) => ({ ring, at: ring.positionAfter(after) }));
     const events: NodeEvent[] = [];
     while (events.length < max) {
-      const next = firstOf(places);
+      const next = takeOldest(cursors);
       if (next === null) return { events, next: this.newest, hasGap };
       if (wanted.has(next.kind)) events.push(next);
     }
@@ -137,7 +137,7 @@ export class EventLog {
   }
 
   /** The number after which exactly the newest `count` events of the `wanted` kinds follow; 0 where there are fewer. */
-  placeBefore(count: number, wanted: ReadonlySet<EventKind>): number {
+  numberBeforeLast(count: number, wanted: ReadonlySet<EventKind>): number {
     const { events } = this.read({ after: 0, wanted, max: Infinity });
     return events.at(-count - 1)?.number ?? 0;
   }
@@ -149,17 +149,17 @@ export class EventLog {
   }
 }
 
-interface Place {
+interface Cursor {
   readonly ring: EventRing;
   at: number;
 }
 
 /** Returns the oldest event among the cursors and advances its cursor; null when all are exhausted. */
-function firstOf(places: readonly Place[]): NodeEvent | null {
-  let first: { readonly place: Place; readonly event: NodeEvent } | null = null;
-  for (const place of places) {
-    const event = place.ring.at(place.at);
-    if (event !== null && (first === null || event.number < first.event.number)) first = { place, event };
+function takeOldest(cursors: readonly Cursor[]): NodeEvent | null {
+  let first: { readonly place: Cursor; readonly event: NodeEvent } | null = null;
+  for (const cursor of cursors) {
+    const event = cursor.ring.at(cursor.at);
+    if (event !== null && (first === null || event.number < first.event.number)) first = { place: cursor, event };
   }
   if (first === null) return null;
   first.place.at++;
@@ -168,29 +168,29 @@ function firstOf(places: readonly Place[]): NodeEvent | null {
 
 /** A ring buffer of events. When it is full, a new event evicts the oldest. */
 class EventRing {
-  readonly isFlow: boolean;
+  readonly isPerEntry: boolean;
   /** The number of the newest evicted event; 0 if none was evicted. */
-  lost = 0;
+  lastEvicted = 0;
   private readonly max: number;
   private readonly events = new RingQueue<NodeEvent>();
 
-  constructor({ max, isFlow }: { readonly max: number; readonly isFlow: boolean }) {
+  constructor({ max, isPerEntry }: { readonly max: number; readonly isPerEntry: boolean }) {
     this.max = max;
-    this.isFlow = isFlow;
+    this.isPerEntry = isPerEntry;
   }
 
   push(event: NodeEvent): void {
-    if (this.events.length === this.max) this.lost = this.events.shift()?.number ?? 0;
+    if (this.events.length === this.max) this.lastEvicted = this.events.shift()?.number ?? 0;
     this.events.push(event);
   }
 
   /** The event at a position; null at the end. */
-  at(place: number): NodeEvent | null {
-    return place < this.events.length ? this.events.at(place) : null;
+  at(cursor: number): NodeEvent | null {
+    return cursor < this.events.length ? this.events.at(cursor) : null;
   }
 
   /** The position of the first event whose number is greater than `number`. */
-  placeAfter(number: number): number {
+  positionAfter(number: number): number {
     let low = 0;
     let high = this.events.length;
     while (low < high) {

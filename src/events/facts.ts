@@ -3,9 +3,9 @@
 /** One field of an event. `Value` is a phantom type that gives the field's TypeScript type. */
 export interface Fact<Value> {
   readonly type: "integer" | "number" | "boolean" | "string" | "integers";
-  readonly about: string;
+  readonly description: string;
   /** Whether it may be null. */
-  readonly mayBeNone?: true;
+  readonly nullable?: true;
   /** The allowed values of a string. */
   readonly choices?: readonly string[];
   readonly value?: Value;
@@ -21,11 +21,11 @@ export type ValuesOf<F extends Facts> = {
 /** A kind of event: its fields, and a description whose implied subject is the node. */
 export interface Kind<F extends Facts> {
   /** One line for the manual: when it happens. */
-  readonly about: string;
+  readonly description: string;
   readonly facts: F;
   readonly text: (facts: ValuesOf<F>, at: { readonly term: number }) => string;
   /** Whether the event is emitted per entry, which means thousands per second under load. */
-  readonly isFlow?: true;
+  readonly isPerEntry?: true;
 }
 
 /** Infers the parameter types of a kind's description from its fields. */
@@ -33,15 +33,19 @@ export function kind<const F extends Facts>(definition: Kind<F>): Kind<F> {
   return definition;
 }
 
-export const integer = (about: string): Fact<number> => ({ type: "integer", about });
-export const integers = (about: string): Fact<readonly number[]> => ({ type: "integers", about });
-export const flag = (about: string): Fact<boolean> => ({ type: "boolean", about });
-export const string = (about: string): Fact<string> => ({ type: "string", about });
+export const integer = (description: string): Fact<number> => ({ type: "integer", description });
+export const integers = (description: string): Fact<readonly number[]> => ({ type: "integers", description });
+export const flag = (description: string): Fact<boolean> => ({ type: "boolean", description });
+export const string = (description: string): Fact<string> => ({ type: "string", description });
 /** Milliseconds may have a fraction. */
-export const millis = (about: string): Fact<number> => ({ type: "number", about });
+export const millis = (description: string): Fact<number> => ({ type: "number", description });
 /** An integer or null. */
-export const integerOrNone = (about: string): Fact<number | null> => ({ type: "integer", about, mayBeNone: true });
+export const integerOrNull = (description: string): Fact<number | null> => ({
+  type: "integer",
+  description,
+  nullable: true,
+});
 
-export function choice<const C extends string>(about: string, choices: readonly C[]): Fact<C> {
-  return { type: "string", about, choices };
+export function choice<const C extends string>(description: string, choices: readonly C[]): Fact<C> {
+  return { type: "string", description, choices };
 }

@@ -1,5 +1,5 @@
 /** The events of log replication (§5.3) and snapshots (§7). */
-import { integer, integerOrNone, integers, kind } from "./facts.ts";
+import { integer, integerOrNull, integers, kind } from "./facts.ts";
 import { bytesText, entriesText, listText } from "./phrases.ts";
 
 const first = integer("the index of the first entry");
@@ -9,26 +9,26 @@ const range = { first, last, entryTerm };
 
 export const logKinds = {
   "noop-appended": kind({
-    about: "a new leader begins its term with an empty entry",
+    description: "a new leader begins its term with an empty entry",
     facts: { index: integer("the index of the entry") },
     text: ({ index }, { term }) =>
       `appends a no-op entry at ${String(index)} (term ${String(term)}): committing it commits all earlier entries`,
   }),
   "entries-sent": kind({
-    about: "a leader sends entries to a node",
+    description: "a leader sends entries to a node",
     facts: { to: integer("the receiving node"), ...range },
     text: ({ to, entryTerm, ...range }) =>
       `sends ${entriesText(range)} (term ${String(entryTerm)}) to node ${String(to)}`,
-    isFlow: true,
+    isPerEntry: true,
   }),
   "entries-stored": kind({
-    about: "a node has written entries to disk",
+    description: "a node has written entries to disk",
     facts: range,
     text: ({ entryTerm, ...range }) => `has ${entriesText(range)} (term ${String(entryTerm)}) on disk`,
-    isFlow: true,
+    isPerEntry: true,
   }),
   "append-refused": kind({
-    about: "a follower rejects entries because its log does not contain the preceding entry",
+    description: "a follower rejects entries because its log does not contain the preceding entry",
     facts: {
       leader: integer("the leader that sent them"),
       previousIndex: integer("the index of the missing entry"),
@@ -36,30 +36,30 @@ export const logKinds = {
       lastIndex: integer("the last entry that it has"),
     },
     text: ({ leader, previousIndex, previousTerm, lastIndex }) => {
-      const why =
+      const reason =
         lastIndex < previousIndex
           ? `its log ends at ${String(lastIndex)}`
           : `its entry ${String(previousIndex)} has a different term`;
       return (
         `rejects entries from leader ${String(leader)} after entry ${String(previousIndex)} (term ` +
-        `${String(previousTerm)}): ${why}`
+        `${String(previousTerm)}): ${reason}`
       );
     },
   }),
   "follower-behind": kind({
-    about: "a leader learns that a follower is missing entries, and retries from an earlier index",
+    description: "a leader learns that a follower is missing entries, and retries from an earlier index",
     facts: { peer: integer("the follower"), next: integer("the entry that it tries next") },
     text: ({ peer, next }) => `learns that node ${String(peer)} is missing entries: retries from ${String(next)}`,
   }),
   "tail-cut": kind({
-    about: "a follower drops entries that were never committed and conflict with those of the leader",
+    description: "a follower drops entries that were never committed and conflict with those of the leader",
     facts: { leader: integer("the leader whose entries replace them"), ...range },
     text: ({ leader, entryTerm, ...range }) =>
       `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with ` +
       `leader ${String(leader)}`,
   }),
   committed: kind({
-    about: "a leader commits entries that a majority has stored, or a follower learns of the commit",
+    description: "a leader commits entries that a majority has stored, or a follower learns of the commit",
     facts: {
       ...range,
       storedBy: integers("the voters that have them on disk; none on a follower, which only learns it"),
@@ -69,16 +69,16 @@ export const logKinds = {
       storedBy.length === 0
         ? `learns that ${entriesText(range)} ${range.first === range.last ? "is" : "are"} committed`
         : `commits ${entriesText(range)}: on disk on ${String(storedBy.length)} of ${String(voters)} nodes (${listText(storedBy)})`,
-    isFlow: true,
+    isPerEntry: true,
   }),
   applied: kind({
-    about: "a node applies committed entries to its store",
+    description: "a node applies committed entries to its store",
     facts: { first, last, revision: integer("the revision of the store afterwards") },
     text: ({ revision, ...range }) => `applies ${entriesText(range)}: its store is at revision ${String(revision)}`,
-    isFlow: true,
+    isPerEntry: true,
   }),
   "flow-skipped": kind({
-    about: "per-entry events were omitted because of the rate limit",
+    description: "per-entry events were omitted because of the rate limit",
     facts: {
       count: integer("how many events were left out: entries-sent, entries-stored, committed and applied"),
       firstIndex: integer("the first entry of the omitted events"),
@@ -88,10 +88,10 @@ export const logKinds = {
     text: ({ count, firstIndex, lastIndex, commitIndex }) =>
       `is busy: ${String(count)} events omitted for ${entriesText({ first: firstIndex, last: lastIndex })}, ` +
       `committed up to ${String(commitIndex)}`,
-    isFlow: true,
+    isPerEntry: true,
   }),
   "snapshot-taken": kind({
-    about: "a node writes a snapshot so that it can compact its log",
+    description: "a node writes a snapshot so that it can compact its log",
     facts: {
       index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
@@ -101,7 +101,7 @@ export const logKinds = {
       `takes a snapshot up to entry ${String(index)} (${bytesText(bytes)}): its log begins at ${String(firstIndex)}`,
   }),
   "snapshot-sent": kind({
-    about: "a leader starts sending a snapshot because the entries that a node needs are compacted",
+    description: "a leader starts sending a snapshot because the entries that a node needs are compacted",
     facts: {
       to: integer("the receiving node"),
       index: integer("the last entry that the snapshot covers"),
@@ -112,9 +112,9 @@ export const logKinds = {
       "are compacted",
   }),
   "snapshot-installed": kind({
-    about: "a follower replaces its log with the leader's snapshot",
+    description: "a follower replaces its log with the leader's snapshot",
     facts: {
-      leader: integerOrNone("the leader that sent it"),
+      leader: integerOrNull("the leader that sent it"),
       index: integer("the last entry that the snapshot covers"),
       bytes: integer("its size"),
     },

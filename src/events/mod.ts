@@ -9,7 +9,7 @@
  * | what an event is | `event.ts` |
  * | events as JSON, written and read | `event_json.ts` |
  * | the events of all nodes in causal order | `timeline.ts`, `causes.ts` |
- * | which kinds a filter names | `wanted.ts` |
+ * | which kinds a filter names | `kind_filter.ts` |
  * | the newest events of a node, in bounded memory | `event_log.ts` |
  */
 export * from "./event.ts";
@@ -17,4 +17,4 @@ export type { Fact, Facts } from "./facts.ts";
 export * from "./event_json.ts";
 export * from "./event_log.ts";
 export * from "./timeline.ts";
-export * from "./wanted.ts";
+export * from "./kind_filter.ts";

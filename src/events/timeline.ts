@@ -9,14 +9,14 @@ import type { NodeEvent } from "./event.ts";
 import type { ReceivedEvent } from "./event_json.ts";
 
 /** How many events are remembered as possible causes of later ones. */
-const rememberedMax = 50_000;
+const retainedMax = 50_000;
 
 export class Timeline {
   /** The pending events of each node, in order. */
   private readonly waiting = new Map<number, RingQueue<ReceivedEvent>>();
-  private readonly remembered = new RingQueue<NodeEvent>();
+  private readonly retained = new RingQueue<NodeEvent>();
   private causes = new Causes();
-  private readonly clocks = new Clocks();
+  private readonly clocks = new ClockOffsets();
   /** The causes that must be taken before each pending event. */
   private readonly blockers = new Map<NodeEvent, readonly NodeEvent[]>();
 
@@ -29,7 +29,7 @@ export class Timeline {
     if (known === null) return;
     this.blockers.set(known, []);
     this.causes.add(known);
-    this.remembered.push(known);
+    this.retained.push(known);
   }
 
   /** When it happened, in milliseconds since 1970, after the clock of its node was corrected. */
@@ -48,7 +48,7 @@ export class Timeline {
       if (isDue(next)) due--;
       taken.push(next);
     }
-    this.forget();
+    this.prune();
     return taken;
   }
 
@@ -63,9 +63,9 @@ export class Timeline {
 
   private next(): ReceivedEvent {
     const heads = [...this.waiting.values()].flatMap((queue) => queue.peek() ?? []);
-    const free = heads.filter(({ known }) => known === null || !this.isBlocked(known));
+    const unblocked = heads.filter(({ known }) => known === null || !this.isBlocked(known));
     // Contradictory events must not block the timeline.
-    const candidates = free.length > 0 ? free : heads;
+    const candidates = unblocked.length > 0 ? unblocked : heads;
     const [first, ...others] = candidates;
     assert(first !== undefined, "took an event where none waits");
     const next = others.reduce((best, event) => (this.timeOf(event) < this.timeOf(best) ? event : best), first);
@@ -79,34 +79,34 @@ export class Timeline {
   }
 
   /** Bounds the memory of a timeline that is followed for days. */
-  private forget(): void {
-    if (this.remembered.length <= rememberedMax) return;
-    while (this.remembered.length > rememberedMax / 2) this.remembered.shift();
+  private prune(): void {
+    if (this.retained.length <= retainedMax) return;
+    while (this.retained.length > retainedMax / 2) this.retained.shift();
     this.causes = new Causes();
-    for (let i = 0; i < this.remembered.length; i++) this.causes.add(this.remembered.at(i));
+    for (let i = 0; i < this.retained.length; i++) this.causes.add(this.retained.at(i));
   }
 }
 
 /** Estimates clock offsets between nodes from causes whose timestamps are later than those of their effects. */
-class Clocks {
+class ClockOffsets {
   /** The smallest delay in milliseconds from a cause on one node to its effect on another. Negative under skew. */
-  private readonly leastMs = new Map<number, Map<number, number>>();
+  private readonly minDelayMs = new Map<number, Map<number, number>>();
   private lags: ReadonlyMap<number, number> = new Map();
 
   /** Records a cause and its effect on different nodes. */
   compare(cause: NodeEvent, effect: NodeEvent): void {
-    const ofCause = this.leastMs.get(cause.node) ?? new Map<number, number>();
-    this.leastMs.set(cause.node, ofCause);
+    const delaysFromNode = this.minDelayMs.get(cause.node) ?? new Map<number, number>();
+    this.minDelayMs.set(cause.node, delaysFromNode);
     const ms = effect.time - cause.time;
-    if (ms < (ofCause.get(effect.node) ?? Infinity)) ofCause.set(effect.node, ms);
+    if (ms < (delaysFromNode.get(effect.node) ?? Infinity)) delaysFromNode.set(effect.node, ms);
   }
 
   /** Finds the smallest offsets with which no effect precedes its cause. */
   correct(): void {
     const lags = new Map<number, number>();
-    for (let round = 0; round <= this.leastMs.size; round++) {
-      for (const [from, ofCause] of this.leastMs) {
-        for (const [to, ms] of ofCause) {
+    for (let round = 0; round <= this.minDelayMs.size; round++) {
+      for (const [from, delaysFromNode] of this.minDelayMs) {
+        for (const [to, ms] of delaysFromNode) {
           const lag = (lags.get(from) ?? 0) - ms;
           if (lag > (lags.get(to) ?? 0)) lags.set(to, lag);
         }

@@ -1,7 +1,7 @@
 /** The messages in flight in one direction of a delayed link. Each line has its own timer. */
 import type { Random } from "../lib/random.ts";
 import type { Timers } from "../lib/deadlines.ts";
-import type { Trouble } from "./link_faults.ts";
+import type { Impairment } from "./link_faults.ts";
 
 /** The limit of what may be in flight. It is far above a leader's replication window. */
 const waitingMax = 10_000;
@@ -31,12 +31,12 @@ export class DelayLine {
   push(delayMs: number, arrive: () => void): boolean {
     const { waiting } = this;
     if (waiting.length >= waitingMax) return false;
-    const aloneMs = this.timers.now() + delayMs;
-    const dueMs = this.isOrdered ? Math.max(aloneMs, waiting.at(-1)?.dueMs ?? 0) : aloneMs;
-    let place = waiting.length;
-    while (place > 0 && (waiting[place - 1]?.dueMs ?? 0) > dueMs) place--;
-    waiting.splice(place, 0, { dueMs, arrive });
-    if (place === 0) this.setTimer();
+    const unorderedDueMs = this.timers.now() + delayMs;
+    const dueMs = this.isOrdered ? Math.max(unorderedDueMs, waiting.at(-1)?.dueMs ?? 0) : unorderedDueMs;
+    let position = waiting.length;
+    while (position > 0 && (waiting[position - 1]?.dueMs ?? 0) > dueMs) position--;
+    waiting.splice(position, 0, { dueMs, arrive });
+    if (position === 0) this.setTimer();
     return true;
   }
 
@@ -69,6 +69,6 @@ export class DelayLine {
 }
 
 /** The delay of one message. Draws a random number only if the link has jitter. */
-export function delayOf({ delayMs, jitterMs }: Trouble, random: Random): number {
+export function delayOf({ delayMs, jitterMs }: Impairment, random: Random): number {
   return jitterMs === 0 ? delayMs : Math.max(0, delayMs + jitterMs * (2 * random.next() - 1));
 }

@@ -12,14 +12,14 @@ export function faultLine(faults: readonly LinkFault[]): string {
 export function faultRows(faults: readonly LinkFault[]): readonly (readonly [link: string, fault: string])[] {
   return faults.flatMap((fault): readonly (readonly [string, string])[] => {
     const { from, to } = fault;
-    const text = troubleText(fault);
-    const back = faults.find((other) => other.from === to && other.to === from);
-    if (back === undefined || troubleText(back) !== text) return [[`${String(from)} → ${String(to)}`, text]];
+    const text = impairmentText(fault);
+    const reverse = faults.find((other) => other.from === to && other.to === from);
+    if (reverse === undefined || impairmentText(reverse) !== text) return [[`${String(from)} → ${String(to)}`, text]];
     return from < to ? [[`${String(from)} ↔ ${String(to)}`, text]] : [];
   });
 }
 
-function troubleText({ cut, delayMs, jitterMs, drop }: LinkFault): string {
+function impairmentText({ cut, delayMs, jitterMs, drop }: LinkFault): string {
   const jitter = jitterMs === 0 ? "" : ` ± ${String(jitterMs)}ms`;
   return [
     ...(cut ? ["cut"] : []),

@@ -11,7 +11,7 @@ import { DelayLine, delayOf } from "./delay_line.ts";
 import type { Direction, LinkFaults } from "./link_faults.ts";
 
 type Request = Omit<RpcRequest, "requestId">;
-type Done = (outcome: RpcOutcome) => void;
+type OutcomeCallback = (outcome: RpcOutcome) => void;
 
 export interface FaultyRequestsOptions {
   readonly self: NodeId;
@@ -21,7 +21,7 @@ export interface FaultyRequestsOptions {
 }
 
 /** Linux's initial retransmission timeout in milliseconds. It doubles with each retransmission. */
-const repeatMs = 200;
+const retransmitMs = 200;
 
 export class FaultyRequests {
   private readonly options: FaultyRequestsOptions;
@@ -36,7 +36,12 @@ export class FaultyRequests {
   }
 
   /** Runs `send` over the link to `peer`. Calls `done` exactly once, within the request's timeout. */
-  forward(peer: NodeId, request: Request, send: (request: Request, done: Done) => void, done: Done): void {
+  forward(
+    peer: NodeId,
+    request: Request,
+    send: (request: Request, done: OutcomeCallback) => void,
+    done: OutcomeCallback,
+  ): void {
     const { timers, self } = this.options;
     const deadline = timers.now() + request.timeoutMs;
     let phase: "leaving" | "sent" | "ended" = "leaving";
@@ -52,15 +57,15 @@ export class FaultyRequests {
     const cancelTimer = timers.at(deadline, () => {
       fail("no response in time");
     });
-    this.carry({ from: self, to: peer }, (isThere) => {
+    this.transmit({ from: self, to: peer }, (isDelivered) => {
       if (phase === "ended") return;
-      if (!isThere) return fail("no connection");
+      if (!isDelivered) return fail("no connection");
       phase = "sent";
       const timeoutMs = Math.max(1, Math.floor(deadline - timers.now()));
       send({ ...request, timeoutMs }, (outcome) => {
         if (outcome.kind === "notSent") return end(outcome);
-        this.carry({ from: peer, to: self }, (isBack) => {
-          if (isBack) end(outcome);
+        this.transmit({ from: peer, to: self }, (isResponseDelivered) => {
+          if (isResponseDelivered) end(outcome);
           else fail("the connection broke");
         });
       });
@@ -70,37 +75,38 @@ export class FaultyRequests {
   /**
    * The same for a request that `ask` makes with `fetch`. Rejects like `fetch` if the connection is refused or breaks.
    */
-  async ask<T>(peer: NodeId, ask: () => Promise<T>): Promise<T> {
+  async ask<T>(peer: NodeId, sendRequest: () => Promise<T>): Promise<T> {
     const { self } = this.options;
-    if (!(await this.passes({ from: self, to: peer }))) {
+    if (!(await this.traverse({ from: self, to: peer }))) {
       throw Object.assign(new Error("no connection"), { code: "ECONNREFUSED" });
     }
-    const answer = await ask();
-    if (await this.passes({ from: peer, to: self })) return answer;
+    const response = await sendRequest();
+    if (await this.traverse({ from: peer, to: self })) return response;
     throw Object.assign(new Error("the connection broke"), { code: "ECONNRESET" });
   }
 
-  private passes(direction: Direction): Promise<boolean> {
+  private traverse(direction: Direction): Promise<boolean> {
     return new Promise((resolve) => {
-      this.carry(direction, resolve);
+      this.transmit(direction, resolve);
     });
   }
 
   /** Calls `arrive` once data has crossed the link, or with false if there is no connection. */
-  private carry(direction: Direction, arrive: (isThere: boolean) => void): void {
+  private transmit(direction: Direction, arrive: (isDelivered: boolean) => void): void {
     const { faults, random, timers } = this.options;
-    const trouble = faults.of(direction);
+    const impairment = faults.of(direction);
     if (this.isBroken(direction)) return arrive(false);
-    let delayMs = delayOf(trouble, random);
-    for (let waitMs = repeatMs; trouble.drop > 0 && random.next() < trouble.drop; waitMs *= 2) delayMs += waitMs;
-    if (trouble.delayMs === 0 && trouble.drop === 0) return arrive(true);
+    let delayMs = delayOf(impairment, random);
+    for (let waitMs = retransmitMs; impairment.drop > 0 && random.next() < impairment.drop; waitMs *= 2)
+      delayMs += waitMs;
+    if (impairment.delayMs === 0 && impairment.drop === 0) return arrive(true);
     const name = `${direction.from}→${direction.to}`;
     const line = this.lines.get(name) ?? new DelayLine(timers, true);
     this.lines.set(name, line);
-    const isUnderWay = line.push(delayMs, () => {
+    const isInFlight = line.push(delayMs, () => {
       arrive(!this.isBroken(direction));
     });
-    if (!isUnderWay) arrive(false);
+    if (!isInFlight) arrive(false);
   }
 
   private isBroken({ from, to }: Direction): boolean {

@@ -46,7 +46,7 @@ export class FaultyTransport implements Transport {
 
   send(messages: readonly Message[]): void {
     if (this.options.faults.isEmpty) this.inner.send(messages);
-    else this.inner.send(messages.filter((message) => this.leavesAtOnce(message)));
+    else this.inner.send(messages.filter((message) => this.applyFaults(message)));
   }
 
   get counters(): Readonly<TransportCounters> {
@@ -67,19 +67,19 @@ export class FaultyTransport implements Transport {
     this.inner.close();
   }
 
-  private leavesAtOnce(message: Message): boolean {
+  private applyFaults(message: Message): boolean {
     const { self: from, faults, random } = this.options;
-    const trouble = faults.of({ from, to: message.to });
-    if (trouble.cut || (trouble.drop > 0 && random.next() < trouble.drop)) {
+    const impairment = faults.of({ from, to: message.to });
+    if (impairment.cut || (impairment.drop > 0 && random.next() < impairment.drop)) {
       this.dropped++;
       return false;
     }
-    if (trouble.delayMs === 0) return true;
-    const isUnderWay = this.lineTo(message.to).push(delayOf(trouble, random), () => {
+    if (impairment.delayMs === 0) return true;
+    const isInFlight = this.lineTo(message.to).push(delayOf(impairment, random), () => {
       if (this.isCut(message.to)) this.dropped++;
       else this.inner.send([message]);
     });
-    if (!isUnderWay) this.dropped++;
+    if (!isInFlight) this.dropped++;
     return false;
   }
 

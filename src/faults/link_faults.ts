@@ -8,7 +8,7 @@ export interface Direction {
 }
 
 /** The faults of one direction. */
-export interface Trouble {
+export interface Impairment {
   /** Whether all messages are dropped. */
   readonly cut: boolean;
   /** The added latency in milliseconds. */
@@ -19,20 +19,20 @@ export interface Trouble {
   readonly drop: number;
 }
 
-export interface LinkFault extends Direction, Trouble {}
+export interface LinkFault extends Direction, Impairment {}
 
-const none: Trouble = { cut: false, delayMs: 0, jitterMs: 0, drop: 0 };
+const noImpairment: Impairment = { cut: false, delayMs: 0, jitterMs: 0, drop: 0 };
 
 /** Applies `change` to each of `directions`, and omits the directions that no longer have a fault. */
-export function withTrouble(
+export function withImpairment(
   faults: readonly LinkFault[],
   directions: readonly Direction[],
-  change: Partial<Trouble>,
+  change: Partial<Impairment>,
 ): readonly LinkFault[] {
   const changed = new Map(faults.map((fault) => [nameOf(fault), fault]));
   for (const { from, to } of directions) {
     const name = nameOf({ from, to });
-    changed.set(name, { ...none, ...changed.get(name), ...change, from, to });
+    changed.set(name, { ...noImpairment, ...changed.get(name), ...change, from, to });
   }
   return [...changed.values()]
     .filter(({ cut, delayMs, drop }) => cut || delayMs > 0 || drop > 0)
@@ -58,8 +58,8 @@ export class LinkFaults {
     for (const listener of this.listeners) listener();
   }
 
-  of(direction: Direction): Trouble {
-    return this.faults.get(nameOf(direction)) ?? none;
+  of(direction: Direction): Impairment {
+    return this.faults.get(nameOf(direction)) ?? noImpairment;
   }
 
   /** Calls `listener` after each change. */

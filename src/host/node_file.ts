@@ -14,26 +14,26 @@ export interface NodeFile {
   /** `host:port` of the replicate port. */
   readonly replicate: string;
   /** The address at which local programs reach the service port. Default: `service`. */
-  readonly serviceHere?: string;
+  readonly localService?: string;
   /** When the process began to serve, as ISO 8601. */
   readonly startedAt: string;
 }
 
 /** Records that this process serves `directory`. The caller must hold the directory's lock. */
 export function writeNodeFile(directory: string, file: NodeFile): void {
-  const { pid, id, service, replicate, serviceHere, startedAt } = file;
-  const facts = { pid, id, service, replicate, service_here: serviceHere, started_at: startedAt };
-  replaceFile(pathIn(directory), `${JSON.stringify(facts)}\n`);
+  const { pid, id, service, replicate, localService, startedAt } = file;
+  const fields = { pid, id, service, replicate, service_here: localService, started_at: startedAt };
+  replaceFile(pathIn(directory), `${JSON.stringify(fields)}\n`);
 }
 
 /** The record of the latest process; null if there was none or it shut down cleanly. */
 export function readNodeFile(directory: string): NodeFile | null {
   const object = readJsonObject(pathIn(directory));
   if (object === null) return null;
-  const { pid, id, service, replicate, service_here: serviceHere, started_at: startedAt } = object;
+  const { pid, id, service, replicate, service_here: localService, started_at: startedAt } = object;
   if (!isPositiveInteger(pid) || !isPositiveInteger(id)) return null;
   if (typeof service !== "string" || typeof replicate !== "string" || typeof startedAt !== "string") return null;
-  return { pid, id, service, replicate, ...(typeof serviceHere === "string" && { serviceHere }), startedAt };
+  return { pid, id, service, replicate, ...(typeof localService === "string" && { localService }), startedAt };
 }
 
 export function removeNodeFile(directory: string): void {

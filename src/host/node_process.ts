@@ -2,7 +2,7 @@
 import type { Runtime } from "../runtime/runtime.ts";
 import { directoryInUse } from "../storage/mod.ts";
 import { type NodeFile, readNodeFile } from "./node_file.ts";
-import { processEnds, processRuns, signalProcess } from "./processes.ts";
+import { waitForExit, processIsRunning, signalProcess } from "./processes.ts";
 
 /** How many milliseconds a graceful stop may take before the node is killed. */
 export const stopMs = 5000;
@@ -13,16 +13,16 @@ export const stopMs = 5000;
  */
 export function findNode(runtime: Pick<Runtime, "openSqlite">, directory: string): NodeFile | null {
   const file = readNodeFile(directory);
-  if (file === null || !processRuns(file.pid)) return null;
+  if (file === null || !processIsRunning(file.pid)) return null;
   return directoryInUse({ runtime, directory }) ? file : null;
 }
 
 /** Stops a node gracefully, even if it is paused. False if it still runs at `deadline` (on `performance.now`). */
 export async function stopNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
-  return !signalProcess(pid, "SIGTERM") || !signalProcess(pid, "SIGCONT") || (await processEnds(pid, deadline));
+  return !signalProcess(pid, "SIGTERM") || !signalProcess(pid, "SIGCONT") || (await waitForExit(pid, deadline));
 }
 
 /** Kills a node with SIGKILL and waits for it to exit. False if it still runs at `deadline`. */
 export async function killNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
-  return !signalProcess(pid, "SIGKILL") || (await processEnds(pid, deadline));
+  return !signalProcess(pid, "SIGKILL") || (await waitForExit(pid, deadline));
 }

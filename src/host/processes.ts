@@ -6,7 +6,7 @@ import { hasCode } from "../lib/system_errors.ts";
 import { waitUntil } from "./wait.ts";
 
 /** Whether a process with this id is running. A zombie does not count. */
-export function processRuns(pid: number): boolean {
+export function processIsRunning(pid: number): boolean {
   try {
     process.kill(pid, 0);
   } catch (error) {
@@ -18,16 +18,16 @@ export function processRuns(pid: number): boolean {
 }
 
 /** Throws USAGE on Windows, which has no /bin/sh, process groups or job control signals. */
-export function requirePosix(command: string, needs: string): void {
+export function requirePosix(command: string, requirement: string): void {
   if (process.platform !== "win32") return;
-  throw new ProaError("USAGE", `proa ${command} is not supported on Windows: it requires ${needs}`, {
+  throw new ProaError("USAGE", `proa ${command} is not supported on Windows: it requires ${requirement}`, {
     hint: "run the command in WSL",
   });
 }
 
 /** Sends a signal to a process, or with `-pid` to its group. False when it is gone. */
 export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
-  if (signal === "SIGCONT" && process.platform === "win32") return processRuns(pid); // no process is ever paused
+  if (signal === "SIGCONT" && process.platform === "win32") return processIsRunning(pid); // no process is ever paused
   try {
     process.kill(pid, signal);
     return true;
@@ -48,8 +48,8 @@ export function processIsPaused(pid: number): boolean {
 }
 
 /** Waits until no process with this id runs; false when `deadline` (on {@link performance.now}) came first. */
-export function processEnds(pid: number, deadline: number): Promise<boolean> {
-  return waitUntil(deadline, () => !processRuns(pid));
+export function waitForExit(pid: number, deadline: number): Promise<boolean> {
+  return waitUntil(deadline, () => !processIsRunning(pid));
 }
 
 /** Zombies last only on Linux, in a container whose first process does not reap children. */

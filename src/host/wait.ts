@@ -17,8 +17,8 @@ export async function waitFor<T>(deadline: number, find: () => T | null | Promis
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, pauseMsMax)) {
     const found = await find();
     if (found !== null) return found;
-    const leftMs = deadline - performance.now();
-    if (leftMs <= 0) return null;
-    await sleep(Math.min(pauseMs, leftMs));
+    const remainingMs = deadline - performance.now();
+    if (remainingMs <= 0) return null;
+    await sleep(Math.min(pauseMs, remainingMs));
   }
 }

@@ -1,14 +1,14 @@
 /** A min-heap of deadlines: constant time to find the earliest, logarithmic time to update any item. */
 import { assert } from "./assert.ts";
 
-export interface Due {
+export interface HeapItem {
   /** While the item is in a heap, change this only through {@link DeadlineHeap.move}. */
   due: number;
   /** The item's position in its heap; -1 if it is in none. */
-  place: number;
+  heapIndex: number;
 }
 
-export class DeadlineHeap<Item extends Due> {
+export class DeadlineHeap<Item extends HeapItem> {
   /** Invariant: no item is due before its parent at `(place - 1) >> 1`. */
   private items: Item[] = [];
 
@@ -21,70 +21,70 @@ export class DeadlineHeap<Item extends Due> {
   }
 
   add(item: Item): void {
-    assert(item.place === -1, "item is already in a heap");
-    item.place = this.items.length;
+    assert(item.heapIndex === -1, "item is already in a heap");
+    item.heapIndex = this.items.length;
     this.items.push(item);
-    this.rise(item);
+    this.siftUp(item);
   }
 
   delete(item: Item): void {
     const last = this.items.pop();
-    assert(last !== undefined && item.place >= 0, "item is not in the heap");
+    assert(last !== undefined && item.heapIndex >= 0, "item is not in the heap");
     if (last !== item) {
-      this.put(last, item.place);
-      this.settle(last);
+      this.put(last, item.heapIndex);
+      this.restoreOrder(last);
     }
-    item.place = -1;
+    item.heapIndex = -1;
   }
 
   /** Changes the deadline of `item`, which must be in the heap. */
   move(item: Item, due: number): void {
-    assert(this.items[item.place] === item, "item is not in the heap");
+    assert(this.items[item.heapIndex] === item, "item is not in the heap");
     item.due = due;
-    this.settle(item);
+    this.restoreOrder(item);
   }
 
   clear(): void {
-    for (const item of this.items) item.place = -1;
+    for (const item of this.items) item.heapIndex = -1;
     this.items = [];
   }
 
-  private settle(item: Item): void {
-    this.rise(item);
-    this.sink(item);
+  private restoreOrder(item: Item): void {
+    this.siftUp(item);
+    this.siftDown(item);
   }
 
-  private rise(item: Item): void {
+  private siftUp(item: Item): void {
     for (let parent = this.parentOf(item); parent !== undefined && parent.due > item.due; parent = this.parentOf(item))
-      this.exchange(item, parent);
+      this.swap(item, parent);
   }
 
-  private sink(item: Item): void {
+  private siftDown(item: Item): void {
     for (let child = this.firstChildOf(item); child !== undefined && child.due < item.due;) {
-      this.exchange(item, child);
+      this.swap(item, child);
       child = this.firstChildOf(item);
     }
   }
 
-  private parentOf({ place }: Item): Item | undefined {
-    return place === 0 ? undefined : this.items[(place - 1) >> 1];
+  private parentOf({ heapIndex: index }: Item): Item | undefined {
+    return index === 0 ? undefined : this.items[(index - 1) >> 1];
   }
 
   /** The child with the earlier deadline. */
-  private firstChildOf({ place }: Item): Item | undefined {
-    const left = this.items[2 * place + 1];
-    const right = this.items[2 * place + 2];
+  private firstChildOf({ heapIndex: index }: Item): Item | undefined {
+    const left = this.items[2 * index + 1];
+    const right = this.items[2 * index + 2];
     return left !== undefined && right !== undefined && right.due < left.due ? right : left;
   }
 
-  private exchange(a: Item, b: Item): void {
-    const { place } = a;
-    this.put(a, b.place);
-    this.put(b, place);
+  private swap(a: Item, b: Item): void {
+    const { heapIndex: index } = a;
+    this.put(a, b.heapIndex);
+    this.put(b, index);
   }
 
-  private put(item: Item, place: number): void {
-    item.place = place;
-    this.items[place] = item;
+  private put(item: Item, index: number): void {
+    item.heapIndex = index;
+    this.items[index] = item;
   }
 }

@@ -4,17 +4,17 @@
  */
 
 /** The first bound, in milliseconds. An eighth, so that the others are whole thousandths of a second from 1 ms on. */
-const firstMs = 1 / 8;
+const firstBoundMs = 1 / 8;
 const boundCount = 17;
-const longestMs = firstMs * 2 ** (boundCount - 1);
+const lastBoundMs = firstBoundMs * 2 ** (boundCount - 1);
 
 /** The upper bound of every bucket except the last, in seconds: 125 µs to 8.192 s. */
 export const durationBounds: readonly number[] = Array.from(
   { length: boundCount },
-  (_, at) => (firstMs * 2 ** at) / 1000,
+  (_, at) => (firstBoundMs * 2 ** at) / 1000,
 );
 
-export class Durations {
+export class DurationHistogram {
   /** One count for each of {@link durationBounds}, and one for longer durations. */
   private readonly counts = new Float64Array(boundCount + 1);
   private totalMs = 0;
@@ -40,7 +40,7 @@ export class Durations {
 }
 
 function bucketOf(ms: number): number {
-  if (ms <= firstMs) return 0;
-  if (ms > longestMs) return boundCount;
-  return 32 - Math.clz32(Math.ceil(ms / firstMs) - 1); // the number of doublings of the first bound
+  if (ms <= firstBoundMs) return 0;
+  if (ms > lastBoundMs) return boundCount;
+  return 32 - Math.clz32(Math.ceil(ms / firstBoundMs) - 1); // the number of doublings of the first bound
 }

@@ -7,12 +7,12 @@ const bucketsPerDoubling = exactBelow / 2;
 const doublings = 24;
 const bucketCount = exactBelow + doublings * bucketsPerDoubling;
 /** About 35 minutes. Longer durations are clamped to this. Microseconds. */
-const longest = exactBelow * 2 ** doublings - 1;
+const microsMax = exactBelow * 2 ** doublings - 1;
 
 export class Histogram {
   private readonly counts = new Float64Array(bucketCount);
   private total = 0;
-  private greatest = 0;
+  private maxMicros = 0;
 
   /** How many durations were recorded. */
   get count(): number {
@@ -21,33 +21,33 @@ export class Histogram {
 
   /** The longest duration, exactly. Microseconds; 0 if there is none. */
   get max(): number {
-    return this.greatest;
+    return this.maxMicros;
   }
 
   /** Records `times` durations of `micros` microseconds each. */
   record(micros: number, times = 1): void {
-    const value = Math.min(longest, Math.max(0, Math.round(micros)));
+    const value = Math.min(microsMax, Math.max(0, Math.round(micros)));
     const bucket = bucketOf(value);
     this.counts[bucket] = (this.counts[bucket] ?? 0) + times;
     this.total += times;
-    if (value > this.greatest) this.greatest = value;
+    if (value > this.maxMicros) this.maxMicros = value;
   }
 
   /** The duration not exceeded by `share` (0 to 1) of the samples, rounded up. Microseconds; 0 without samples. */
-  percentile(share: number): number {
-    assert(share >= 0 && share <= 1, "share out of range");
-    const wanted = Math.max(1, Math.ceil(share * this.total));
+  percentile(fraction: number): number {
+    assert(fraction >= 0 && fraction <= 1, "share out of range");
+    const wanted = Math.max(1, Math.ceil(fraction * this.total));
     let seen = 0;
     for (let bucket = 0; bucket < bucketCount; bucket++) {
       seen += this.counts[bucket] ?? 0;
-      if (seen >= wanted) return Math.min(this.greatest, lowestOf(bucket + 1) - 1);
+      if (seen >= wanted) return Math.min(this.maxMicros, lowestOf(bucket + 1) - 1);
     }
-    return this.greatest;
+    return this.maxMicros;
   }
 
   /** How many durations did not exceed `micros`, at bucket resolution. */
   countUpTo(micros: number): number {
-    const end = bucketOf(Math.min(longest, Math.round(micros)));
+    const end = bucketOf(Math.min(microsMax, Math.round(micros)));
     let count = 0;
     for (let bucket = 0; bucket <= end; bucket++) count += this.counts[bucket] ?? 0;
     return count;
@@ -56,7 +56,7 @@ export class Histogram {
   reset(): void {
     this.counts.fill(0);
     this.total = 0;
-    this.greatest = 0;
+    this.maxMicros = 0;
   }
 }
 
@@ -70,6 +70,6 @@ function bucketOf(micros: number): number {
 function lowestOf(bucket: number): number {
   if (bucket < exactBelow) return bucket;
   const doubling = Math.floor((bucket - exactBelow) / bucketsPerDoubling);
-  const place = (bucket - exactBelow) % bucketsPerDoubling;
-  return (bucketsPerDoubling + place) * 2 ** (doubling + 1);
+  const offset = (bucket - exactBelow) % bucketsPerDoubling;
+  return (bucketsPerDoubling + offset) * 2 ** (doubling + 1);
 }

@@ -4,25 +4,25 @@ import { decodeText } from "./text_encoding.ts";
 /** The maximum nesting of arrays and objects. Deeper nesting overflows the stack of recursive code. */
 const depthMax = 1000;
 
-export type JsonReading =
+export type JsonParseResult =
   | { readonly ok: true; readonly value: unknown }
   /** `reason` completes "Cannot read FILE: ". */
   | { readonly ok: false; readonly cause: "encoding" | "depth" | "syntax"; readonly reason: string };
 
 /** The value that `bytes` hold, in UTF-8 or UTF-16; undefined where they are not JSON. */
 export function parseJson(bytes: Uint8Array): unknown {
-  const reading = readJson(bytes);
-  return reading.ok ? reading.value : undefined;
+  const result = readJson(bytes);
+  return result.ok ? result.value : undefined;
 }
 
 /** The value that `bytes` hold, or why they are not JSON. */
-export function readJson(bytes: Uint8Array): JsonReading {
+export function readJson(bytes: Uint8Array): JsonParseResult {
   const decoded = decodeText(bytes);
   return decoded.ok ? readJsonText(decoded.text) : { ok: false, cause: "encoding", reason: decoded.reason };
 }
 
 /** {@link readJson} for text that is already decoded. */
-export function readJsonText(text: string): JsonReading {
+export function readJsonText(text: string): JsonParseResult {
   if (isTooDeep(text)) {
     return { ok: false, cause: "depth", reason: `it nests lists and objects more than ${depthMax} deep` };
   }
@@ -68,7 +68,7 @@ function isTooDeep(text: string): boolean {
  * A duplicate key of an object in `text`, with its quotes, or null. A parser would keep only the last value. `text`
  * must be valid JSON.
  */
-export function repeatedName(text: string): string | null {
+export function findDuplicateKey(text: string): string | null {
   const open: (Set<string> | null)[] = []; // the names of each object, null for a list
   for (let at = 0; at < text.length; at++) {
     const character = text[at];

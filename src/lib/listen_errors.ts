@@ -16,8 +16,8 @@ export function portError(error: unknown, address: { readonly hostname: string; 
       cause: error,
     });
   }
-  const foreign = code === "EADDRNOTAVAIL" || code === "EACCES" || isLookupFailure(error);
-  if (!foreign) return error;
+  const isUnusableAddress = code === "EADDRNOTAVAIL" || code === "EACCES" || isLookupFailure(error);
+  if (!isUnusableAddress) return error;
   return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${endpoint}: ${reason(code)}`, {
     hint:
       "use a local address and a permitted port; if the advertised address is not local, set --listen and " +

@@ -25,8 +25,8 @@ export function lineLogger(options: {
     wantsDebug: options.minLevel === "debug",
     log(level, event, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
-      const facts = Object.entries(fields).map(([name, value]) => ` ${name}=${quoted(value)}`);
-      options.write(`${options.timestamp()} ${level.padEnd(5)} ${event}${facts.join("")}\n`, level);
+      const pairs = Object.entries(fields).map(([name, value]) => ` ${name}=${quoted(value)}`);
+      options.write(`${options.timestamp()} ${level.padEnd(5)} ${event}${pairs.join("")}\n`, level);
     },
   };
 }
@@ -46,8 +46,8 @@ export function jsonLogger(options: {
     log(level, message, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
       const head = { time: options.timestamp(), level, message, ...options.always };
-      const facts = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
-      options.write(`${JSON.stringify({ ...head, ...Object.fromEntries(facts) })}\n`, level);
+      const pairs = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
+      options.write(`${JSON.stringify({ ...head, ...Object.fromEntries(pairs) })}\n`, level);
     },
   };
 }

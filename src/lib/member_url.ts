@@ -15,8 +15,8 @@ export function serviceAddresses(replicate: string): readonly string[] {
 
 /** The first candidate that is not `taken`. Members on one host often have peer ports such as 2380 and 3380. */
 export function freeServiceAddress(replicate: string, taken: readonly string[]): string {
-  const placeOf = (address: string): string => address.replace(/^localhost:/, "127.0.0.1:");
-  const places = taken.map(placeOf);
+  const normalize = (address: string): string => address.replace(/^localhost:/, "127.0.0.1:");
+  const takenAddresses = taken.map(normalize);
   // Without a free candidate, the membership check rejects the duplicate address.
-  return serviceAddresses(replicate).find((address) => !places.includes(placeOf(address))) ?? replicate;
+  return serviceAddresses(replicate).find((address) => !takenAddresses.includes(normalize(address))) ?? replicate;
 }

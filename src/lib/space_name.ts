@@ -1,13 +1,13 @@
 /** Valid space names. They appear in paths, variables, labels and file names, and must never need quoting. */
 
-export const spaceNameForm = /^[a-z0-9][a-z0-9-]{0,62}$/;
+export const spaceNamePattern = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
 export function isSpaceName(name: string): boolean {
-  return spaceNameForm.test(name);
+  return spaceNamePattern.test(name);
 }
 
 /** Explains why a name is invalid, and suggests a similar valid name if there is one. */
-export function spaceNameProblem(name: string): string {
+export function spaceNameError(name: string): string {
   const similar = name
     .toLowerCase()
     .replaceAll(/[^a-z0-9]+/g, "-")

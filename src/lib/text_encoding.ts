@@ -5,7 +5,7 @@
 
 export type TextEncoding = "utf-8" | "utf-16le" | "utf-16be";
 
-export interface TextForm {
+export interface DetectedEncoding {
   readonly encoding: TextEncoding;
   /** Length of the byte-order mark in front of the text. */
   readonly markBytes: number;
@@ -19,7 +19,7 @@ export type DecodedText =
 /** The most likely cause and fix for a line that is not UTF-8. Completes "line 3 ". */
 export const notUtf8 = "is not UTF-8, but probably in a code page such as Windows-1252: save it as UTF-8";
 
-const marks: readonly (readonly [TextEncoding, readonly number[]])[] = [
+const byteOrderMarks: readonly (readonly [TextEncoding, readonly number[]])[] = [
   ["utf-8", [0xef, 0xbb, 0xbf]],
   ["utf-16le", [0xff, 0xfe]],
   ["utf-16be", [0xfe, 0xff]],
@@ -29,14 +29,14 @@ const marks: readonly (readonly [TextEncoding, readonly number[]])[] = [
 export const headBytes = 1024;
 
 /** Detects the encoding from `head`: by its byte-order mark, or else by the positions of its zero bytes. */
-export function textFormOf(head: Uint8Array): TextForm {
-  for (const [encoding, mark] of marks) {
-    if (beginsWith(head, mark)) return { encoding, markBytes: mark.length };
+export function detectEncoding(head: Uint8Array): DetectedEncoding {
+  for (const [encoding, mark] of byteOrderMarks) {
+    if (startsWith(head, mark)) return { encoding, markBytes: mark.length };
   }
-  return { encoding: unmarkedEncoding(head.subarray(0, headBytes)), markBytes: 0 };
+  return { encoding: detectWithoutBom(head.subarray(0, headBytes)), markBytes: 0 };
 }
 
-const otherForms: readonly (readonly [string, readonly number[]])[] = [
+const unsupportedFormats: readonly (readonly [string, readonly number[]])[] = [
   ["it is compressed with xz: unpack it with xz -d", [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00]],
   ["it is compressed with bzip2: unpack it with bzip2 -d", [0x42, 0x5a, 0x68]],
   ["it is a zip archive or a workbook: unpack it, or save the sheet as CSV", [0x50, 0x4b, 0x03, 0x04]],
@@ -56,33 +56,33 @@ const boltMagic = [0xed, 0xda, 0x0c, 0xed];
 
 /** The binary formats that a snapshot file may have, apart from proa's own. */
 export function binaryFormatOf(head: Uint8Array): "bbolt" | "gzip" | "zstd" | null {
-  if (beginsWith(head.subarray(16), boltMagic)) return "bbolt";
-  if (beginsWith(head, [0x1f, 0x8b])) return "gzip";
-  return beginsWith(head, [0x28, 0xb5, 0x2f, 0xfd]) ? "zstd" : null;
+  if (startsWith(head.subarray(16), boltMagic)) return "bbolt";
+  if (startsWith(head, [0x1f, 0x8b])) return "gzip";
+  return startsWith(head, [0x28, 0xb5, 0x2f, 0xfd]) ? "zstd" : null;
 }
 
 /** Why a file that starts with `head` is not readable text, or null if it is. Completes "Cannot read FILE: ". */
-export function otherFormOf(head: Uint8Array): string | null {
+export function unsupportedFormatReason(head: Uint8Array): string | null {
   const format = binaryFormatOf(head);
   if (format === "bbolt")
     return "it is a snapshot of etcd: use proa snapshot restore, or import the output of etcdctl get -w json";
   if (format !== null) return `it is compressed with ${format}: unpack it with ${format} -d`;
-  return otherForms.find(([, magic]) => beginsWith(head, magic))?.[0] ?? null;
+  return unsupportedFormats.find(([, magic]) => startsWith(head, magic))?.[0] ?? null;
 }
 
 /** Decodes all of `bytes`, dropping the byte-order mark. */
 export function decodeText(bytes: Uint8Array): DecodedText {
-  const plain = decoded(bytes, "utf-8");
+  const plain = tryDecode(bytes, "utf-8");
   if (plain !== null && !plain.includes("\0"))
     return { ok: true, text: plain.startsWith("\uFEFF") ? plain.slice(1) : plain };
-  const other = otherFormOf(bytes);
+  const other = unsupportedFormatReason(bytes);
   if (other !== null) return { ok: false, reason: other };
-  const { encoding, markBytes } = textFormOf(bytes);
+  const { encoding, markBytes } = detectEncoding(bytes);
   const content = bytes.subarray(markBytes);
-  const text = decoded(content, encoding);
+  const text = tryDecode(content, encoding);
   if (text !== null) return { ok: true, text };
   if (encoding !== "utf-8") return { ok: false, reason: "it is UTF-16 with half a character in it: save it as UTF-8" };
-  return { ok: false, reason: `line ${lineOfDamage(content)} ${notUtf8}` };
+  return { ok: false, reason: `line ${firstInvalidLine(content)} ${notUtf8}` };
 }
 
 /** Splits `text` into lines at CRLF or LF, or at CR if it contains no LF. */
@@ -97,7 +97,7 @@ export function withLineFeeds(text: string): string {
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-function decoded(bytes: Uint8Array, encoding: TextEncoding): string | null {
+function tryDecode(bytes: Uint8Array, encoding: TextEncoding): string | null {
   try {
     const decoder = encoding === "utf-8" ? utf8 : new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
     return decoder.decode(bytes);
@@ -110,7 +110,7 @@ function decoded(bytes: Uint8Array, encoding: TextEncoding): string | null {
  * Detects UTF-16 by the zero byte in each Latin letter, space and line ending. UTF-8 may contain a zero too, but
  * surrounded by text.
  */
-function unmarkedEncoding(head: Uint8Array): TextEncoding {
+function detectWithoutBom(head: Uint8Array): TextEncoding {
   if (head.length < 4 || !head.includes(0)) return "utf-8";
   if (isUtf16(head, 1)) return "utf-16le";
   return isUtf16(head, 0) ? "utf-16be" : "utf-8";
@@ -138,18 +138,18 @@ function isPrintable(byte: number): boolean {
 }
 
 /** The number of the first line that is not UTF-8, counting from 1. `bytes` may start in the middle of a character. */
-export function lineOfDamage(bytes: Uint8Array): number {
+export function firstInvalidLine(bytes: Uint8Array): number {
   let line = 1;
   const begin = bytes.subarray(0, 3).findIndex((byte) => (byte & 0xc0) !== 0x80);
   for (let start = Math.max(0, begin); start < bytes.length; line++) {
     const feed = bytes.indexOf(0x0a, start);
     const end = feed === -1 ? bytes.length : feed;
-    if (decoded(bytes.subarray(start, end), "utf-8") === null) return line;
+    if (tryDecode(bytes.subarray(start, end), "utf-8") === null) return line;
     start = end + 1;
   }
   return line;
 }
 
-function beginsWith(bytes: Uint8Array, start: readonly number[]): boolean {
+function startsWith(bytes: Uint8Array, start: readonly number[]): boolean {
   return bytes.length >= start.length && start.every((byte, at) => bytes[at] === byte);
 }

@@ -13,9 +13,9 @@ const latenessFactor = 4;
 /** An election takes up to two writes on the candidate and two on each voter, one of which was already in flight. */
 const diskFactor = 4;
 /** A delay's weight decays to zero over this many election timeouts. */
-const memoryTimeouts = 30;
+const decayTimeouts = 30;
 /** How many delays it takes to raise the timeout. An isolated delay is normal and must not slow the next election. */
-const lateMin = 3;
+const lateCountMin = 3;
 /** One slow write is enough, because it only extends an election that has already started. */
 const slowWritesMin = 1;
 /** The number of delays kept. More fit into the decay period only if all of them are short. */
@@ -39,7 +39,7 @@ export class AdaptiveTimeouts {
     this.electionTimeoutMs = electionTimeoutMs;
     this.lateness = new Delays(electionTimeoutMs, {
       factor: latenessFactor,
-      countMin: lateMin,
+      countMin: lateCountMin,
       timeoutsMax: silenceTimeoutsMax,
     });
     this.disk = new Delays(electionTimeoutMs, {
@@ -109,17 +109,17 @@ class Delays {
     const { delays, electionTimeoutMs } = this;
     const { factor, countMin, timeoutsMax } = this.options;
     if (delays.length < countMin) return 0;
-    const memoryMs = memoryTimeouts * electionTimeoutMs;
-    const faded = ({ ms, at }: Delay): Millis => ms * Math.max(0, 1 - (now - at) / memoryMs);
-    let usualMs = 0;
+    const decayMs = decayTimeouts * electionTimeoutMs;
+    const decayed = ({ ms, at }: Delay): Millis => ms * Math.max(0, 1 - (now - at) / decayMs);
+    let typicalMs = 0;
     // Find the `countMin`-th largest delay. This runs for every message on a slow machine, so avoid a sorted copy.
     for (const delay of delays) {
-      const ms = faded(delay);
-      if (ms <= usualMs) continue;
+      const ms = decayed(delay);
+      if (ms <= typicalMs) continue;
       let count = 0;
-      for (const other of delays) if (faded(other) >= ms) count++;
-      if (count >= countMin) usualMs = ms;
+      for (const other of delays) if (decayed(other) >= ms) count++;
+      if (count >= countMin) typicalMs = ms;
     }
-    return Math.ceil(Math.min(timeoutsMax * electionTimeoutMs, factor * usualMs));
+    return Math.ceil(Math.min(timeoutsMax * electionTimeoutMs, factor * typicalMs));
   }
 }

@@ -1,6 +1,6 @@
 /** The receiver of AppendEntries: brings a follower's log in line with the leader's (§5.3). */
 import { assertAgreesWithCommitted, commitUpTo } from "./commitment.ts";
-import { tellMembership } from "./membership_events.ts";
+import { emitMembershipChange } from "./membership_events.ts";
 import type { AppendEntries, AppendOutcome } from "./message.ts";
 import type { RaftState } from "./state.ts";
 
@@ -16,7 +16,7 @@ export function appendEntries(state: RaftState, message: AppendEntries): AppendO
   if (!log.matches(previous)) {
     const { lastIndex } = log;
     const { index: previousIndex, term: previousTerm } = previous;
-    state.tell({ kind: "append-refused", facts: { leader: message.from, previousIndex, previousTerm, lastIndex } });
+    state.emit({ kind: "append-refused", facts: { leader: message.from, previousIndex, previousTerm, lastIndex } });
     return { kind: "rejected", previousIndex: previous.index, hint: log.conflictHint(previous) };
   }
   const { membership } = state;
@@ -25,13 +25,13 @@ export function appendEntries(state: RaftState, message: AppendEntries): AppendO
     if (log.matches(entry)) continue;
     if (entry.index <= log.lastIndex) {
       const { index: last, term: entryTerm } = log.last;
-      state.tell({ kind: "tail-cut", facts: { leader: message.from, first: entry.index, last, entryTerm } });
+      state.emit({ kind: "tail-cut", facts: { leader: message.from, first: entry.index, last, entryTerm } });
       log.truncate(entry.index);
     }
     log.append(entry);
     state.busyAt = state.now;
   }
-  tellMembership(state, membership);
+  emitMembershipChange(state, membership);
   // The log is known to match the leader's only up to here; a stale tail may follow (rule L3).
   const matchIndex = previous.index + entries.length;
   commitUpTo(state, Math.min(message.commitIndex, matchIndex));

@@ -13,10 +13,10 @@ export class ChunkWindow {
   /** Chunks allowed in flight: one initially and after a stall, doubling with each acknowledgement. */
   private window = 1;
   /** `received` at the last stall check. */
-  private receivedSeen = 0;
+  private receivedAtLastCheck = 0;
   /** Stall checks without progress, and the count at which unacknowledged chunks are resent. */
-  private stillLooks = 0;
-  private againAt: number;
+  private stalledChecks = 0;
+  private resendThreshold: number;
   private progressAt: Millis;
 
   constructor(
@@ -24,12 +24,12 @@ export class ChunkWindow {
     private readonly limits: {
       readonly chunkBytesMax: number;
       readonly inflightMax: number;
-      /** {@link resendLooks} of the previous, stalled transfer; 1 for the first transfer. */
-      readonly resendLooks: number;
+      /** {@link resendChecks} of the previous, stalled transfer; 1 for the first transfer. */
+      readonly resendChecks: number;
       readonly now: Millis;
     },
   ) {
-    this.againAt = limits.resendLooks;
+    this.resendThreshold = limits.resendChecks;
     this.progressAt = limits.now;
   }
 
@@ -58,22 +58,22 @@ export class ChunkWindow {
    * duplicates, each resend waits twice as many checks as the last, and the next chunk gets twice as many checks as
    * this one took.
    */
-  look(): void {
-    if (this.received !== this.receivedSeen) {
-      this.receivedSeen = this.received;
-      this.againAt = Math.max(1, 2 * this.stillLooks);
-      this.stillLooks = 0;
+  checkStall(): void {
+    if (this.received !== this.receivedAtLastCheck) {
+      this.receivedAtLastCheck = this.received;
+      this.resendThreshold = Math.max(1, 2 * this.stalledChecks);
+      this.stalledChecks = 0;
       return;
     }
-    if (++this.stillLooks < this.againAt) return;
-    this.againAt *= 2;
+    if (++this.stalledChecks < this.resendThreshold) return;
+    this.resendThreshold *= 2;
     this.next = this.received;
     this.window = 1;
   }
 
   /** The number of heartbeat responses without progress after which unacknowledged chunks are resent. */
-  get resendLooks(): number {
-    return this.againAt;
+  get resendChecks(): number {
+    return this.resendThreshold;
   }
 
   /** The time since the transfer last made progress. */

@@ -15,10 +15,10 @@ export function maybeCommit(state: RaftState, leader: Leader): void {
   assert(index <= log.lastIndex, "a quorum stores entries beyond the leader's log");
   if (index <= log.commitIndex) return;
   if (log.termAt(index) !== state.term) return; // an older term commits only through ours
-  if (followersKnowCommit(state, leader)) leader.newsFrom = state.now + state.options.commitNewsMs;
+  if (followersKnowCommit(state, leader)) leader.commitNotificationAt = state.now + state.options.commitNotificationMs;
   const first = log.commitIndex + 1;
   log.commitTo(index);
-  tellCommitted(state, first, storedBy(state, leader, index));
+  emitCommitted(state, first, storedBy(state, leader, index));
   for (
     let first = leader.proposed.peek();
     first !== undefined && first.index <= index;
@@ -30,9 +30,9 @@ export function maybeCommit(state: RaftState, leader: Leader): void {
 }
 
 /** Emits an event for the newly committed entries, from `first` to the commit index. */
-function tellCommitted(state: RaftState, first: Index, storedBy: readonly NodeId[]): void {
+function emitCommitted(state: RaftState, first: Index, storedBy: readonly NodeId[]): void {
   const { index: last, term: entryTerm } = state.log.committed;
-  state.tell({
+  state.emit({
     kind: "committed",
     facts: { first, last, entryTerm, storedBy, voters: votersOf(state.membership).length },
   });
@@ -85,7 +85,7 @@ export function commitUpTo(state: RaftState, index: number): void {
   if (index > log.commitIndex) {
     const first = log.commitIndex + 1;
     log.commitTo(index);
-    tellCommitted(state, first, []);
+    emitCommitted(state, first, []);
   }
   if (role.kind === "follower" && role.receiving !== null && role.receiving.snapshot.index <= log.commitIndex)
     role.receiving = null;

@@ -18,20 +18,20 @@ import type { RaftState } from "./state.ts";
  * Whether to drop a message because its sender is bound to another directory. Notifies the sender if the binding is
  * committed.
  */
-export function refuseDirectory(state: RaftState, message: Message): boolean {
+export function rejectWrongDirectory(state: RaftState, message: Message): boolean {
   const { from, directory } = message;
   if (message.kind === "DirectoryRefused" || state.directoryOf(from) === directory) return false;
   const committed = directoryOf(state.committedMembership, from);
-  const isForEver = committed !== 0 && committed !== directory;
-  if (!isForEver && (speaksAsLeader(message) || state.directoryOf(from) === 0)) return false;
-  if (isForEver) state.send({ kind: "DirectoryRefused", ...state.envelope(from), refused: directory });
+  const isPermanent = committed !== 0 && committed !== directory;
+  if (!isPermanent && (isLeaderMessage(message) || state.directoryOf(from) === 0)) return false;
+  if (isPermanent) state.send({ kind: "DirectoryRefused", ...state.envelope(from), refused: directory });
   const progress = state.role.kind === "leader" ? state.role.progress.get(from) : undefined;
-  if (progress !== undefined) progress.isRefused = true;
+  if (progress !== undefined) progress.isDirectoryRejected = true;
   return true;
 }
 
 /** Whether this is a leader's message, as opposed to a request, vote or acknowledgement. */
-function speaksAsLeader({ kind }: Message): boolean {
+function isLeaderMessage({ kind }: Message): boolean {
   switch (kind) {
     case "AppendEntries":
     case "InstallSnapshot":
@@ -49,7 +49,7 @@ function speaksAsLeader({ kind }: Message): boolean {
  * Records a peer's report that this node is bound to another directory. Ignores a stale report about an earlier
  * directory.
  */
-export function noteRefusal(state: RaftState, { from, refused }: DirectoryRefused): void {
+export function recordRejection(state: RaftState, { from, refused }: DirectoryRefused): void {
   if (refused === state.options.directory) state.refusedBy.set(from, true);
 }
 
@@ -58,11 +58,11 @@ export function noteRefusal(state: RaftState, { from, refused }: DirectoryRefuse
  * contradict. If the log binds this node to its current directory, the peer may be wrong, for example because it runs
  * on an earlier cluster's directory. A majority must then agree.
  */
-export function isRefused(state: RaftState): boolean {
+export function isDirectoryRejected(state: RaftState): boolean {
   const { id, options, membership, refusedBy } = state;
   const committed = directoryOf(state.committedMembership, id);
   if (committed !== 0 && committed !== options.directory) return true;
   if (refusedBy.size === 0) return false;
-  const isHere = options.directory !== 0 && state.directoryOf(id) === options.directory;
-  return !isHere || (votersOf(membership).length > 0 && tally(membership, refusedBy) === "won");
+  const isBoundLocally = options.directory !== 0 && state.directoryOf(id) === options.directory;
+  return !isBoundLocally || (votersOf(membership).length > 0 && tally(membership, refusedBy) === "won");
 }

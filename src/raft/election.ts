@@ -2,7 +2,7 @@
 import { assert } from "../lib/assert.ts";
 import type { RequestPreVoteResponse, RequestVoteResponse } from "./message.ts";
 import { tally } from "./quorum.ts";
-import { giveUpReads } from "./read_index.ts";
+import { failReads } from "./read_index.ts";
 import type { Candidate, PreCandidate } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from "./transitions.ts";
@@ -11,7 +11,7 @@ import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } fro
 export function campaign(state: RaftState, { transfer }: { transfer: boolean }): void {
   assert(state.mayCampaign, "a node campaigns that may not");
   assert(state.role.kind !== "leader", "a leader campaigns");
-  giveUpReads(state);
+  failReads(state);
   if (transfer) becomeCandidate(state, { transfer });
   else becomePreCandidate(state);
 }

@@ -6,8 +6,8 @@ import { campaign } from "./election.ts";
 import { stepInstallSnapshot } from "./install_snapshot.ts";
 import { votersOf } from "./membership.ts";
 import type { AppendEntries, Heartbeat, InstallSnapshot } from "./message.ts";
-import { giveUpReads, sendReadIndex } from "./read_index.ts";
-import { followToRest } from "./quiescence.ts";
+import { failReads, sendReadIndex } from "./read_index.ts";
+import { maybeQuiesceFollower } from "./quiescence.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 
@@ -18,13 +18,13 @@ export function stepFollower(
   message: AppendEntries | InstallSnapshot | Heartbeat,
 ): void {
   assert(follower.leader === null || follower.leader === message.from, "two leaders in one term");
-  if (follower.leader === null) state.tell({ kind: "leader-followed", facts: { leader: message.from } });
+  if (follower.leader === null) state.emit({ kind: "leader-followed", facts: { leader: message.from } });
   follower.leader = message.from;
   if (message.kind === "Heartbeat") {
     const { leaseMs = state.options.electionTimeoutMs } = message;
     state.leasedUntil = Math.max(state.leasedUntil, state.now + leaseMs);
   }
-  state.onLeaderHeard(message.from);
+  state.onLeaderContact(message.from);
   switch (message.kind) {
     case "AppendEntries":
       state.send({
@@ -47,7 +47,7 @@ export function stepFollower(
         session: message.session,
         boot: state.boot,
         round: message.round,
-        ...(followToRest(state, follower, message) && { rests: true }),
+        ...(maybeQuiesceFollower(state, follower, message) && { quiescent: true }),
       });
       return;
     default:
@@ -58,13 +58,13 @@ export function stepFollower(
 /** Campaigns on an election timeout. Otherwise resends the latest ReadIndex request, which may have been lost. */
 export function tickFollower(state: RaftState, follower: Follower): void {
   if (state.now >= state.electionDeadline) {
-    state.tell({ kind: "election-timeout", facts: { leader: follower.leader, silentMs: state.leaderlessMs } });
+    state.emit({ kind: "election-timeout", facts: { leader: follower.leader, silentMs: state.leaderlessMs } });
     if (state.mayCampaign && follower.receiving === null) campaign(state, { transfer: false });
-    else loseLeader(state, follower);
+    else forgetLeader(state, follower);
     return;
   }
   // Use the same expression as `Raft.deadline`: with rounding, a subtraction could miss that deadline.
-  if (follower.readsAsked.size > 0 && state.now >= follower.readsAskedAt + state.options.heartbeatMs)
+  if (follower.readsInFlight.size > 0 && state.now >= follower.readsSentAt + state.options.heartbeatMs)
     sendReadIndex(state, follower, { lease: false });
 }
 
@@ -74,20 +74,20 @@ export function tickFollower(state: RaftState, follower: Follower): void {
  */
 export function onLeaderDown(state: RaftState, follower: Follower): void {
   const { group, electionTimeoutMs } = state.options;
-  state.rests = false;
-  state.votesFrom = Math.max(state.now, state.leasedUntil);
+  state.quiescent = false;
+  state.voteAllowedAt = Math.max(state.now, state.leasedUntil);
   // All followers get the report at about the same time. They campaign in a fixed order to avoid a split vote.
   const others = votersOf(state.membership).filter((id) => id !== follower.leader);
   const rank = others.includes(state.id) ? (others.indexOf(state.id) + group) % others.length : others.length;
-  state.electionDeadline = Math.min(state.electionDeadline, state.votesFrom + (rank * electionTimeoutMs) / 8);
+  state.electionDeadline = Math.min(state.electionDeadline, state.voteAllowedAt + (rank * electionTimeoutMs) / 8);
 }
 
 /**
  * Learners never campaign, nor does a follower that is still receiving a snapshot (rule E8). They only forget the
  * silent leader and discard any partial snapshot.
  */
-function loseLeader(state: RaftState, follower: Follower): void {
-  giveUpReads(state);
+function forgetLeader(state: RaftState, follower: Follower): void {
+  failReads(state);
   follower.leader = null;
   follower.receiving = null;
   state.resetElectionTimer();

@@ -3,7 +3,7 @@ import { committedInTerm } from "./commitment.ts";
 import type { Progress } from "./progress.ts";
 import { quorumValue } from "./quorum.ts";
 import { confirmReads } from "./read_index.ts";
-import { maybeRest, mayRest } from "./quiescence.ts";
+import { maybeQuiesce, mayQuiesce } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 import type { Millis, NodeId } from "./types.ts";
@@ -15,7 +15,7 @@ export function startRound(state: RaftState, leader: Leader): void {
   leader.contactSeenAt = contactAt;
   leader.round++;
   leader.roundStartedAt = state.now;
-  leader.heartbeatDeadline = nextBeat(state);
+  leader.heartbeatDeadline = nextHeartbeatAt(state);
   const leaseMs = leader.lease.onRound({ round: leader.round, startedAt: state.now }, state.options);
   const { later, laterAt } = leader.pastLastIndex;
   if (state.now - laterAt >= state.options.electionTimeoutMs) {
@@ -23,28 +23,28 @@ export function startRound(state: RaftState, leader: Leader): void {
   }
   if (leader.reads.hasWaiting && committedInTerm(state))
     leader.reads.start({ round: leader.round, index: state.log.commitIndex, startedAt: state.now });
-  const rests = mayRest(state, leader);
-  leader.restRound = rests ? leader.round : 0;
+  const quiescent = mayQuiesce(state, leader);
+  leader.quiesceRound = quiescent ? leader.round : 0;
   for (const [to, progress] of leader.progress) {
-    sendHeartbeat(state, { to, progress, round: leader.round, rests, leaseMs });
-    tellIfLost(state, to, progress);
+    sendHeartbeat(state, { to, progress, round: leader.round, quiescent, leaseMs });
+    maybeEmitPeerLost(state, to, progress);
   }
   confirmReads(state, leader); // a cluster of one has no acknowledgements to wait for
-  maybeRest(state, leader);
+  maybeQuiesce(state, leader);
 }
 
 /** The groups of spaces align their heartbeats, so that a node sends them all in one loop iteration. */
-function nextBeat({ now, heartbeatMs, options }: RaftState): Millis {
+function nextHeartbeatAt({ now, heartbeatMs, options }: RaftState): Millis {
   if (options.group === 0) return now + heartbeatMs;
   // Wait at least a quarter interval, or the next heartbeat would immediately follow a late one.
   return heartbeatMs * Math.ceil(now / heartbeatMs + 1 / 4);
 }
 
-function tellIfLost(state: RaftState, peer: NodeId, progress: Progress): void {
+function maybeEmitPeerLost(state: RaftState, peer: NodeId, progress: Progress): void {
   const silentMs = state.now - progress.contactAt;
   if (progress.isLost || silentMs < state.options.electionTimeoutMs || silentMs < state.silenceMs) return;
   progress.isLost = true;
-  state.tell({ kind: "peer-lost", facts: { peer, silentMs } });
+  state.emit({ kind: "peer-lost", facts: { peer, silentMs } });
 }
 
 /** The commit index in a heartbeat must not exceed what the follower is known to store (rule L3). */
@@ -54,9 +54,9 @@ export function sendHeartbeat(
     to,
     progress,
     round,
-    rests,
+    quiescent,
     leaseMs,
-  }: { to: NodeId; progress: Progress; round: number; rests: boolean; leaseMs: Millis },
+  }: { to: NodeId; progress: Progress; round: number; quiescent: boolean; leaseMs: Millis },
 ): void {
   const commitIndex = Math.min(progress.matchIndex, state.log.commitIndex);
   progress.onHeartbeatSent(round, state.now);
@@ -68,7 +68,7 @@ export function sendHeartbeat(
     round,
     session,
     leaseMs,
-    ...(rests && { rests }),
+    ...(quiescent && { quiescent }),
   });
 }
 

@@ -1,7 +1,7 @@
 /** The receiver of InstallSnapshot: collects a snapshot's chunks and resets the log to follow it (§7, thesis §5.1). */
 import { assert } from "../lib/assert.ts";
 import { assertAgreesWithCommitted, commitUpTo } from "./commitment.ts";
-import { tellMembership } from "./membership_events.ts";
+import { emitMembershipChange } from "./membership_events.ts";
 import type { InstallSnapshot } from "./message.ts";
 import type { Follower } from "./roles.ts";
 import type { RaftState } from "./state.ts";
@@ -29,7 +29,7 @@ export function stepInstallSnapshot(state: RaftState, follower: Follower, messag
     state.chunks.push(message);
     if (receiving.bytes === message.bytes) return; // the response depends on whether the snapshot can be installed
   }
-  answer(state, message, receiving?.bytes ?? null);
+  respond(state, message, receiving?.bytes ?? null);
 }
 
 /**
@@ -45,7 +45,7 @@ function isCurrent({ receiving }: Follower, { session, snapshot }: InstallSnapsh
   return receiving?.session === session && receiving.snapshot.index === snapshot.index;
 }
 
-function answer(state: RaftState, message: InstallSnapshot, received: number | null): void {
+function respond(state: RaftState, message: InstallSnapshot, received: number | null): void {
   state.send({
     kind: "InstallSnapshotResponse",
     ...state.envelope(message.from),
@@ -86,18 +86,18 @@ export function install(state: RaftState, snapshot: SnapshotInfo): void {
   role.receiving = null;
   log.restart(snapshot);
   state.snapshot = snapshot;
-  state.snapshotIsDamaged = false;
+  state.snapshotIsCorrupt = false;
   state.unreadable = null;
   state.compactionDue = true;
-  state.tell({
+  state.emit({
     kind: "snapshot-installed",
     facts: { leader: role.leader, index: snapshot.index, bytes: snapshot.bytes },
   });
-  tellMembership(state, membership);
+  emitMembershipChange(state, membership);
   acknowledge(state, { from: role.leader, session }, snapshot.index);
 }
 
 /** Discards a corrupt snapshot, so that the transfer restarts. */
-export function refuseInstall({ role }: RaftState, snapshot: EntryId): void {
+export function rejectInstall({ role }: RaftState, snapshot: EntryId): void {
   if (role.kind === "follower" && role.receiving?.snapshot.index === snapshot.index) role.receiving = null;
 }

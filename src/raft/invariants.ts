@@ -8,7 +8,7 @@ import type { RaftState } from "./state.ts";
 import type { Index, NodeId, Role, Term } from "./types.ts";
 
 /** The state that {@link checkStep} compares across a step. */
-export interface Snapshot {
+export interface StateSummary {
   readonly term: Term;
   readonly vote: NodeId | null;
   readonly role: Role;
@@ -20,7 +20,7 @@ export interface Snapshot {
 }
 
 /** Captures a node's state for comparison after the next step. */
-export function snapshotOf(state: Readonly<RaftState>): Snapshot {
+export function summarizeState(state: Readonly<RaftState>): StateSummary {
   const { log } = state;
   return {
     term: state.term,
@@ -51,10 +51,10 @@ export function checkState(state: Readonly<RaftState>): void {
   if (role.kind !== "leader") return;
   assert(state.vote === state.id, "a leader has not voted for itself");
   assert(log.last.term === state.term, "a leader's log ends in an earlier term");
-  const known = log.commitIndex > 0 && log.termAt(log.commitIndex) === state.term;
+  const hasCommittedInTerm = log.commitIndex > 0 && log.termAt(log.commitIndex) === state.term;
   const memberships = log.memberships.since(log.commitIndex);
   const changes = memberships.filter((members, at) => !sameMembers(members, memberships[at - 1] ?? members));
-  if (known) assert(changes.length <= 1, "two changes at once (I11)");
+  if (hasCommittedInTerm) assert(changes.length <= 1, "two changes at once (I11)");
   for (const progress of role.progress.values()) {
     assert(progress.matchIndex < progress.nextIndex, "matchIndex reached nextIndex");
     assert(progress.matchIndex <= log.lastIndex, "a follower matches beyond the leader's log");
@@ -68,7 +68,7 @@ export function checkState(state: Readonly<RaftState>): void {
 }
 
 /** Asserts the invariants that relate two states of the same incarnation of a node. */
-export function checkStep(before: Snapshot, state: Readonly<RaftState>): void {
+export function checkStep(before: StateSummary, state: Readonly<RaftState>): void {
   const { log } = state;
   assert(state.term >= before.term, "the term fell (I6)");
   if (state.term === before.term && before.vote !== null)

@@ -17,16 +17,16 @@ import type { Millis } from "./types.ts";
 export function tickLeader(state: RaftState, leader: Leader): void {
   const hasPaused = state.now - leader.roundStartedAt > state.options.electionTimeoutMs / 2;
   if (hasPaused && leader.resumedAt <= quorumContactAt(state, leader)) leader.resumedAt = state.now;
-  const isAlone = !hasQuorumContact(state, leader) && state.now - leader.resumedAt >= state.silenceMs;
-  if (isAlone || state.diskHangs) {
-    const reason = isAlone ? "no-quorum" : "disk";
+  const hasLostQuorum = !hasQuorumContact(state, leader) && state.now - leader.resumedAt >= state.silenceMs;
+  if (hasLostQuorum || state.isDiskStalled) {
+    const reason = hasLostQuorum ? "no-quorum" : "disk";
     becomeFollower(state, { term: state.term, leader: null }, { reason, from: null });
     return;
   }
   if (leader.transfer !== null && state.now >= leader.transfer.deadline) {
     const { wasSent, target } = leader.transfer;
     leader.transfer = null;
-    state.tell({ kind: "transfer-failed", facts: { to: target } });
+    state.emit({ kind: "transfer-failed", facts: { to: target } });
     if (!state.isVoter && wasSent) {
       // The target did not take over in time from this removed leader.
       becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: null });
@@ -44,7 +44,7 @@ export function tickLeader(state: RaftState, leader: Leader): void {
 export function leaderDeadline(state: RaftState, leader: Leader): Millis {
   return Math.min(
     leader.heartbeatDeadline,
-    leader.newsFrom > state.now ? leader.newsFrom : Infinity,
+    leader.commitNotificationAt > state.now ? leader.commitNotificationAt : Infinity,
     readsDeadline(state, leader),
     leader.transfer?.deadline ?? Infinity,
   );

@@ -13,16 +13,16 @@ import type { NodeId } from "./types.ts";
 /** Starts a leadership transfer to `target`, or to the most caught-up voter. Times out after the campaign timeout. */
 export function startTransfer(state: RaftState, leader: Leader, target: NodeId | null): TransferStart {
   const to = target ?? mostCaughtUp(state, leader);
-  const refuse = (reason: "alreadyLeader" | "unknownNode" | "learner" | "transferring"): TransferStart => ({
+  const reject = (reason: "alreadyLeader" | "unknownNode" | "learner" | "transferring"): TransferStart => ({
     ok: false,
     reason,
     leader: state.id,
   });
-  if (to === null) return refuse("unknownNode");
-  if (to === state.id) return refuse("alreadyLeader");
-  if (membersOf(state.membership).includes(to) && !state.membership.voters.includes(to)) return refuse("learner");
-  if (!state.membership.voters.includes(to)) return refuse("unknownNode");
-  if (leader.transfer !== null) return leader.transfer.target === to ? { ok: true } : refuse("transferring");
+  if (to === null) return reject("unknownNode");
+  if (to === state.id) return reject("alreadyLeader");
+  if (membersOf(state.membership).includes(to) && !state.membership.voters.includes(to)) return reject("learner");
+  if (!state.membership.voters.includes(to)) return reject("unknownNode");
+  if (leader.transfer !== null) return leader.transfer.target === to ? { ok: true } : reject("transferring");
   leader.lease.end();
   leader.transfer = newTransfer(state, to);
   return { ok: true };
@@ -42,7 +42,7 @@ export function transferFromRemoved(state: RaftState, leader: Leader): void {
 }
 
 function newTransfer(state: RaftState, target: NodeId): Transfer {
-  state.tell({ kind: "transfer-started", facts: { to: target } });
+  state.emit({ kind: "transfer-started", facts: { to: target } });
   return { target, deadline: state.now + state.campaignMs, isSent: false, wasSent: false };
 }
 
@@ -67,7 +67,7 @@ export function sendTimeoutNow(state: RaftState, leader: Leader): void {
   // response.
   if (!state.isVoter && state.log.commitIndex < state.log.lastIndex) return;
   if (!state.isVoter && !transfer.wasSent) transfer.deadline = state.now + state.campaignMs;
-  if (!transfer.wasSent) state.tell({ kind: "transfer-ordered", facts: { to: transfer.target } });
+  if (!transfer.wasSent) state.emit({ kind: "transfer-ordered", facts: { to: transfer.target } });
   transfer.isSent = true;
   transfer.wasSent = true;
   state.send({ kind: "TimeoutNow", ...state.envelope(transfer.target) });

@@ -31,7 +31,7 @@ const roundsPerHeartbeat = 8;
 export class Lease {
   /** In ascending order. Rounds before the latest quorum-acknowledged one are dropped. */
   private readonly rounds = new RingQueue<Round>();
-  private isVoid = false;
+  private isDisabled = false;
   /** When a lease read last arrived. */
   private usedAt: Millis = -Infinity;
 
@@ -41,7 +41,7 @@ export class Lease {
     const durationMs = round.startedAt - this.usedAt > leaseIdleMs ? 0 : leaseMs(options);
     // An acknowledgement covers all earlier rounds, so a round without a lease must cancel them.
     while (this.rounds.length > 0 && this.rounds.at(0).startedAt + durationMs <= round.startedAt) this.rounds.shift();
-    if (durationMs > 0) this.remember(round, heartbeatMs);
+    if (durationMs > 0) this.record(round, heartbeatMs);
     return durationMs;
   }
 
@@ -50,7 +50,7 @@ export class Lease {
     this.usedAt = now;
   }
 
-  private remember(round: Round, heartbeatMs: Millis): void {
+  private record(round: Round, heartbeatMs: Millis): void {
     const { length } = this.rounds;
     const newest = length === 0 ? undefined : this.rounds.at(length - 1);
     assert(newest === undefined || newest.round < round.round, "a round came out of order");
@@ -60,16 +60,16 @@ export class Lease {
 
   /** Disables leases for the rest of the term, because a TimeoutNow, once sent, may arrive at any time (rule R5). */
   end(): void {
-    this.isVoid = true;
+    this.isDisabled = true;
   }
 
   /** Whether the lease is valid at `now`, given that a quorum acknowledged round `ackedRound` (rule R4). */
   holds(now: Millis, ackedRound: number, options: RaftOptions): boolean {
-    if (this.isVoid) return false;
+    if (this.isDisabled) return false;
     while (this.rounds.length > 1 && this.rounds.at(1).round <= ackedRound) this.rounds.shift();
-    const answered = this.rounds.peek();
-    if (answered === undefined || answered.round > ackedRound) return false;
-    return now - answered.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;
+    const acked = this.rounds.peek();
+    if (acked === undefined || acked.round > ackedRound) return false;
+    return now - acked.startedAt < leaseMs(options) / options.clockRatioMax - options.leaseMarginMs;
   }
 }
 

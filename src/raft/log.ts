@@ -94,7 +94,7 @@ export class Log {
   }
 
   /** The newest entry known to be both committed and locally durable; null if the log has no such entry. */
-  get committedHere(): EntryId | null {
+  get durableCommitted(): EntryId | null {
     const index = Math.min(this.commitIndex, this.stableIndex);
     return index < this.firstIndex ? null : { index, term: this.terms.termAt(index) };
   }
@@ -268,12 +268,9 @@ export class Log {
   private trimTail(): void {
     const { tailBytesMax } = this.options;
     if (this.tailBytes <= tailBytesMax && this.tail.length <= tailEntriesMax) return;
-    const dispensable = Math.min(this.stableIndex, this.handedOutIndex) + 1 - this.tailStart;
+    const evictable = Math.min(this.stableIndex, this.handedOutIndex) + 1 - this.tailStart;
     let count = 0;
-    while (
-      count < dispensable &&
-      (this.tailBytes > tailBytesMax / 2 || this.tail.length - count > tailEntriesMax / 2)
-    ) {
+    while (count < evictable && (this.tailBytes > tailBytesMax / 2 || this.tail.length - count > tailEntriesMax / 2)) {
       this.tailBytes -= this.tail[count]?.payload.length ?? 0;
       count++;
     }

@@ -15,16 +15,16 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
   assert(snapshot.index <= log.appliedIndex && log.matches(snapshot), "a snapshot holds unapplied entries (rule S1)");
   const { index = -1 } = state.snapshot ?? {};
   assert(
-    snapshot.index > index || (snapshot.index === index && state.snapshotIsDamaged),
+    snapshot.index > index || (snapshot.index === index && state.snapshotIsCorrupt),
     "a snapshot is older than the last",
   );
   assert(compactTo <= snapshot.index, "compacted beyond the snapshot (rule S1)");
   assert(snapshot.bytes > 0, "a snapshot is empty");
   state.snapshot = snapshot;
-  state.snapshotIsDamaged = false;
+  state.snapshotIsCorrupt = false;
   log.compactTo(Math.max(compactTo, log.compacted.index));
   state.compactionDue = true;
-  state.tell({
+  state.emit({
     kind: "snapshot-taken",
     facts: { index: snapshot.index, bytes: snapshot.bytes, firstIndex: log.firstIndex },
   });

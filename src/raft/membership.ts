@@ -76,14 +76,14 @@ export function sameMembers(left: Membership, right: Membership): boolean {
 
 /**
  * The first step from `current` to `target`. If the voters are unchanged, it is the only step. Otherwise the result is
- * joint until {@link membershipAfter} ends it. All voter changes take this path, so only one needs proving.
+ * joint until {@link leaveJoint} ends it. All voter changes take this path, so only one needs proving.
  */
-export function membershipTowards(current: Membership, target: MembershipTarget): Membership {
+export function beginChange(current: Membership, target: MembershipTarget): Membership {
   assert(!isJoint(current), "a change began during another one");
   const voters = ascending(target.voters);
   const outgoing = sameIds(voters, current.voters) ? [] : current.voters;
   const learners = ascending(target.learners);
-  return completed(current, target.servers, {
+  return buildMembership(current, target.servers, {
     voters,
     outgoing,
     learners: learners.filter((id) => !outgoing.includes(id)),
@@ -92,14 +92,19 @@ export function membershipTowards(current: Membership, target: MembershipTarget)
 }
 
 /** The configuration that follows a joint one. */
-export function membershipAfter(joint: Membership): Membership {
+export function leaveJoint(joint: Membership): Membership {
   assert(isJoint(joint), "ended a configuration that is not joint");
   const { voters, learners, learnersNext } = joint;
-  return completed(joint, [], { voters, outgoing: [], learners: union(learners, learnersNext), learnersNext: [] });
+  return buildMembership(joint, [], {
+    voters,
+    outgoing: [],
+    learners: union(learners, learnersNext),
+    learnersNext: [],
+  });
 }
 
 /** The configuration of `members` that follows `before`. Removed members are retired and their addresses dropped. */
-function completed(
+function buildMembership(
   before: Membership,
   moved: readonly Server[],
   members: Pick<Membership, "voters" | "outgoing" | "learners" | "learnersNext">,

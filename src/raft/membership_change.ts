@@ -7,18 +7,18 @@ import { transferFromRemoved } from "./leadership_transfer.ts";
 import {
   directoryOf,
   isJoint,
-  membershipAfter,
+  leaveJoint,
   type MembershipTarget,
-  membershipTowards,
+  beginChange,
   membersOf,
   sameMembers,
   votersOf,
 } from "./membership.ts";
-import { tellMembership } from "./membership_events.ts";
+import { emitMembershipChange } from "./membership_events.ts";
 import { appendEntry } from "./proposals.ts";
 import { majority } from "./quorum.ts";
 import { confirmReads } from "./read_index.ts";
-import type { MembershipPlan, MembershipProposal, MembershipRefusal } from "./ready.ts";
+import type { MembershipPlan, MembershipProposal, MembershipRejection } from "./ready.ts";
 import { newProgress } from "./replication.ts";
 import type { Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
@@ -37,58 +37,58 @@ const retiredMax = 0xffff;
  * rejection.
  */
 export function changeMembership(state: RaftState, leader: Leader, target: MembershipTarget): MembershipProposal {
-  const refusal = refusalOf(state, leader, target);
-  if (refusal !== null) return { ok: false, leader: state.id, ...refusal };
-  adopt(state, leader, membershipTowards(state.membership, target));
+  const rejection = validateChange(state, leader, target);
+  if (rejection !== null) return { ok: false, leader: state.id, ...rejection };
+  appendMembership(state, leader, beginChange(state.membership, target));
   return { ok: true, id: state.log.last };
 }
 
 /** A dry run of {@link changeMembership} that also returns the final configuration. */
 export function planMembership(state: RaftState, leader: Leader, target: MembershipTarget): MembershipPlan {
-  const refusal = refusalOf(state, leader, target);
-  if (refusal !== null) return { ok: false, leader: state.id, ...refusal };
-  const next = membershipTowards(state.membership, target);
-  return { ok: true, after: isJoint(next) ? membershipAfter(next) : next };
+  const rejection = validateChange(state, leader, target);
+  if (rejection !== null) return { ok: false, leader: state.id, ...rejection };
+  const next = beginChange(state.membership, target);
+  return { ok: true, after: isJoint(next) ? leaveJoint(next) : next };
 }
 
-interface Refusal {
-  readonly reason: MembershipRefusal;
+interface Rejection {
+  readonly reason: MembershipRejection;
   readonly nodes: readonly NodeId[];
 }
 
-function refusalOf(state: RaftState, leader: Leader, target: MembershipTarget): Refusal | null {
+function validateChange(state: RaftState, leader: Leader, target: MembershipTarget): Rejection | null {
   const { membership, log } = state;
-  const refuse = (reason: MembershipRefusal, nodes: readonly NodeId[] = []): Refusal => ({ reason, nodes });
-  if (leader.transfer !== null) return refuse("transferring");
-  if (!committedInTerm(state)) return refuse("notReady");
+  const reject = (reason: MembershipRejection, nodes: readonly NodeId[] = []): Rejection => ({ reason, nodes });
+  if (leader.transfer !== null) return reject("transferring");
+  if (!committedInTerm(state)) return reject("notReady");
   // A configuration that only binds members to directories changes no quorum, so it does not block a change.
-  if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return refuse("changing");
-  if (target.voters.length === 0) return refuse("noVoters");
+  if (isJoint(membership) || log.memberships.changedIndex > log.commitIndex) return reject("changing");
+  if (target.voters.length === 0) return reject("noVoters");
   const retired = [...target.voters, ...target.learners].filter((id) => membership.retired.includes(id));
-  if (retired.length > 0) return refuse("retired", retired);
-  const next = membershipTowards(membership, target);
-  if (sameMembers(next, membership)) return refuse("unchanged");
-  if (membersOf(next).length > membersMax || next.retired.length + membersMax > retiredMax) return refuse("tooMany");
-  return refusalOfVoters(state, leader, target.voters);
+  if (retired.length > 0) return reject("retired", retired);
+  const next = beginChange(membership, target);
+  if (sameMembers(next, membership)) return reject("unchanged");
+  if (membersOf(next).length > membersMax || next.retired.length + membersMax > retiredMax) return reject("tooMany");
+  return validateVoters(state, leader, target.voters);
 }
 
 /**
  * New voters must be caught up, and a majority of the target voters must be responsive. Otherwise the cluster could
  * come to depend on nodes that never respond (rule M8).
  */
-function refusalOfVoters(state: RaftState, leader: Leader, voters: readonly NodeId[]): Refusal | null {
+function validateVoters(state: RaftState, leader: Leader, voters: readonly NodeId[]): Rejection | null {
   const added = voters.filter((id) => !state.membership.voters.includes(id));
   const lagging = added.filter((id) => !isCaughtUp(state, leader, id));
   if (lagging.length > 0) return { reason: "notCaughtUp", nodes: lagging };
-  const silent = voters.filter((id) => !isThere(state, leader, id));
+  const silent = voters.filter((id) => !isResponsive(state, leader, id));
   if (voters.length - silent.length < majority(voters.length)) return { reason: "quorumLost", nodes: silent };
   // A new leader measures silence from its election, so a voter that was already down is not silent yet.
-  const heard = voters.filter((id) => !silent.includes(id) && leader.progress.get(id)?.boot !== 0);
-  return heard.length < majority(voters.length) ? { reason: "notReady", nodes: [] } : null;
+  const responded = voters.filter((id) => !silent.includes(id) && leader.progress.get(id)?.boot !== 0);
+  return responded.length < majority(voters.length) ? { reason: "notReady", nodes: [] } : null;
 }
 
 /** Whether `id` responded within the silence timeout. A lost peer does not count again if that timeout grows. */
-function isThere(state: RaftState, leader: Leader, id: NodeId): boolean {
+function isResponsive(state: RaftState, leader: Leader, id: NodeId): boolean {
   if (id === state.id) return true;
   const progress = leader.progress.get(id);
   return progress !== undefined && !progress.isLost && state.now - progress.contactAt < state.silenceMs;
@@ -100,7 +100,7 @@ function isThere(state: RaftState, leader: Leader, id: NodeId): boolean {
  */
 function isCaughtUp(state: RaftState, leader: Leader, id: NodeId): boolean {
   const progress = leader.progress.get(id);
-  if (progress === undefined || !isThere(state, leader, id) || progress.boot === 0) return false;
+  if (progress === undefined || !isResponsive(state, leader, id) || progress.boot === 0) return false;
   return progress.matchIndex >= leader.pastLastIndex.earlier;
 }
 
@@ -115,7 +115,7 @@ export function maybeEndChange(state: RaftState, leader: Leader): void {
   notifyRemoved(state, leader);
   if (!state.isVoter) transferFromRemoved(state, leader);
   // Nothing is proposed during a leadership transfer; the next leader completes the change.
-  else if (isJoint(membership) && leader.transfer === null) adopt(state, leader, membershipAfter(membership));
+  else if (isJoint(membership) && leader.transfer === null) appendMembership(state, leader, leaveJoint(membership));
 }
 
 /** Notifies removed nodes. Otherwise they and their clients would find out only after an election timeout. */
@@ -134,28 +134,28 @@ function notifyRemoved(state: RaftState, leader: Leader): void {
  */
 export function maybeBind(state: RaftState, leader: Leader): void {
   const { membership, log } = state;
-  if (!hasHeardUnbound(state, leader, membership)) return;
+  if (!hasBindableVoter(state, leader, membership)) return;
   if (leader.transfer !== null || isJoint(membership) || log.memberships.currentIndex > log.commitIndex) return;
-  adopt(state, leader, membership);
+  appendMembership(state, leader, membership);
 }
 
-function hasHeardUnbound(state: RaftState, leader: Leader, membership: Membership): boolean {
+function hasBindableVoter(state: RaftState, leader: Leader, membership: Membership): boolean {
   return votersOf(membership).some(
-    (id) => directoryOf(membership, id) === 0 && heardDirectory(state, leader, id) !== 0,
+    (id) => directoryOf(membership, id) === 0 && reportedDirectory(state, leader, id) !== 0,
   );
 }
 
 /** The directory from which `id` responded to this leader; 0 if it has not responded. */
-function heardDirectory(state: RaftState, leader: Leader, id: NodeId): DirectoryNumber {
+function reportedDirectory(state: RaftState, leader: Leader, id: NodeId): DirectoryNumber {
   return id === state.id ? state.options.directory : (leader.progress.get(id)?.directory ?? 0);
 }
 
 /** `membership` with a binding for every voter that has responded. */
-function bound(state: RaftState, leader: Leader, membership: Membership): Membership {
-  if (!hasHeardUnbound(state, leader, membership)) return membership;
+function withBindings(state: RaftState, leader: Leader, membership: Membership): Membership {
+  if (!hasBindableVoter(state, leader, membership)) return membership;
   const directories = new Map(membership.directories.map(({ id, directory }) => [id, directory]));
   for (const id of votersOf(membership)) {
-    const directory = heardDirectory(state, leader, id);
+    const directory = reportedDirectory(state, leader, id);
     if (directory !== 0 && !directories.has(id)) directories.set(id, directory);
   }
   return {
@@ -165,10 +165,10 @@ function bound(state: RaftState, leader: Leader, membership: Membership): Member
 }
 
 /** Appends a configuration, including all known bindings, and puts it into effect. */
-function adopt(state: RaftState, leader: Leader, membership: Membership): void {
+function appendMembership(state: RaftState, leader: Leader, membership: Membership): void {
   const before = state.membership;
-  appendEntry(state, "membership", state.options.codec.encode(bound(state, leader, membership)));
-  tellMembership(state, before);
+  appendEntry(state, "membership", state.options.codec.encode(withBindings(state, leader, membership)));
+  emitMembershipChange(state, before);
   const members = new Set(membersOf(membership));
   for (const id of leader.progress.keys()) {
     if (members.has(id)) continue;

@@ -4,12 +4,12 @@ import type { RaftState } from "./state.ts";
 import type { Membership } from "./types.ts";
 
 /** Call after the log changes. Does nothing in the usual case that the configuration is still `before`. */
-export function tellMembership(state: RaftState, before: Membership): void {
+export function emitMembershipChange(state: RaftState, before: Membership): void {
   const { membership, log } = state;
   if (membership === before) return;
   const index = log.memberships.currentIndex;
   const { voters, learners, outgoing, directories } = membership;
   if (!sameMembers(membership, before))
-    state.tell({ kind: "members-changed", facts: { index, voters, learners, outgoing } });
-  else state.tell({ kind: "voters-bound", facts: { index, nodes: directories.map(({ id }) => id) } });
+    state.emit({ kind: "members-changed", facts: { index, voters, learners, outgoing } });
+  else state.emit({ kind: "voters-bound", facts: { index, nodes: directories.map(({ id }) => id) } });
 }

@@ -13,7 +13,7 @@ export interface MembershipSpan {
   readonly to: Index;
 }
 
-interface Configured {
+interface MembershipRecord {
   readonly index: Index;
   readonly membership: Membership;
   /** The entry that last changed the members: this one, unless it only adds directory bindings. */
@@ -22,7 +22,7 @@ interface Configured {
 
 export class MembershipHistory {
   /** Invariant: indexes strictly increase. The first element predates the log; the last is active. */
-  private readonly list: Configured[];
+  private readonly list: MembershipRecord[];
 
   constructor(
     restored: Pick<Restored, "membership" | "memberships" | "compacted">,
@@ -51,8 +51,8 @@ export class MembershipHistory {
   /** The configuration in effect at `index`, which must not precede the compacted entry. */
   at(index: Index): Membership {
     for (let i = this.list.length - 1; i >= 0; i--) {
-      const configured = this.list[i];
-      if (configured !== undefined && configured.index <= index) return configured.membership;
+      const record = this.list[i];
+      if (record !== undefined && record.index <= index) return record.membership;
     }
     assert(false, "the configuration of a compacted entry");
   }
@@ -66,9 +66,9 @@ export class MembershipHistory {
   *spans({ from, to }: { readonly from: Index; readonly to: Index }): Iterable<MembershipSpan> {
     let last = to;
     for (let i = this.list.length - 1; i >= 0 && last >= from; i--) {
-      const configured = this.list[i];
-      assert(configured !== undefined, "the history has a hole");
-      const { membership, index } = configured;
+      const record = this.list[i];
+      assert(record !== undefined, "the history has a hole");
+      const { membership, index } = record;
       yield { membership, from: Math.max(from, index), to: last };
       last = Math.min(last, index - 1);
     }
@@ -89,18 +89,18 @@ export class MembershipHistory {
 
   /** Drops configurations that were superseded by `index`, after which the log now starts. */
   compactTo(index: Index): void {
-    const gone = this.list.filter((configured) => configured.index <= index);
-    const last = gone.at(-1);
+    const superseded = this.list.filter((record) => record.index <= index);
+    const last = superseded.at(-1);
     assert(last !== undefined, "the configuration of a compacted entry");
-    this.list.splice(0, gone.length, { ...last, index });
+    this.list.splice(0, superseded.length, { ...last, index });
   }
 
   /** Resets the history to a snapshot's configuration, which may be joint (rule M12). */
-  reset({ index, membership }: Pick<Configured, "index" | "membership">): void {
+  reset({ index, membership }: Pick<MembershipRecord, "index" | "membership">): void {
     this.list.splice(0, this.list.length, { index, membership, changedIndex: index });
   }
 
-  private get newest(): Configured {
+  private get newest(): MembershipRecord {
     const newest = this.list.at(-1);
     assert(newest !== undefined, "the history is empty");
     return newest;

@@ -130,13 +130,13 @@ export interface Heartbeat extends Envelope {
    */
   readonly leaseMs?: number;
   /** Whether the leader proposes to quiesce; it stops sending once all agree. Only for spaces other than `default`. */
-  readonly rests?: boolean;
+  readonly quiescent?: boolean;
 }
 
 export interface HeartbeatResponse extends Envelope {
   readonly kind: "HeartbeatResponse";
   /** Whether the sender is now quiescent. */
-  readonly rests?: boolean;
+  readonly quiescent?: boolean;
   readonly round: number;
   readonly session: number;
   readonly boot: number;

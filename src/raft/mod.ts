@@ -66,4 +66,4 @@ export {
 export { Raft } from "./raft.ts";
 export type { RaftOptions } from "./options.ts";
 export type { RaftState } from "./state.ts";
-export { checkState, checkStep, snapshotOf, type Snapshot } from "./invariants.ts";
+export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";

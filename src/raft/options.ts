@@ -16,14 +16,14 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
   readonly electionTimeoutMs: Millis;
   readonly heartbeatMs: Millis;
   /** The heartbeat interval of an idle group; default `heartbeatMs`. At most a third of the election timeout. */
-  readonly quietHeartbeatMs?: Millis;
+  readonly idleHeartbeatMs?: Millis;
   /** How long a leader must be idle before it proposes to quiesce its group. Default: never. */
-  readonly restAfterMs?: Millis;
+  readonly quiesceAfterMs?: Millis;
   /**
    * How long a commit notification may wait to piggyback on the next entry. Sent alone, it costs as many messages as an
    * entry.
    */
-  readonly commitNewsMs: Millis;
+  readonly commitNotificationMs: Millis;
   /** How long reads wait for an earlier read's round to complete before they start another round. */
   readonly readRoundMs: Millis;
   /** The maximum ratio between the clock rates of any two nodes. Only leases depend on it (rule R4). */

@@ -8,7 +8,7 @@ import type { ChunkWindow } from "./chunk_window.ts";
 import type { DirectoryNumber, Index, Millis } from "./types.ts";
 
 /** The backoff after a rejected snapshot doubles at most this many times. */
-const refusalDoublingsMax = 6;
+const rejectionDoublingsMax = 6;
 /** The stall timeout of a snapshot transfer doubles at most this many times. */
 const stallDoublingsMax = 4;
 
@@ -37,13 +37,13 @@ export class Progress {
   /** Whether the follower cannot read the entry after `matchIndex` until it is upgraded (rule X4). */
   cannotRead = false;
   /** The earliest time for the next snapshot, after the follower has rejected one. */
-  snapshotFrom: Millis = 0;
-  private snapshotsRefused = 0;
+  snapshotRetryAt: Millis = 0;
+  private snapshotsRejected = 0;
   private snapshotsStalled = 0;
-  /** {@link ChunkWindow.resendLooks} of the last snapshot that stalled. */
-  resendLooks = 1;
+  /** {@link ChunkWindow.resendChecks} of the last snapshot that stalled. */
+  resendChecks = 1;
   /** Whether the follower's last message came from a directory other than its bound one, and so was ignored. */
-  isRefused = false;
+  isDirectoryRejected = false;
   /** The follower's incarnation; 0 until its first response. */
   boot = 0;
   /** The highest index that earlier incarnations acknowledged in this term. Its disk must still have it (rule P13). */
@@ -55,18 +55,18 @@ export class Progress {
   /** Whether the follower has been silent for too long and `peer-lost` was emitted. */
   isLost = false;
   /** The latest round in which the follower agreed to quiesce. */
-  restRound = 0;
+  quiesceRound = 0;
   /** The latest heartbeat round that the follower acknowledged (rule R2). */
   ackedRound = 0;
   /** The heartbeat round-trip time in milliseconds; null until measured. */
   rttMs: number | null = null;
   /** The round being timed, or 0. Only one is timed at once, although a slow link has several in flight. */
   private timedRound = 0;
-  private timedFrom: Millis = 0;
+  private timedRoundSentAt: Millis = 0;
   /** When a heartbeat response last triggered a stall check. */
-  private lookedAt: Millis;
+  private stallCheckedAt: Millis;
   /** `matchIndex` at that check. If it is unchanged at the next check, the window is presumed lost. */
-  private matchIndexSeen: Index = -1;
+  private matchIndexAtLastCheck: Index = -1;
 
   constructor(options: {
     readonly nextIndex: Index;
@@ -80,7 +80,7 @@ export class Progress {
     this.session = options.session;
     this.directory = options.directory;
     this.contactAt = options.now;
-    this.lookedAt = options.now;
+    this.stallCheckedAt = options.now;
     this.inflights = new Inflights(options.inflightMessagesMax, options.inflightBytesMax);
   }
 
@@ -88,15 +88,15 @@ export class Progress {
   onHeartbeatSent(round: number, now: Millis): void {
     if (this.timedRound > 0) return;
     this.timedRound = round;
-    this.timedFrom = now;
+    this.timedRoundSentAt = now;
   }
 
   /** Called when the follower acknowledges the heartbeat of `round`. */
-  onRoundAnswered(round: number, now: Millis): void {
+  onRoundAcked(round: number, now: Millis): void {
     if (round > this.ackedRound) this.ackedRound = round;
     if (this.timedRound === 0 || round < this.timedRound) return;
     // If a later round was acknowledged first, the timed response is lost or late.
-    if (round === this.timedRound) this.rttMs = now - this.timedFrom;
+    if (round === this.timedRound) this.rttMs = now - this.timedRoundSentAt;
     this.timedRound = 0;
   }
 
@@ -124,17 +124,17 @@ export class Progress {
    */
   onAccepted(index: Index, firstIndex: Index): boolean {
     this.probeSent = false;
-    const news = index > this.matchIndex;
-    if (news) this.matchIndex = index;
+    const hasAdvanced = index > this.matchIndex;
+    if (hasAdvanced) this.matchIndex = index;
     if (this.state === "snapshot") {
-      if (this.matchIndex + 1 < firstIndex) return news;
+      if (this.matchIndex + 1 < firstIndex) return hasAdvanced;
       this.becomeProbe(this.matchIndex + 1);
     }
     this.nextIndex = Math.max(this.nextIndex, this.matchIndex + 1);
     this.inflights.freeTo(this.matchIndex);
     // Only a response that reaches the probed index ends a probe. An older duplicate proves nothing about it.
     if (this.state === "probe" && index >= this.nextIndex - 1) this.becomeReplicate();
-    return news;
+    return hasAdvanced;
   }
 
   /**
@@ -155,13 +155,13 @@ export class Progress {
    * per `heartbeatMs`: reads trigger many more rounds, and appends that are merely in flight must not be resent for
    * each.
    */
-  onHeartbeatAnswered({ now, heartbeatMs }: { readonly now: Millis; readonly heartbeatMs: Millis }): boolean {
-    if (now - this.lookedAt < heartbeatMs / 2) return false;
-    this.lookedAt = now;
+  onHeartbeatResponse({ now, heartbeatMs }: { readonly now: Millis; readonly heartbeatMs: Millis }): boolean {
+    if (now - this.stallCheckedAt < heartbeatMs / 2) return false;
+    this.stallCheckedAt = now;
     this.probeSent = false;
-    this.sending?.look();
-    const stuck = this.inflights.length > 0 && this.matchIndexSeen === this.matchIndex;
-    this.matchIndexSeen = this.matchIndex;
+    this.sending?.checkStall();
+    const stuck = this.inflights.length > 0 && this.matchIndexAtLastCheck === this.matchIndex;
+    this.matchIndexAtLastCheck = this.matchIndex;
     return stuck;
   }
 
@@ -192,8 +192,8 @@ export class Progress {
     this.matchIndex = 0;
     this.commitIndexSent = 0;
     this.cannotRead = false;
-    this.forgetFailedSnapshots();
-    this.snapshotFrom = 0;
+    this.resetSnapshotBackoff();
+    this.snapshotRetryAt = 0;
     this.becomeProbe(nextIndex);
   }
 
@@ -208,7 +208,7 @@ export class Progress {
   }
 
   /** Aborts the transfer. The next one uses a new session and starts at offset 0 (rule S5). */
-  giveUpSnapshot(session: number): void {
+  abortSnapshot(session: number): void {
     assert(this.state === "snapshot", "gave up a snapshot while none was sent");
     this.session = session;
     this.commitIndexSent = 0;
@@ -219,7 +219,7 @@ export class Progress {
    * The follower discarded the data it had received, perhaps because it cannot read it. Backs off exponentially, so
    * that a repeatedly rejected snapshot does not saturate the network.
    */
-  onSnapshotRefused({
+  onSnapshotRejected({
     session,
     now,
     waitMs,
@@ -228,34 +228,34 @@ export class Progress {
     readonly now: Millis;
     readonly waitMs: Millis;
   }): void {
-    this.giveUpSnapshot(session);
-    this.snapshotFrom = now + waitMs * 2 ** Math.min(this.snapshotsRefused, refusalDoublingsMax);
-    this.snapshotsRefused++;
+    this.abortSnapshot(session);
+    this.snapshotRetryAt = now + waitMs * 2 ** Math.min(this.snapshotsRejected, rejectionDoublingsMax);
+    this.snapshotsRejected++;
   }
 
   /** The transfer made no progress for {@link stallMs}. */
   onSnapshotStalled(session: number): void {
-    this.resendLooks = this.sending?.resendLooks ?? 1;
-    this.giveUpSnapshot(session);
+    this.resendChecks = this.sending?.resendChecks ?? 1;
+    this.abortSnapshot(session);
     this.snapshotsStalled++;
   }
 
   /**
-   * How long a transfer may stall before it restarts, in milliseconds. Starts at `leastMs` and doubles after each
+   * How long a transfer may stall before it restarts, in milliseconds. Starts at `minMs` and doubles after each
    * stalled transfer, because a single chunk may take longer on a slow connection.
    */
-  stallMs(leastMs: Millis): Millis {
-    return leastMs * 2 ** Math.min(this.snapshotsStalled, stallDoublingsMax);
+  stallMs(minMs: Millis): Millis {
+    return minMs * 2 ** Math.min(this.snapshotsStalled, stallDoublingsMax);
   }
 
-  private forgetFailedSnapshots(): void {
-    this.snapshotsRefused = 0;
+  private resetSnapshotBackoff(): void {
+    this.snapshotsRejected = 0;
     this.snapshotsStalled = 0;
-    this.resendLooks = 1;
+    this.resendChecks = 1;
   }
 
   private becomeReplicate(): void {
-    this.forgetFailedSnapshots();
+    this.resetSnapshotBackoff();
     this.state = "replicate";
     this.nextIndex = this.matchIndex + 1;
     this.inflights.clear();

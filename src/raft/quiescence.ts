@@ -12,13 +12,13 @@ import type { Follower, Leader } from "./roles.ts";
 import type { RaftState } from "./state.ts";
 
 /** A quiescent follower checks for a leader after five to ten minutes, in case it missed a failure. Milliseconds. */
-const restMsMin = 5 * 60_000;
+const quiescentTimeoutMsMin = 5 * 60_000;
 
 /** Whether the leader has been idle for long enough and every reachable member is up to date. */
-export function mayRest(state: RaftState, leader: Leader): boolean {
-  const { restAfterMs = Infinity } = state.options;
+export function mayQuiesce(state: RaftState, leader: Leader): boolean {
+  const { quiesceAfterMs = Infinity } = state.options;
   const { log, now, busyAt, membership } = state;
-  if (restAfterMs === Infinity || now - busyAt < restAfterMs) return false;
+  if (quiesceAfterMs === Infinity || now - busyAt < quiesceAfterMs) return false;
   if (log.commitIndex < log.lastIndex) return false;
   if (leader.transfer !== null || leader.leaving.size > 0 || leader.reads.hasWaiting) return false;
   if (membership.outgoing.length > 0 || !state.isVoter) return false;
@@ -30,32 +30,36 @@ export function mayRest(state: RaftState, leader: Leader): boolean {
 }
 
 /** Quiesces the leader if every member has agreed or is unreachable. */
-export function maybeRest(state: RaftState, leader: Leader): void {
-  if (leader.restRound !== leader.round || !mayRest(state, leader)) return;
-  for (const { isLost, restRound } of leader.progress.values()) if (!isLost && restRound !== leader.round) return;
-  state.rests = true;
+export function maybeQuiesce(state: RaftState, leader: Leader): void {
+  if (leader.quiesceRound !== leader.round || !mayQuiesce(state, leader)) return;
+  for (const { isLost, quiesceRound } of leader.progress.values()) if (!isLost && quiesceRound !== leader.round) return;
+  state.quiescent = true;
   leader.heartbeatDeadline = Infinity;
 }
 
 /** Quiesces this follower if the leader proposes it and nothing is pending. Returns whether it did. */
-export function followToRest(state: RaftState, follower: Follower, { rests = false, commitIndex }: Heartbeat): boolean {
+export function maybeQuiesceFollower(
+  state: RaftState,
+  follower: Follower,
+  { quiescent = false, commitIndex }: Heartbeat,
+): boolean {
   const { log } = state;
-  if (!rests || log.lastIndex !== commitIndex || log.commitIndex !== commitIndex) return false;
-  if (follower.receiving !== null || follower.readsAsked.size > 0 || follower.readsWaiting.length > 0) return false;
-  state.rests = true;
-  state.electionDeadline = state.now + restMsMin + state.random.integer(0, restMsMin);
+  if (!quiescent || log.lastIndex !== commitIndex || log.commitIndex !== commitIndex) return false;
+  if (follower.receiving !== null || follower.readsInFlight.size > 0 || follower.readsWaiting.length > 0) return false;
+  state.quiescent = true;
+  state.electionDeadline = state.now + quiescentTimeoutMsMin + state.random.integer(0, quiescentTimeoutMsMin);
   return true;
 }
 
 /** Whether a message wakes a quiescent node. Late responses to the leader's earlier messages do not. */
-export function wakes({ kind }: Message): boolean {
+export function shouldWake({ kind }: Message): boolean {
   return kind !== "HeartbeatResponse" && kind !== "AppendEntriesResponse";
 }
 
 /** Ends quiescence. Resets the members' contact times, because no responses were expected meanwhile. */
 export function wake(state: RaftState): void {
-  if (!state.rests) return;
-  state.rests = false;
+  if (!state.quiescent) return;
+  state.quiescent = false;
   const { role, now } = state;
   if (role.kind === "leader") {
     state.busyAt = now;
@@ -63,14 +67,14 @@ export function wake(state: RaftState): void {
     role.contactSeenAt = now;
     for (const progress of role.progress.values()) if (!progress.isLost) progress.contactAt = now;
   } else if (role.kind === "follower" && role.leader !== null) {
-    state.leaderHeard.at = now;
-    state.onLeaderHeard(role.leader);
+    state.lastLeaderContact.at = now;
+    state.onLeaderContact(role.leader);
   }
 }
 
 /** The driver considers the leader's node down. A quiescent follower campaigns as if the leader had timed out. */
-export function missLeader(state: RaftState): void {
-  if (!state.rests || state.role.kind !== "follower") return;
-  state.rests = false;
+export function suspectLeader(state: RaftState): void {
+  if (!state.quiescent || state.role.kind !== "follower") return;
+  state.quiescent = false;
   state.campaignSoon();
 }

@@ -48,13 +48,13 @@ export function tally({ voters, outgoing }: Quorum, votes: ReadonlyMap<NodeId, b
 
 function tallyOf(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): Tally {
   let granted = 0;
-  let refused = 0;
+  let rejected = 0;
   for (const id of voters) {
     const vote = votes.get(id);
     if (vote === true) granted++;
-    else if (vote === false) refused++;
+    else if (vote === false) rejected++;
   }
   const needed = majority(voters.length);
   if (granted >= needed) return "won";
-  return voters.length - refused < needed ? "lost" : "pending";
+  return voters.length - rejected < needed ? "lost" : "pending";
 }

@@ -6,10 +6,10 @@ import type { EventContent } from "../events/mod.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import type { Random } from "../lib/random.ts";
 import { committedInTerm, maybeCommit } from "./commitment.ts";
-import { isRefused, noteRefusal, refuseDirectory } from "./directories.ts";
+import { isDirectoryRejected, recordRejection, rejectWrongDirectory } from "./directories.ts";
 import { onVoteDurable, stepCandidate, stepPreCandidate, tickCandidate } from "./election.ts";
 import { onLeaderDown, stepFollower, tickFollower } from "./follower.ts";
-import { canInstall, install, refuseInstall } from "./install_snapshot.ts";
+import { canInstall, install, rejectInstall } from "./install_snapshot.ts";
 import { flushLeader, leaderDeadline, tickLeader } from "./leader.ts";
 import { startTransfer, stepTimeoutNow } from "./leadership_transfer.ts";
 import { neededIndex, restoreSnapshot, takeSnapshot } from "./log_compaction.ts";
@@ -19,7 +19,7 @@ import type { MembershipTarget } from "./membership.ts";
 import type { Message } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { propose } from "./proposals.ts";
-import { askReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
+import { forwardReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
 import type {
   Compaction,
   MembershipPlan,
@@ -32,16 +32,16 @@ import type {
 } from "./ready.ts";
 import { stepReplication } from "./replication.ts";
 import {
-  answerPreVote,
-  answerVote,
-  answerWaitingPreVotes,
-  hearsLeader,
+  handlePreVote,
+  handleVote,
+  handleDeferredPreVotes,
+  hasLiveLeader,
   leaderReason,
-  tellRefusal,
+  emitRejection,
 } from "./request_vote.ts";
-import { missLeader, wake, wakes } from "./quiescence.ts";
+import { suspectLeader, wake, shouldWake } from "./quiescence.ts";
 import { newFollower } from "./roles.ts";
-import { onSnapshotDamaged } from "./send_snapshot.ts";
+import { onSnapshotCorrupted } from "./send_snapshot.ts";
 import { RaftState } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 import type { EntryId, Index, LogReader, Millis, Restored, SnapshotInfo } from "./types.ts";
@@ -69,23 +69,23 @@ export class Raft {
   step(message: Message, now: Millis): void {
     this.advance(now);
     assert(message.to === this.state.id && message.group === this.state.options.group, "a message for another node");
-    if (wakes(message)) wake(this.state);
-    if (this.stepOutsideTerms(message)) return;
+    if (shouldWake(message)) wake(this.state);
+    if (this.stepInAnyTerm(message)) return;
     if (message.term > this.state.term && !this.enterTermOf(message)) return;
-    if (message.term < this.state.term) this.answerPastTerm(message);
+    if (message.term < this.state.term) this.respondToStaleTerm(message);
     else this.stepInTerm(message);
   }
 
   /** Handles removed nodes (rule M11) and wrong directories (rule P13) in any term. Returns true if handled. */
-  private stepOutsideTerms(message: Message): boolean {
+  private stepInAnyTerm(message: Message): boolean {
     const { state } = this;
-    if (refuseDirectory(state, message)) return true;
+    if (rejectWrongDirectory(state, message)) return true;
     switch (message.kind) {
       case "DirectoryRefused":
-        noteRefusal(state, message);
+        recordRejection(state, message);
         return true;
       case "Removed":
-        state.toldRemoved = true;
+        state.removalReported = true;
         // No pending response will arrive.
         becomeFollower(state, { term: state.term, leader: null }, { reason: "removed", from: message.from });
         return true;
@@ -110,22 +110,22 @@ export class Raft {
         if (message.granted) return true;
         break;
       case "RequestVote":
-        if (!message.transfer && hearsLeader(state)) {
-          tellRefusal(state, "vote-refused", message, leaderReason(state));
+        if (!message.transfer && hasLiveLeader(state)) {
+          emitRejection(state, "vote-refused", message, leaderReason(state));
           return false; // do not even adopt the term (rule E2)
         }
         break;
       default:
     }
-    const isLed = isFromLeader(message);
-    if (!isLed && state.hasLeft(message.from)) return false; // ignore a removed node's term (rule M11)
-    const cause = { reason: isLed ? "leader-heard" : "later-term", from: message.from } as const;
-    becomeFollower(state, { term: message.term, leader: isLed ? message.from : null }, cause);
+    const fromLeader = isFromLeader(message);
+    if (!fromLeader && state.hasLeft(message.from)) return false; // ignore a removed node's term (rule M11)
+    const cause = { reason: fromLeader ? "leader-heard" : "later-term", from: message.from } as const;
+    becomeFollower(state, { term: message.term, leader: fromLeader ? message.from : null }, cause);
     return true;
   }
 
   /** Responds to a message of an earlier term if the sender would otherwise never learn our term (rule E4). */
-  private answerPastTerm(message: Message): void {
+  private respondToStaleTerm(message: Message): void {
     const { state } = this;
     switch (message.kind) {
       case "AppendEntries":
@@ -140,10 +140,10 @@ export class Raft {
         });
         return;
       case "RequestPreVote":
-        answerPreVote(state, message);
+        handlePreVote(state, message);
         return;
       case "RequestVote":
-        tellRefusal(state, "vote-refused", message, "past-term");
+        emitRejection(state, "vote-refused", message, "past-term");
         state.send({ kind: "RequestVoteResponse", ...state.envelope(message.from), granted: false });
         return;
       default:
@@ -155,10 +155,10 @@ export class Raft {
     const { role } = state;
     switch (message.kind) {
       case "RequestPreVote":
-        answerPreVote(state, message);
+        handlePreVote(state, message);
         return;
       case "RequestVote":
-        answerVote(state, message);
+        handleVote(state, message);
         return;
       case "RequestPreVoteResponse":
         if (role.kind === "preCandidate") stepPreCandidate(state, role, message);
@@ -187,7 +187,7 @@ export class Raft {
         return;
       case "Removed":
       case "DirectoryRefused":
-        return; // handled by stepOutsideTerms
+        return; // handled by stepInAnyTerm
       case "Propose":
       case "HealthReport":
       case "Pulse":
@@ -209,7 +209,7 @@ export class Raft {
   /** Advances time. Call no later than {@link deadline}; early or repeated calls are harmless. */
   tick(now: Millis): void {
     this.advance(now);
-    answerWaitingPreVotes(this.state);
+    handleDeferredPreVotes(this.state);
     const { role } = this.state;
     switch (role.kind) {
       case "follower":
@@ -228,7 +228,7 @@ export class Raft {
   }
 
   /** Reports that the driver's loop ran `lateMs` late. Call after handling all input and before {@link tick}. */
-  ranLate(lateMs: Millis, now: Millis): void {
+  reportLateness(lateMs: Millis, now: Millis): void {
     this.advance(now);
     this.state.onLateLoop(lateMs);
   }
@@ -239,10 +239,10 @@ export class Raft {
     if (role.kind === "leader") return leaderDeadline(this.state, role);
     const deadline = Math.min(
       this.state.electionDeadline,
-      preVotesWaiting.size === 0 ? Infinity : this.state.votesFrom,
+      preVotesWaiting.size === 0 ? Infinity : this.state.voteAllowedAt,
     );
     if (role.kind !== "follower") return deadline;
-    return Math.min(deadline, role.readsAsked.size === 0 ? Infinity : role.readsAskedAt + options.heartbeatMs);
+    return Math.min(deadline, role.readsInFlight.size === 0 ? Infinity : role.readsSentAt + options.heartbeatMs);
   }
 
   /** Appends a payload to the log if this node is leader. The bytes must not change afterwards. */
@@ -293,7 +293,7 @@ export class Raft {
   }
 
   /** Sets the time before calls that take none. With a stale time, a quiescent node's disk and peers seem late. */
-  passTime(now: Millis): void {
+  advanceTime(now: Millis): void {
     this.advance(now);
   }
 
@@ -305,27 +305,27 @@ export class Raft {
 
   /** Campaigns after `ms`, which lets the other founders create the new group. All agree that this node is first. */
   campaignFirst(ms: Millis): void {
-    this.state.electionDeadline = Math.max(this.state.votesFrom, this.state.now + ms);
+    this.state.electionDeadline = Math.max(this.state.voteAllowedAt, this.state.now + ms);
   }
 
   /**
    * Staggers elections after a restart, possibly of all nodes. Each group's voters campaign in turn, the first as soon
    * as it can win. A node's elections then share messages and writes, and no vote is split.
    */
-  campaignInTurn(): void {
+  staggerCampaign(): void {
     const { state } = this;
     const { voters } = state.membership;
-    const place = voters.indexOf(state.id);
-    if (place === -1) return;
-    const turn = (place + state.options.group) % voters.length;
+    const position = voters.indexOf(state.id);
+    if (position === -1) return;
+    const turn = (position + state.options.group) % voters.length;
     if (turn === 0) this.campaignFirst(0);
     else state.electionDeadline += turn * state.options.electionTimeoutMs;
   }
 
   /** Reports that the leader's node is down or has restarted, which a quiescent follower cannot detect itself. */
-  missLeader(now: Millis): void {
+  suspectLeader(now: Millis): void {
     this.advance(now);
-    missLeader(this.state);
+    suspectLeader(this.state);
   }
 
   /** The transport reports that the leader's process has ended. Safety does not depend on the report being true. */
@@ -340,11 +340,11 @@ export class Raft {
     const { state } = this;
     assert(seq > state.persistedSeq && seq <= state.persistSeq, "storage confirmed a write out of order");
     state.persistedSeq = seq;
-    state.timeouts.onWritten(state.now - state.diskHeardAt, state.now);
-    state.diskHeardAt = state.now;
+    state.timeouts.onWritten(state.now - state.diskProgressAt, state.now);
+    state.diskProgressAt = state.now;
     const { stableIndex } = state.log;
     state.log.persisted(seq);
-    tellStored(state, stableIndex);
+    emitStored(state, stableIndex);
     if (state.role.kind === "leader") maybeCommit(state, state.role);
     else if (state.role.kind === "candidate" && state.hardStateDurable) onVoteDurable(state, state.role);
   }
@@ -365,8 +365,8 @@ export class Raft {
   }
 
   /** A snapshot read for sending was corrupt. Stops sending it; the driver takes another if it was the newest. */
-  snapshotDamaged(snapshot: EntryId): void {
-    onSnapshotDamaged(this.state, snapshot);
+  snapshotCorrupted(snapshot: EntryId): void {
+    onSnapshotCorrupted(this.state, snapshot);
   }
 
   /** Whether a fully received snapshot is still needed. Call before the state machine installs it. */
@@ -380,30 +380,30 @@ export class Raft {
   }
 
   /** Reports that a fully received snapshot is corrupt. */
-  refuseInstall(snapshot: EntryId): void {
-    refuseInstall(this.state, snapshot);
+  rejectInstall(snapshot: EntryId): void {
+    rejectInstall(this.state, snapshot);
   }
 
   /** The pending work, or null. Each item is returned once; committed entries only with `takesCommitted`. */
   ready({ takesCommitted }: { readonly takesCommitted: boolean } = { takesCommitted: true }): Ready | null {
     const { state } = this;
     if (state.role.kind === "leader") flushLeader(state, state.role);
-    else if (state.role.kind === "follower") askReads(state, state.role);
+    else if (state.role.kind === "follower") forwardReads(state, state.role);
     const persist = this.takePersist();
-    const { messages, reads, chunkOrders, chunks } = state;
+    const { messages, reads, chunkRequests, chunks } = state;
     const { entries: committed, isCopy: committedIsCopy } = state.log.takeCommitted(
       takesCommitted ? state.options.applyBytesMax : 0,
     );
     const softState = this.takeSoftState();
     if (messages.length > 0) state.messages = [];
     if (reads.length > 0) state.reads = [];
-    if (chunkOrders.length > 0) state.chunkOrders = [];
+    if (chunkRequests.length > 0) state.chunkRequests = [];
     if (chunks.length > 0) state.chunks = [];
     const events = this.takeEvents();
     const count =
-      messages.length + reads.length + committed.length + chunkOrders.length + chunks.length + events.length;
+      messages.length + reads.length + committed.length + chunkRequests.length + chunks.length + events.length;
     if (persist === null && count === 0 && softState === null) return null;
-    return { messages, persist, committed, committedIsCopy, chunkOrders, chunks, reads, softState, events };
+    return { messages, persist, committed, committedIsCopy, chunkRequests, chunks, reads, softState, events };
   }
 
   /** Takes the new events, so that a driver can emit them before the messages that {@link persisted} released. */
@@ -426,24 +426,33 @@ export class Raft {
   private takePersist(): Persist | null {
     const { state } = this;
     const dirty = state.hardStateSeq === null;
-    const mustWait = state.promises.length > 0 && state.persistedSeq < state.persistSeq;
+    const mustWait = state.heldMessages.length > 0 && state.persistedSeq < state.persistSeq;
     if (!dirty && !state.log.hasUnwritten && !state.compactionDue && !mustWait) {
-      if (state.promises.length > 0) {
-        state.messages.push(...state.promises); // the state they depend on is already durable
-        state.promises = [];
+      if (state.heldMessages.length > 0) {
+        state.messages.push(...state.heldMessages); // the state they depend on is already durable
+        state.heldMessages = [];
       }
       return null;
     }
-    if (state.persistedSeq === state.persistSeq) state.diskHeardAt = state.now;
+    if (state.persistedSeq === state.persistSeq) state.diskProgressAt = state.now;
     const seq = ++state.persistSeq;
     const { truncateFrom, entries } = state.log.takeUnwritten(seq);
     if (dirty) state.hardStateSeq = seq;
-    const thenSend = state.promises;
-    state.promises = [];
+    const sendWhenDurable = state.heldMessages;
+    state.heldMessages = [];
     const hardState = dirty ? { term: state.term, vote: state.vote } : null;
     const compaction = this.takeCompaction();
     const { committed } = state.log;
-    return { group: state.options.group, seq, hardState, truncateFrom, compaction, entries, committed, thenSend };
+    return {
+      group: state.options.group,
+      seq,
+      hardState,
+      truncateFrom,
+      compaction,
+      entries,
+      committed,
+      sendWhenDurable,
+    };
   }
 
   private takeCompaction(): Compaction | null {
@@ -470,13 +479,13 @@ export class Raft {
   }
 
   /** Whether this node is leader and has committed in its term, so that reads need no further entry. */
-  get leadsAndKnows(): boolean {
+  get hasCommittedAsLeader(): boolean {
     return this.state.role.kind === "leader" && committedInTerm(this.state);
   }
 
   /** Whether this node must stop because the cluster has bound it to another directory (rule P13). */
-  get isRefused(): boolean {
-    return isRefused(this.state);
+  get isDirectoryRejected(): boolean {
+    return isDirectoryRejected(this.state);
   }
 
   private advance(now: Millis): void {
@@ -486,10 +495,10 @@ export class Raft {
 }
 
 /** Emits an event for the entries after `before` that became durable, excluding those that a snapshot covers. */
-function tellStored(state: RaftState, before: Index): void {
+function emitStored(state: RaftState, before: Index): void {
   const first = Math.max(before + 1, state.log.firstIndex);
   const last = state.log.stableIndex;
-  if (last >= first) state.tell({ kind: "entries-stored", facts: { first, last, entryTerm: state.log.termAt(last) } });
+  if (last >= first) state.emit({ kind: "entries-stored", facts: { first, last, entryTerm: state.log.termAt(last) } });
 }
 
 /** Whether only the leader of its term sends such a message. */

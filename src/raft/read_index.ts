@@ -17,22 +17,22 @@ export function read(state: RaftState, leader: Leader, { reader, lease }: { read
   if (lease) leader.lease.onUsed(state.now);
   const isLeased =
     lease && committedInTerm(state) && leader.lease.holds(state.now, ackedRound(state, leader), state.options);
-  if (isLeased) answerRead(state, leader, { reader, index: state.log.commitIndex, lease });
+  if (isLeased) respondToRead(state, leader, { reader, index: state.log.commitIndex, lease });
   else leader.reads.add(reader);
 }
 
-function answerRead(
+function respondToRead(
   state: RaftState,
   leader: Leader,
-  { reader, ...answer }: { readonly reader: Reader; readonly index: Index; readonly lease: boolean },
+  { reader, ...response }: { readonly reader: Reader; readonly index: Index; readonly lease: boolean },
 ): void {
   if (reader.kind === "local") {
-    state.reads.push({ token: reader.token, index: answer.index });
+    state.reads.push({ token: reader.token, index: response.index });
     return;
   }
   const { from, request, boot } = reader;
-  leader.newsFrom = Math.min(leader.newsFrom, state.now); // the follower's read waits for this commit index
-  state.send({ kind: "ReadIndexResponse", ...state.envelope(from), request, boot, ...answer });
+  leader.commitNotificationAt = Math.min(leader.commitNotificationAt, state.now); // the follower's read waits for this commit index
+  state.send({ kind: "ReadIndexResponse", ...state.envelope(from), request, boot, ...response });
 }
 
 /**
@@ -42,13 +42,13 @@ function answerRead(
  */
 export function readsDeadline(state: RaftState, { reads }: Leader): Millis {
   if (!reads.hasWaiting || !committedInTerm(state)) return Infinity;
-  return reads.underWayFrom + state.options.readRoundMs;
+  return reads.inFlightSince + state.options.readRoundMs;
 }
 
 /** Answers the reads whose round a quorum has acknowledged. */
 export function confirmReads(state: RaftState, leader: Leader): void {
   for (const { index, readers } of leader.reads.confirm(ackedRound(state, leader))) {
-    for (const reader of readers) answerRead(state, leader, { reader, index, lease: false });
+    for (const reader of readers) respondToRead(state, leader, { reader, index, lease: false });
   }
 }
 
@@ -70,14 +70,14 @@ export function stepReadIndex(state: RaftState, leader: Leader, message: ReadInd
 }
 
 /** Sends this loop iteration's reads to the leader: one request for lease reads, one for the rest (rule R3). */
-export function askReads(state: RaftState, follower: Follower): void {
+export function forwardReads(state: RaftState, follower: Follower): void {
   if (follower.readsWaiting.length === 0) return;
   const waiting = follower.readsWaiting;
   follower.readsWaiting = [];
   for (const lease of [true, false]) {
     const tokens = waiting.filter((read) => read.lease === lease).map((read) => read.token);
     if (tokens.length === 0) continue;
-    follower.readsAsked.set(++state.readRequest, { tokens, lease });
+    follower.readsInFlight.set(++state.readRequest, { tokens, lease });
     sendReadIndex(state, follower, { lease });
   }
 }
@@ -89,7 +89,7 @@ export function askReads(state: RaftState, follower: Follower): void {
 export function sendReadIndex(state: RaftState, follower: Follower, { lease }: { lease: boolean }): void {
   assert(follower.leader !== null, "a read waits without a known leader");
   // A lease response does not resolve other requests, so a lease request must not delay resending a lost one.
-  if (!lease || follower.readsAsked.size === 1) follower.readsAskedAt = state.now;
+  if (!lease || follower.readsInFlight.size === 1) follower.readsSentAt = state.now;
   const { readRequest: request, boot } = state;
   state.send({ kind: "ReadIndex", ...state.envelope(follower.leader), request, boot, lease });
 }
@@ -100,16 +100,16 @@ export function sendReadIndex(state: RaftState, follower: Follower, { lease }: {
  */
 export function stepReadIndexResponse(state: RaftState, follower: Follower, message: ReadIndexResponse): void {
   if (message.boot !== state.boot || follower.leader !== message.from || message.request > state.readRequest) return;
-  for (const [request, { tokens, lease }] of follower.readsAsked) {
+  for (const [request, { tokens, lease }] of follower.readsInFlight) {
     if (request > message.request) return;
     if (message.lease && !lease) continue; // these reads do not allow a lease
-    follower.readsAsked.delete(request);
+    follower.readsInFlight.delete(request);
     for (const token of tokens) state.reads.push({ token, index: message.index });
   }
 }
 
 /** Fails all pending reads because leadership changed. The caller must retry them (rules R2 and R3). */
-export function giveUpReads(state: RaftState): void {
+export function failReads(state: RaftState): void {
   for (const token of takeWaitingReads(state)) state.reads.push({ token, index: null });
 }
 
@@ -117,9 +117,9 @@ function takeWaitingReads(state: RaftState): readonly number[] {
   const { role } = state;
   switch (role.kind) {
     case "follower": {
-      const asked = [...role.readsAsked.values()].flatMap((question) => question.tokens);
-      const tokens = [...asked, ...role.readsWaiting.map((read) => read.token)];
-      role.readsAsked.clear();
+      const inFlight = [...role.readsInFlight.values()].flatMap((request) => request.tokens);
+      const tokens = [...inFlight, ...role.readsWaiting.map((read) => read.token)];
+      role.readsInFlight.clear();
       role.readsWaiting = [];
       return tokens;
     }

@@ -31,7 +31,7 @@ export class ReadRounds {
   }
 
   /** When the latest round with reads started; -Infinity if none is in flight. */
-  get underWayFrom(): Millis {
+  get inFlightSince(): Millis {
     const { length } = this.rounds;
     return length === 0 ? -Infinity : this.rounds.at(length - 1).startedAt;
   }

@@ -14,7 +14,7 @@ export interface Ready {
   /** Whether `committed` was read from disk. Its payloads are then unshared and may be freed once applied. */
   readonly committedIsCopy: boolean;
   /** Snapshot chunks to read and send. */
-  readonly chunkOrders: readonly ChunkOrder[];
+  readonly chunkRequests: readonly ChunkRequest[];
   /**
    * Received snapshot chunks to store. Each either follows the previous chunk or starts a new transfer. After the last
    * chunk, the driver checks whether the snapshot can be installed.
@@ -45,7 +45,7 @@ export interface Persist {
   /**
    * Votes, our vote request and acknowledgements. The driver sends them once this and all earlier writes are durable.
    */
-  readonly thenSend: readonly Message[];
+  readonly sendWhenDurable: readonly Message[];
 }
 
 /**
@@ -64,7 +64,7 @@ export interface Compaction {
 }
 
 /** A message without its chunk. The driver adds the `length` bytes of snapshot data at the message's offset. */
-export interface ChunkOrder {
+export interface ChunkRequest {
   readonly message: Omit<InstallSnapshot, "chunk">;
   readonly length: number;
 }
@@ -97,7 +97,7 @@ export type MembershipProposal =
   | { readonly ok: true; readonly id: EntryId }
   | {
       readonly ok: false;
-      readonly reason: MembershipRefusal;
+      readonly reason: MembershipRejection;
       readonly leader: NodeId | null;
       /** The nodes that the reason refers to, if any. */
       readonly nodes: readonly NodeId[];
@@ -109,7 +109,7 @@ export type MembershipPlan =
   | Exclude<MembershipProposal, { readonly ok: true }>;
 
 /** Why a membership change was rejected. Nothing was proposed. */
-export type MembershipRefusal =
+export type MembershipRejection =
   | "notLeader"
   | "transferring"
   /**

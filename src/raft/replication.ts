@@ -5,13 +5,13 @@ import { isVoter } from "./membership.ts";
 import type { AppendEntriesResponse, HeartbeatResponse, InstallSnapshotResponse } from "./message.ts";
 import { Progress } from "./progress.ts";
 import { confirmReads } from "./read_index.ts";
-import { maybeRest } from "./quiescence.ts";
+import { maybeQuiesce } from "./quiescence.ts";
 import type { Leader } from "./roles.ts";
-import { onChunkAnswered, onSnapshotLook, sendSnapshot } from "./send_snapshot.ts";
+import { onChunkResponse, checkSnapshotStall, sendSnapshot } from "./send_snapshot.ts";
 import type { RaftState } from "./state.ts";
 import type { DirectoryNumber, Entry, NodeId } from "./types.ts";
 
-type Answer = AppendEntriesResponse | InstallSnapshotResponse | HeartbeatResponse;
+type ReplicationResponse = AppendEntriesResponse | InstallSnapshotResponse | HeartbeatResponse;
 
 /** A new leader knows nothing about its followers' logs and starts probing at the end of its own (§5.3). */
 export function newProgress(
@@ -44,8 +44,9 @@ export function replicateTo(
     sendAppend(state, { to, progress, entries: state.log.entries(range) });
   }
   if (progress.paused) return;
-  const isNews = progress.commitIndexSent < state.log.commitIndex && state.now >= leader.newsFrom;
-  if (progress.state === "probe" || isNews) {
+  const isNotificationDue =
+    progress.commitIndexSent < state.log.commitIndex && state.now >= leader.commitNotificationAt;
+  if (progress.state === "probe" || isNotificationDue) {
     sendAppend(state, { to, progress, entries: [] });
   }
 }
@@ -65,7 +66,7 @@ function sendAppend(
   });
   const last = entries.at(-1);
   if (last !== undefined)
-    state.tell({
+    state.emit({
       kind: "entries-sent",
       facts: { to, first: previousIndex + 1, last: last.index, entryTerm: last.term },
     });
@@ -75,10 +76,10 @@ function sendAppend(
 }
 
 /** Handles a follower's response, unless it belongs to another session or incarnation (rule L11). */
-export function stepReplication(state: RaftState, leader: Leader, message: Answer): void {
+export function stepReplication(state: RaftState, leader: Leader, message: ReplicationResponse): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined || message.session !== progress.session) return;
-  if (message.directory !== progress.directory && !takeDirectory(state, leader, { progress, message })) return;
+  if (message.directory !== progress.directory && !acceptDirectory(state, leader, { progress, message })) return;
   if (message.boot < progress.boot) return;
   if (message.boot > progress.boot) {
     if (progress.boot !== 0) {
@@ -88,22 +89,22 @@ export function stepReplication(state: RaftState, leader: Leader, message: Answe
     }
     progress.boot = message.boot;
   }
-  progress.isRefused = false;
+  progress.isDirectoryRejected = false;
   if (progress.hasReverted) return;
   if (progress.isLost) {
     progress.isLost = false;
-    state.tell({ kind: "peer-back", facts: { peer: message.from, silentMs: state.now - progress.contactAt } });
+    state.emit({ kind: "peer-back", facts: { peer: message.from, silentMs: state.now - progress.contactAt } });
   }
   progress.contactAt = state.now;
   switch (message.kind) {
     case "AppendEntriesResponse":
-      onAppendAnswered(state, leader, { progress, message });
+      onAppendResponse(state, leader, { progress, message });
       return;
     case "InstallSnapshotResponse":
-      onChunkAnswered(state, leader, { progress, message });
+      onChunkResponse(state, leader, { progress, message });
       return;
     case "HeartbeatResponse":
-      onHeartbeatAnswered(state, leader, { progress, message });
+      onHeartbeatResponse(state, leader, { progress, message });
       return;
     default:
       unreachable(message);
@@ -115,10 +116,10 @@ export function stepReplication(state: RaftState, leader: Leader, message: Answe
  * which is the case if no other directory was recorded. A learner's acknowledgements never counted towards a quorum, so
  * a learner may move to another directory; its progress is then reset.
  */
-function takeDirectory(
+function acceptDirectory(
   state: RaftState,
   leader: Leader,
-  { progress, message: { from, directory } }: { readonly progress: Progress; readonly message: Answer },
+  { progress, message: { from, directory } }: { readonly progress: Progress; readonly message: ReplicationResponse },
 ): boolean {
   if (progress.directory === 0) {
     progress.directory = directory;
@@ -129,7 +130,7 @@ function takeDirectory(
   return false;
 }
 
-function onAppendAnswered(
+function onAppendResponse(
   state: RaftState,
   leader: Leader,
   { progress, message }: { progress: Progress; message: AppendEntriesResponse },
@@ -149,7 +150,7 @@ function onAppendAnswered(
       // The follower skipped its entries of later terms; skip ours that are later than its hint (rule L9).
       const agree = state.log.conflictHint(outcome.hint);
       if (progress.onRejected({ previousIndex: outcome.previousIndex, agreeIndex: agree.index }))
-        state.tell({ kind: "follower-behind", facts: { peer: message.from, next: progress.nextIndex } });
+        state.emit({ kind: "follower-behind", facts: { peer: message.from, next: progress.nextIndex } });
       return;
     }
     default:
@@ -157,27 +158,27 @@ function onAppendAnswered(
   }
 }
 
-function onHeartbeatAnswered(
+function onHeartbeatResponse(
   state: RaftState,
   leader: Leader,
   { progress, message }: { progress: Progress; message: HeartbeatResponse },
 ): void {
   if (message.round > leader.round) return; // that round was never sent
-  progress.onRoundAnswered(message.round, state.now);
-  const windowLost = progress.onHeartbeatAnswered({ now: state.now, heartbeatMs: state.options.heartbeatMs });
-  if (windowLost) nudge(state, { to: message.from, progress });
-  onSnapshotLook(state, leader, progress);
+  progress.onRoundAcked(message.round, state.now);
+  const windowLost = progress.onHeartbeatResponse({ now: state.now, heartbeatMs: state.options.heartbeatMs });
+  if (windowLost) sendEmptyAppend(state, { to: message.from, progress });
+  checkSnapshotStall(state, leader, progress);
   confirmReads(state, leader);
-  if (message.rests !== true) return;
-  progress.restRound = message.round;
-  maybeRest(state, leader);
+  if (message.quiescent !== true) return;
+  progress.quiesceRound = message.round;
+  maybeQuiesce(state, leader);
 }
 
 /**
  * Sends an empty append at the end of the window. If the window was lost, the follower rejects the append, which
  * restarts replication (rule L10).
  */
-function nudge(state: RaftState, { to, progress }: { to: NodeId; progress: Progress }): void {
+function sendEmptyAppend(state: RaftState, { to, progress }: { to: NodeId; progress: Progress }): void {
   if (progress.nextIndex < state.log.firstIndex) return; // the follower needs a snapshot, which is sent anyway
   const previousIndex = progress.nextIndex - 1;
   state.send({

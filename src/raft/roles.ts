@@ -14,15 +14,15 @@ export interface Follower {
   /** Local reads to send to the leader, batched per loop iteration. */
   readsWaiting: WaitingRead[];
   /** Reads sent to the leader, in order of request number. A response also resolves earlier requests. */
-  readonly readsAsked: Map<number, Question>;
+  readonly readsInFlight: Map<number, InFlightReadIndex>;
   /** When the latest request was last sent. */
-  readsAskedAt: Millis;
+  readsSentAt: Millis;
   /** The snapshot being received. The node does not campaign meanwhile (rule E8). */
-  receiving: Receiving | null;
+  receiving: IncomingSnapshot | null;
 }
 
 /** A snapshot that is being received and is not yet installed. */
-export interface Receiving {
+export interface IncomingSnapshot {
   readonly session: number;
   readonly snapshot: EntryId;
   /** The number of contiguous bytes received. */
@@ -34,7 +34,7 @@ interface WaitingRead {
   readonly lease: boolean;
 }
 
-interface Question {
+interface InFlightReadIndex {
   readonly tokens: readonly number[];
   /** Whether these reads may be served from the leader's lease. */
   readonly lease: boolean;
@@ -46,8 +46,8 @@ export function newFollower(): Follower {
     kind: "follower",
     leader: null,
     readsWaiting: [],
-    readsAsked: new Map(),
-    readsAskedAt: 0,
+    readsInFlight: new Map(),
+    readsSentAt: 0,
     receiving: null,
   };
 }
@@ -65,14 +65,14 @@ export interface Candidate {
   /** The data directory of each node that voted. The winner binds the voters to these (rule P13). */
   readonly directories: Map<NodeId, DirectoryNumber>;
   /** Whether this election is a leadership transfer. */
-  readonly isHandedOver: boolean;
+  readonly isTransfer: boolean;
 }
 
 export interface Leader {
   readonly kind: "leader";
   /** When this node became leader, and whether by a leadership transfer. */
   readonly since: Millis;
-  readonly wasHandedOver: boolean;
+  readonly electedByTransfer: boolean;
   /** The term's initial empty entry. Earlier entries are never committed by counting replicas (rule L2). */
   readonly firstIndex: Index;
   /** All other members. */
@@ -88,9 +88,9 @@ export interface Leader {
   resumedAt: Millis;
   heartbeatDeadline: Millis;
   /** The round in which the leader proposed to quiesce; 0 if there is no current proposal. */
-  restRound: number;
+  quiesceRound: number;
   /** From this time on, the commit index is sent to followers even if there are no entries to send. */
-  newsFrom: Millis;
+  commitNotificationAt: Millis;
   readonly reads: ReadRounds;
   readonly lease: Lease;
   /** The counter for follower session numbers (rule L11). */

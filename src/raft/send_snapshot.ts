@@ -18,13 +18,13 @@ export function sendSnapshot(
 ): void {
   const { sending } = progress;
   // The log has been compacted past this snapshot, so restart with the newest one.
-  if (sending !== null && sending.snapshot.index + 1 < state.log.firstIndex) progress.giveUpSnapshot(++leader.sessions);
+  if (sending !== null && sending.snapshot.index + 1 < state.log.firstIndex) progress.abortSnapshot(++leader.sessions);
   if (progress.sending === null) {
-    if (state.snapshotIsDamaged) return; // the driver is making another
-    if (state.now < progress.snapshotFrom) return;
+    if (state.snapshotIsCorrupt) return; // the driver is making another
+    if (state.now < progress.snapshotRetryAt) return;
     const window = newChunkWindow(state, progress);
     progress.becomeSnapshot(window);
-    state.tell({ kind: "snapshot-sent", facts: { to, index: window.snapshot.index, bytes: window.snapshot.bytes } });
+    state.emit({ kind: "snapshot-sent", facts: { to, index: window.snapshot.index, bytes: window.snapshot.bytes } });
   }
   sendChunks(state, { to, progress });
 }
@@ -34,7 +34,7 @@ function sendChunks(state: RaftState, { to, progress }: { readonly to: NodeId; r
   assert(sending !== null, "no snapshot is being sent");
   const { index, term, membership, bytes } = sending.snapshot;
   for (let chunk = sending.take(); chunk !== null; chunk = sending.take()) {
-    state.chunkOrders.push({
+    state.chunkRequests.push({
       message: {
         kind: "InstallSnapshot",
         ...state.envelope(to),
@@ -55,13 +55,13 @@ function newChunkWindow(state: RaftState, progress: Progress): ChunkWindow {
   return new ChunkWindow(snapshot, {
     chunkBytesMax: options.chunkBytesMax,
     inflightMax: options.inflightChunksMax,
-    resendLooks: progress.resendLooks,
+    resendChecks: progress.resendChecks,
     now,
   });
 }
 
 /** Records a transfer's progress, or restarts the transfer. */
-export function onChunkAnswered(
+export function onChunkResponse(
   state: RaftState,
   leader: Leader,
   { progress, message }: { readonly progress: Progress; readonly message: InstallSnapshotResponse },
@@ -71,7 +71,7 @@ export function onChunkAnswered(
   // If nothing was acknowledged yet, nothing was lost: null then only means that chunks arrived out of order.
   if (message.received === null) {
     if (sending.received > 0)
-      progress.onSnapshotRefused({
+      progress.onSnapshotRejected({
         session: ++leader.sessions,
         now: state.now,
         waitMs: state.options.electionTimeoutMs,
@@ -83,18 +83,18 @@ export function onChunkAnswered(
  * Aborts a transfer that makes no progress although the follower responds: after one election timeout (rule S6), the
  * next time after two, and so on.
  */
-export function onSnapshotLook(state: RaftState, leader: Leader, progress: Progress): void {
+export function checkSnapshotStall(state: RaftState, leader: Leader, progress: Progress): void {
   const { sending } = progress;
   if (sending === null || sending.stalledMs(state.now) < progress.stallMs(state.options.electionTimeoutMs)) return;
   progress.onSnapshotStalled(++leader.sessions);
 }
 
 /** A snapshot was found to be corrupt. Followers that were receiving it wait for a new one (rule P12). */
-export function onSnapshotDamaged(state: RaftState, { index }: EntryId): void {
-  if (state.snapshot?.index === index) state.snapshotIsDamaged = true;
+export function onSnapshotCorrupted(state: RaftState, { index }: EntryId): void {
+  if (state.snapshot?.index === index) state.snapshotIsCorrupt = true;
   const { role } = state;
   if (role.kind !== "leader") return;
   for (const progress of role.progress.values()) {
-    if (progress.sending?.snapshot.index === index) progress.giveUpSnapshot(++role.sessions);
+    if (progress.sending?.snapshot.index === index) progress.abortSnapshot(++role.sessions);
   }
 }

@@ -3,14 +3,14 @@
  * disk.
  */
 import { assert, unreachable } from "../lib/assert.ts";
-import type { EventContent, Happened } from "../events/mod.ts";
+import type { EventContent, EventData } from "../events/mod.ts";
 import type { Random } from "../lib/random.ts";
 import type { Log } from "./log.ts";
 import { directoryOf, isVoter } from "./membership.ts";
 import type { InstallSnapshot, Message, RequestPreVote } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { AdaptiveTimeouts } from "./adaptive_timeouts.ts";
-import type { ChunkOrder, ReadState } from "./ready.ts";
+import type { ChunkRequest, ReadState } from "./ready.ts";
 import type { RoleState } from "./roles.ts";
 import type {
   DirectoryNumber,
@@ -25,9 +25,9 @@ import type {
 } from "./types.ts";
 
 /** How long a leader waits for its disk, in campaign timeouts. No working disk takes that long for a write. */
-const diskCampaigns = 2;
+const diskStallTimeouts = 2;
 /** Heartbeats slow down after this many idle election timeouts. */
-const quietTimeouts = 2;
+const idleTimeouts = 2;
 
 export class RaftState {
   term: Term;
@@ -35,38 +35,38 @@ export class RaftState {
   role: RoleState;
   /** The time of the input being handled. Monotonic. */
   now: Millis;
-  /** When a non-leader campaigns. Never before `votesFrom`, except in a leadership transfer. */
+  /** When a non-leader campaigns. Never before `voteAllowedAt`, except in a leadership transfer. */
   electionDeadline: Millis = 0;
   /** Timeouts adapted to recent delays of this node, its disk and its peers. */
   readonly timeouts: AdaptiveTimeouts;
   /** The last message from a leader, used to measure the delay of that leader's next message. */
-  readonly leaderHeard: { from: NodeId; term: Term; at: Millis } = { from: 0, term: 0, at: 0 };
+  readonly lastLeaderContact: { from: NodeId; term: Term; at: Millis } = { from: 0, term: 0, at: 0 };
   /** Whether the election was postponed because this node ran late. Allowed once per timer reset. */
-  private wasPutOff = false;
+  private wasPostponed = false;
   /**
    * Until this time the node ignores candidates and their terms (rule E2): an election timeout after it last heard a
-   * leader of any term, or earlier if that leader is down. Invariant: leasedUntil <= votesFrom.
+   * leader of any term, or earlier if that leader is down. Invariant: leasedUntil <= voteAllowedAt.
    */
-  votesFrom: Millis;
+  voteAllowedAt: Millis;
   /** The end of every lease that this node may have granted, even before a restart (rules R4 and R6). Only rises. */
   leasedUntil: Millis;
-  /** Pre-vote requests received before `votesFrom`, by candidate. Answered at that time, unless a leader appears. */
+  /** Pre-vote requests received before `voteAllowedAt`, by candidate. Answered at that time, unless a leader appears. */
   readonly preVotesWaiting = new Map<NodeId, RequestPreVote>();
   /** Messages that do not depend on our disk. */
   messages: Message[] = [];
   /** Messages held until everything written so far is durable. */
-  promises: Message[] = [];
+  heldMessages: Message[] = [];
   /** Resolved reads not yet handed out. */
   reads: ReadState[] = [];
   /** Chunks to read and send, and chunks to store, not yet handed out. */
-  chunkOrders: ChunkOrder[] = [];
+  chunkRequests: ChunkRequest[] = [];
   chunks: InstallSnapshot[] = [];
   /** Events not yet handed out. */
   events: EventContent[] = [];
   /** The newest durable snapshot. Invariant: it covers all compacted entries. */
   snapshot: SnapshotInfo | null = null;
   /** Whether that snapshot is corrupt. No snapshot is sent until it is replaced (rule P12). */
-  snapshotIsDamaged = false;
+  snapshotIsCorrupt = false;
   /** Whether the beginning of the log or the snapshot changed since the last write to storage. */
   compactionDue = false;
   /** Numbers the writes handed to storage. */
@@ -75,19 +75,19 @@ export class RaftState {
   hardStateSeq: number | null = 0;
   persistedSeq = 0;
   /** Whether a peer reported this node's removal, which may never reach its own log. */
-  toldRemoved = false;
+  removalReported = false;
   /** The nodes that rejected this node because it is bound to another directory (rule P13). */
   readonly refusedBy = new Map<NodeId, boolean>();
   /** The leader's next entry, if it was written by a newer version and this node cannot read it (rule X4). */
   unreadable: { readonly index: Index; readonly reason: string } | null = null;
   /** When the disk last confirmed a write, or was given one while idle. */
-  diskHeardAt: Millis;
+  diskProgressAt: Millis;
   /** When this node last appended a client's entry, or handled a read as leader. */
   busyAt: Millis = -Infinity;
   /** When this node last heard a leader, was one itself, or was started. */
-  leaderlessFrom: Millis;
+  leaderlessSince: Millis;
   /** Whether the group is quiescent, so that this node sends and expects nothing. See src/raft/quiescence.ts. */
-  rests = false;
+  quiescent = false;
   /** The counter for this node's ReadIndex request ids. Kept across roles, so that no id is reused. */
   readRequest = 0;
 
@@ -102,13 +102,13 @@ export class RaftState {
     this.vote = start.hardState.vote;
     this.role = start.role;
     this.now = start.now;
-    this.leaderlessFrom = start.now;
-    this.diskHeardAt = start.now;
+    this.leaderlessSince = start.now;
+    this.diskProgressAt = start.now;
     this.timeouts = new AdaptiveTimeouts(options);
     // A node's first incarnation cannot have granted a lease, so a cluster's first election needs no wait.
     const restartMs = Math.max(options.electionTimeoutMs, options.leaseMsMax ?? 0);
     this.leasedUntil = boot > 1 ? start.now + restartMs : start.now;
-    this.votesFrom = this.leasedUntil;
+    this.voteAllowedAt = this.leasedUntil;
   }
 
   get id(): NodeId {
@@ -135,7 +135,7 @@ export class RaftState {
   }
 
   /** Whether this node is bound to a directory other than its own. It then neither votes nor campaigns (rule P13). */
-  get isElsewhere(): boolean {
+  get hasWrongDirectory(): boolean {
     const directory = this.directoryOf(this.id);
     return directory !== 0 && directory !== this.options.directory;
   }
@@ -150,7 +150,7 @@ export class RaftState {
    * can commit it. In that case it does not count its own vote (thesis §4.2.2).
    */
   get mayCampaign(): boolean {
-    if (this.isRemoved || this.isElsewhere) return false;
+    if (this.isRemoved || this.hasWrongDirectory) return false;
     return (
       this.isVoter || this.log.memberships.since(this.log.commitIndex).some((members) => isVoter(members, this.id))
     );
@@ -158,7 +158,7 @@ export class RaftState {
 
   /** Whether this node knows that it was permanently removed. */
   get isRemoved(): boolean {
-    return this.toldRemoved || this.hasLeft(this.id);
+    return this.removalReported || this.hasLeft(this.id);
   }
 
   /** Whether the removal of `id` is committed, and so permanent (rule M11). */
@@ -170,15 +170,15 @@ export class RaftState {
    * Whether the disk has stalled for so long that this node should step down. It can no longer acknowledge writes, yet
    * its heartbeats would keep the others from electing a new leader (rule P16).
    */
-  get diskHangs(): boolean {
-    const waits = this.persistedSeq < this.persistSeq;
-    return waits && this.now - this.diskHeardAt >= diskCampaigns * this.campaignMs;
+  get isDiskStalled(): boolean {
+    const hasPendingWrite = this.persistedSeq < this.persistSeq;
+    return hasPendingWrite && this.now - this.diskProgressAt >= diskStallTimeouts * this.campaignMs;
   }
 
   /** The current heartbeat interval. A follower infers it from the last append, and may be off by one heartbeat. */
   get heartbeatMs(): Millis {
-    const { electionTimeoutMs, heartbeatMs, quietHeartbeatMs = heartbeatMs } = this.options;
-    return this.now - this.busyAt < quietTimeouts * electionTimeoutMs ? heartbeatMs : quietHeartbeatMs;
+    const { electionTimeoutMs, heartbeatMs, idleHeartbeatMs = heartbeatMs } = this.options;
+    return this.now - this.busyAt < idleTimeouts * electionTimeoutMs ? heartbeatMs : idleHeartbeatMs;
   }
 
   /** How long a peer may be silent before it is considered down: one election timeout, or more after delays. */
@@ -188,7 +188,7 @@ export class RaftState {
 
   /** The time since this node last heard from a leader or was leader itself. */
   get leaderlessMs(): Millis {
-    return this.now - this.leaderlessFrom;
+    return this.now - this.leaderlessSince;
   }
 
   /** How long an election or a transfer may take: one election timeout, or more after disk or other delays. */
@@ -223,7 +223,7 @@ export class RaftState {
     this.vote = null;
     this.hardStateSeq = null;
     // An earlier leader's entries may be overwritten before they are durable, so drop their acknowledgements (rule P2).
-    this.promises = this.promises.filter((message) => message.kind !== "AppendEntriesResponse");
+    this.heldMessages = this.heldMessages.filter((message) => message.kind !== "AppendEntriesResponse");
   }
 
   /** Casts this term's only vote (rule P4). */
@@ -235,16 +235,16 @@ export class RaftState {
   }
 
   /** Records a message from the leader and resets the election timer. */
-  onLeaderHeard(from: NodeId): void {
-    const { leaderHeard, now, term } = this;
-    if (leaderHeard.from === from && leaderHeard.term === term)
-      this.timeouts.onLate(now - leaderHeard.at - this.heartbeatMs, now);
-    leaderHeard.from = from;
-    leaderHeard.term = term;
-    leaderHeard.at = now;
-    this.leaderlessFrom = now;
+  onLeaderContact(from: NodeId): void {
+    const { lastLeaderContact, now, term } = this;
+    if (lastLeaderContact.from === from && lastLeaderContact.term === term)
+      this.timeouts.onLate(now - lastLeaderContact.at - this.heartbeatMs, now);
+    lastLeaderContact.from = from;
+    lastLeaderContact.term = term;
+    lastLeaderContact.at = now;
+    this.leaderlessSince = now;
     const { silenceMs } = this;
-    this.votesFrom = Math.max(now + silenceMs, this.leasedUntil);
+    this.voteAllowedAt = Math.max(now + silenceMs, this.leasedUntil);
     this.preVotesWaiting.clear();
     this.setElectionTimer(silenceMs);
   }
@@ -255,9 +255,9 @@ export class RaftState {
    */
   campaignSoon(): void {
     const { electionTimeoutMs } = this.options;
-    const from = Math.max(this.now, this.votesFrom) + electionTimeoutMs / 4;
+    const from = Math.max(this.now, this.voteAllowedAt) + electionTimeoutMs / 4;
     this.electionDeadline = from + this.random.integer(0, Math.ceil((3 * electionTimeoutMs) / 4));
-    this.wasPutOff = false;
+    this.wasPostponed = false;
   }
 
   /** Waits for the outcome of an election, or for another node to begin one. */
@@ -269,10 +269,10 @@ export class RaftState {
    * Draws a random timeout to make repeated split votes unlikely (§5.2). A long timeout gets proportionally less
    * jitter, twice the observed delay, because clients are waiting.
    */
-  private setElectionTimer(leastMs: Millis): void {
-    const spreadMs = Math.max(this.options.electionTimeoutMs, Math.ceil(leastMs / 2));
-    this.electionDeadline = Math.max(this.now + leastMs, this.leasedUntil) + this.random.integer(0, spreadMs);
-    this.wasPutOff = false;
+  private setElectionTimer(minMs: Millis): void {
+    const jitterMs = Math.max(this.options.electionTimeoutMs, Math.ceil(minMs / 2));
+    this.electionDeadline = Math.max(this.now + minMs, this.leasedUntil) + this.random.integer(0, jitterMs);
+    this.wasPostponed = false;
   }
 
   /**
@@ -282,9 +282,9 @@ export class RaftState {
   onLateLoop(ms: Millis): void {
     this.timeouts.onLate(ms, this.now);
     const { electionTimeoutMs, heartbeatMs } = this.options;
-    if (ms < heartbeatMs || this.wasPutOff || this.now < this.electionDeadline) return;
+    if (ms < heartbeatMs || this.wasPostponed || this.now < this.electionDeadline) return;
     this.electionDeadline = this.now + electionTimeoutMs / 2;
-    this.wasPutOff = true;
+    this.wasPostponed = true;
   }
 
   /**
@@ -296,7 +296,7 @@ export class RaftState {
     switch (message.kind) {
       case "RequestVote":
       case "RequestVoteResponse":
-        this.promises.push(message);
+        this.heldMessages.push(message);
         return;
       case "AppendEntriesResponse":
         this.sendAcknowledgement(message);
@@ -306,7 +306,7 @@ export class RaftState {
       case "InstallSnapshotResponse":
         // These carry our term, which must not regress after a restart.
         if (this.hardStateDurable) this.messages.push(message);
-        else this.promises.push(message);
+        else this.heldMessages.push(message);
         return;
       case "RequestPreVote":
       case "AppendEntries":
@@ -329,7 +329,7 @@ export class RaftState {
 
   /** Acknowledgements are cumulative: of those that wait for the same write, the leader only needs the greatest. */
   private sendAcknowledgement(message: Message & { kind: "AppendEntriesResponse" }): void {
-    const previous = this.promises.at(-1);
+    const previous = this.heldMessages.at(-1);
     if (
       message.outcome.kind === "accepted" &&
       previous?.kind === "AppendEntriesResponse" &&
@@ -337,17 +337,17 @@ export class RaftState {
       previous.session === message.session
     ) {
       assert(previous.term === message.term, "an acknowledgement outlived its term");
-      this.promises.pop();
+      this.heldMessages.pop();
       const matchIndex = Math.max(previous.outcome.matchIndex, message.outcome.matchIndex);
-      this.promises.push({ ...message, outcome: { kind: "accepted", matchIndex } });
+      this.heldMessages.push({ ...message, outcome: { kind: "accepted", matchIndex } });
       return;
     }
-    this.promises.push(message);
+    this.heldMessages.push(message);
   }
 
   /** Queues an event for the next `Ready`. */
-  tell(happened: Happened): void {
-    this.events.push({ ...happened, term: this.term });
+  emit(event: EventData): void {
+    this.events.push({ ...event, term: this.term });
   }
 
   /** The fields that every message of ours shares. */

@@ -6,7 +6,7 @@ import { Lease } from "./lease.ts";
 import { membersOf, votersOf } from "./membership.ts";
 import { appendEntry } from "./proposals.ts";
 import { tally } from "./quorum.ts";
-import { giveUpReads } from "./read_index.ts";
+import { failReads } from "./read_index.ts";
 import { ReadRounds } from "./read_rounds.ts";
 import { newProgress } from "./replication.ts";
 import { newFollower, type Leader } from "./roles.ts";
@@ -29,19 +29,19 @@ export function becomeFollower(
   cause: StepDownCause,
 ): void {
   assert(term >= state.term, "would follow in a past term");
-  giveUpReads(state);
+  failReads(state);
   const { role, term: lastTerm } = state;
   if (term > lastTerm) state.enterTerm(term);
   if (role.kind !== "follower") {
-    const refusedBy = cause.reason === "refused" && role.kind !== "leader" ? answering(role.votes, false) : [];
+    const refusedBy = cause.reason === "refused" && role.kind !== "leader" ? nodesWithVote(role.votes, false) : [];
     const forTerm = role.kind === "preCandidate" ? lastTerm + 1 : lastTerm;
-    state.tell({ kind: "stepped-down", facts: { role: role.kind, ...cause, refusedBy, forTerm } });
+    state.emit({ kind: "stepped-down", facts: { role: role.kind, ...cause, refusedBy, forTerm } });
   }
-  if (leader !== null) state.tell({ kind: "leader-followed", facts: { leader } });
+  if (leader !== null) state.emit({ kind: "leader-followed", facts: { leader } });
   // Only a leader has no running timer. For other roles, a new term alone must not reset it (rule E7).
   if (state.role.kind === "leader") {
     state.resetElectionTimer();
-    state.leaderlessFrom = state.now;
+    state.leaderlessSince = state.now;
   }
   state.role = { ...newFollower(), leader };
 }
@@ -50,7 +50,7 @@ export function becomeFollower(
 export function becomePreCandidate(state: RaftState): void {
   const votes = new Map([[state.id, true]]);
   state.role = { kind: "preCandidate", votes };
-  state.tell({
+  state.emit({
     kind: "pre-votes-asked",
     facts: { forTerm: state.term + 1, ...logEnd(state), silentMs: state.leaderlessMs },
   });
@@ -63,15 +63,15 @@ export function becomePreCandidate(state: RaftState): void {
 
 /** Starts a new term and requests votes. With `transfer`, voters respond even if they have a live leader (rule T2). */
 export function becomeCandidate(state: RaftState, { transfer }: { transfer: boolean }): void {
-  const preVotes = state.role.kind === "preCandidate" ? answering(state.role.votes, true) : [];
+  const preVotes = state.role.kind === "preCandidate" ? nodesWithVote(state.role.votes, true) : [];
   const transferFrom = transfer ? state.leader : null;
   state.enterTerm(state.term + 1);
   state.voteFor(state.id);
-  state.tell({
+  state.emit({
     kind: "votes-asked",
     facts: { ...logEnd(state), silentMs: state.leaderlessMs, preVotes, transferFrom },
   });
-  state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isHandedOver: transfer };
+  state.role = { kind: "candidate", votes: new Map(), directories: new Map(), isTransfer: transfer };
   state.resetElectionTimer();
   for (const to of peers(state)) {
     state.send({ kind: "RequestVote", ...state.envelope(to), lastLog: state.log.last, transfer });
@@ -83,13 +83,16 @@ export function becomeCandidate(state: RaftState, { transfer }: { transfer: bool
  */
 export function becomeLeader(state: RaftState): void {
   assert(state.role.kind === "candidate", "a node that is no candidate won an election");
-  const { directories, votes, isHandedOver } = state.role;
-  state.tell({ kind: "elected", facts: { votes: answering(votes, true), voters: votersOf(state.membership).length } });
+  const { directories, votes, isTransfer } = state.role;
+  state.emit({
+    kind: "elected",
+    facts: { votes: nodesWithVote(votes, true), voters: votersOf(state.membership).length },
+  });
   assert(state.hardStateDurable, "the vote for ourselves left before it was durable");
   const leader: Leader = {
     kind: "leader",
     since: state.now,
-    wasHandedOver: isHandedOver,
+    electedByTransfer: isTransfer,
     firstIndex: state.log.lastIndex + 1,
     progress: new Map(),
     leaving: new Set(),
@@ -98,8 +101,8 @@ export function becomeLeader(state: RaftState): void {
     contactSeenAt: state.now,
     resumedAt: state.now,
     heartbeatDeadline: state.now + state.options.heartbeatMs,
-    restRound: 0,
-    newsFrom: state.now,
+    quiesceRound: 0,
+    commitNotificationAt: state.now,
     reads: new ReadRounds(),
     lease: new Lease(),
     sessions: 0,
@@ -116,12 +119,12 @@ export function becomeLeader(state: RaftState): void {
   state.busyAt = -Infinity; // no requests yet, so the group may quiesce once its members are caught up
   state.preVotesWaiting.clear();
   appendEntry(state, "noop", noPayload);
-  state.tell({ kind: "noop-appended", facts: { index: state.log.lastIndex } });
+  state.emit({ kind: "noop-appended", facts: { index: state.log.lastIndex } });
 }
 
-/** The nodes whose vote equals `answer`, ascending. */
-function answering(votes: ReadonlyMap<NodeId, boolean>, answer: boolean): readonly NodeId[] {
-  return [...votes].flatMap(([id, granted]) => (granted === answer ? [id] : [])).sort((a, b) => a - b);
+/** The nodes whose vote equals `vote`, ascending. */
+function nodesWithVote(votes: ReadonlyMap<NodeId, boolean>, vote: boolean): readonly NodeId[] {
+  return [...votes].flatMap(([id, granted]) => (granted === vote ? [id] : [])).sort((a, b) => a - b);
 }
 
 /** The end of the log, as event fields. */

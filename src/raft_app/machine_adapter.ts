@@ -45,8 +45,8 @@ export class MachineAdapter implements Machine {
   apply({ kind, index, payload }: Entry): boolean {
     if (this.stream?.isDone === false) return false;
     if (kind === "commands") {
-      const problem = machineFormat.check(payload);
-      if (problem !== null) throw new UnknownVersionError(`Cannot apply entry ${index}: ${problem}`);
+      const error = machineFormat.check(payload);
+      if (error !== null) throw new UnknownVersionError(`Cannot apply entry ${index}: ${error}`);
       const reader = new ByteReader(payload.subarray(1));
       while (reader.remaining > 0) this.applyBatch(readBatch(reader));
     }

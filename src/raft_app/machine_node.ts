@@ -1,7 +1,7 @@
 /** A node that runs an application's state machine on the driver. It uses only callbacks, so the simulator runs it too. */
 import { EventLog } from "../events/mod.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
-import { Durations } from "../lib/duration_histogram.ts";
+import { DurationHistogram } from "../lib/duration_histogram.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { membersOf, type Millis, type NodeId, type Propose, type Server } from "../raft/mod.ts";
 import {
@@ -35,7 +35,7 @@ export interface MachineNodePorts extends ReplicaPorts {
 /** A query with its callbacks, exactly one of which is called. */
 export interface ReadCall {
   readonly query: unknown;
-  readonly resolve: (answer: unknown) => void;
+  readonly resolve: (response: unknown) => void;
   readonly reject: (error: unknown) => void;
 }
 
@@ -56,7 +56,7 @@ const noBytes = new Uint8Array(0);
 export class MachineNode {
   readonly id: NodeId;
   readonly group: Group<MachineAdapter>;
-  readonly syncs = new Durations();
+  readonly syncs = new DurationHistogram();
   /** Called after each change of role, term, leader, readiness or membership. */
   readonly listeners = new Set<() => void>();
   private readonly hosted: HostedGroup;
@@ -149,7 +149,7 @@ export class MachineNode {
   }
 
   /** Why this node accepts no more requests, or null. */
-  get closedBy(): "stopped" | "removed" | null {
+  get closeReason(): "stopped" | "removed" | null {
     if (this.isStopped) return "stopped";
     return this.group.raft.view.isRemoved ? "removed" : null;
   }
@@ -180,8 +180,8 @@ export class MachineNode {
   }
 
   propose(command: unknown, options: ProposeOptions, done: (outcome: Outcome) => void): void {
-    const { closedBy } = this;
-    if (closedBy !== null) return done(notApplied(closedBy));
+    const { closeReason } = this;
+    if (closeReason !== null) return done(notApplied(closeReason));
     const deadline = this.deadlineOf(options);
     let encoded: EncodedCommand;
     try {
@@ -198,7 +198,7 @@ export class MachineNode {
     const { consistency = "linearizable" } = options;
     if (!["linearizable", "lease", "stale"].includes(consistency))
       throw new ProaError("USAGE", 'Cannot read: consistency must be "linearizable", "lease" or "stale"');
-    if (this.closedBy !== null) return call.reject(this.readError());
+    if (this.closeReason !== null) return call.reject(this.readError());
     if (this.reads.size >= this.config.limits.waitingReadsMax)
       return call.reject(new ProaError("OVERLOADED", "Cannot read: too many reads are waiting"));
     const read = { ...call, consistency, deadline: this.deadlineOf(options), needsRetry: false };
@@ -287,25 +287,25 @@ export class MachineNode {
     read.needsRetry = false;
     const done = ({ kind }: { readonly kind: string }): void => {
       if (kind !== "answered") read.needsRetry = true;
-      else if (this.reads.delete(read)) this.answer(read);
+      else if (this.reads.delete(read)) this.respond(read);
     };
     this.group.read({ queries: noBytes, count: 1, done }, read.consistency);
     this.wake();
   }
 
-  private answer({ query, resolve, reject }: ReadCall): void {
-    let answer: unknown;
+  private respond({ query, resolve, reject }: ReadCall): void {
+    let response: unknown;
     try {
-      answer = this.group.machine.detach(this.ports.machine.query(query));
+      response = this.group.machine.detach(this.ports.machine.query(query));
     } catch (error) {
       return reject(error);
     }
-    resolve(answer);
+    resolve(response);
   }
 
   private readError(): ProaError {
-    if (this.closedBy === "stopped") return new ProaError("STOPPING", "Cannot read: the replica has stopped");
-    if (this.closedBy === "removed")
+    if (this.closeReason === "stopped") return new ProaError("STOPPING", "Cannot read: the replica has stopped");
+    if (this.closeReason === "removed")
       return new ProaError("REMOVED", "Cannot read: the replica was removed from the cluster");
     if (this.leadership.leader === null) return new ProaError("NO_LEADER", "Cannot read: no leader was found in time");
     return new ProaError("READ_TIMEOUT", "Cannot read: the read was not confirmed in time");
@@ -327,12 +327,12 @@ export class MachineNode {
   }
 
   private sweep(): void {
-    const { closedBy } = this;
+    const { closeReason } = this;
     const now = this.ports.clock.now();
-    if (closedBy === null) this.proposer.tick(now);
-    else this.proposer.close(closedBy);
+    if (closeReason === null) this.proposer.tick(now);
+    else this.proposer.close(closeReason);
     for (const read of this.reads) {
-      if (closedBy !== null || now >= read.deadline) {
+      if (closeReason !== null || now >= read.deadline) {
         this.reads.delete(read);
         read.reject(this.readError());
       } else if (read.needsRetry) this.tryRead(read);

@@ -134,8 +134,8 @@ export class Proposer implements OutcomeListener {
   private sendNext(): void {
     const { directory, boot, timeOfDay, clock, send } = this.ports;
     const proposals: Proposal[] = [];
-    const restBytes = Math.max(0, this.queuedBytes - batchBytesMax);
-    while (this.queuedBytes > restBytes) proposals.push(this.dequeue());
+    const remainingBytes = Math.max(0, this.queuedBytes - batchBytesMax);
+    while (this.queuedBytes > remainingBytes) proposals.push(this.dequeue());
     const number = ++this.batches;
     const bytes = encodeBatch({ directory, boot, number, time: Math.floor(timeOfDay()) }, proposals);
     if (this.window.length === 0) this.progressAt = clock.now();

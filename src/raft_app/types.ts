@@ -1,14 +1,20 @@
 /** The public types of `proa/raft`: an application's state machine and the outcomes of its commands. */
 
 /** Replicated state. All methods are synchronous. A new instance must always start from the same initial state. */
-export interface StateMachine<Command = unknown, Result = unknown, Query = unknown, Answer = unknown, State = unknown> {
+export interface StateMachine<
+  Command = unknown,
+  Result = unknown,
+  Query = unknown,
+  QueryResult = unknown,
+  State = unknown,
+> {
   /**
    * Executes a committed command. The result and the new state must depend only on the arguments and the old state.
    * Throw {@link RejectedError}, before changing anything, to reject the command. Any other exception stops the replica.
    */
   apply(command: Command, context: ApplyContext): Result;
   /** Reads the state without changing it. An exception fails only this read. */
-  query(query: Query): Answer;
+  query(query: Query): QueryResult;
   /** Returns the whole state, either as one value or as an iterator of parts. No command is applied during iteration. */
   snapshot(): State;
   /** Replaces the whole state with what {@link snapshot} returned, possibly on another replica. */

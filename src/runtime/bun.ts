@@ -1,5 +1,5 @@
 /** The `Runtime` implementation for Bun. */
-import { settingsOfNodes, useSettingsOfNodes } from "./bun_settings.ts";
+import { nodeEngineSettings, applyEngineSettings } from "./bun_settings.ts";
 import { openBunSqlite } from "./bun_sqlite.ts";
 import { listenBun, serveBun } from "./bun_tcp.ts";
 import { openBunUdp } from "./bun_udp.ts";
@@ -17,9 +17,9 @@ export const bunRuntime: Runtime = {
   self: [process.execPath, ...self],
   prepareToServe: (memory = "normal") => {
     Bun.unsafe.setJITPolicy(1);
-    useSettingsOfNodes([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
+    applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
-  nodeEnvironment: settingsOfNodes,
+  nodeEnvironment: nodeEngineSettings,
   openSqlite: openBunSqlite,
   serve: serveBun,
   listen: listenBun,

@@ -1,5 +1,5 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
-import type { MemoryUse } from "./runtime.ts";
+import type { MemoryMode } from "./runtime.ts";
 
 /** Each group saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
@@ -31,15 +31,15 @@ const small: typeof normal = {
 };
 
 /** A node that starts with these variables does not need to re-execute itself. */
-export const settingsOfNodes = normal;
+export const nodeEngineSettings = normal;
 
-const settingsFor: Readonly<Record<MemoryUse, typeof normal>> = { normal, small };
+const settingsFor: Readonly<Record<MemoryMode, typeof normal>> = { normal, small };
 
 /**
  * Re-executes this process with the settings and `args`, unless it has them or cannot. A variable that the user has set
  * is kept, unless it has the normal value.
  */
-export function useSettingsOfNodes(args: readonly string[], memory: MemoryUse): void {
+export function applyEngineSettings(args: readonly string[], memory: MemoryMode): void {
   const { env, execPath, platform } = process;
   const missing = Object.entries(settingsFor[memory]).filter(
     ([name, value]) => env[name] !== value && (env[name] === undefined || env[name] === normal[name]),

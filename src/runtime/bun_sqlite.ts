@@ -25,7 +25,7 @@ class BunDatabase implements SqliteDatabase {
   private flush: (() => void) | null = null;
 
   constructor(private readonly path: string) {
-    this.database = translated(() => new (sqlite().Database)(path));
+    this.database = translateErrors(() => new (sqlite().Database)(path));
   }
 
   flushDrive(): void {
@@ -33,11 +33,11 @@ class BunDatabase implements SqliteDatabase {
   }
 
   exec(sql: string): void {
-    translated(() => this.database.run(sql));
+    translateErrors(() => this.database.run(sql));
   }
 
   prepare(sql: string): SqliteStatement {
-    const statement = translated(() => this.database.prepare(sql));
+    const statement = translateErrors(() => this.database.prepare(sql));
     this.statements.push(statement);
     return new BunStatement(statement);
   }
@@ -48,7 +48,7 @@ class BunDatabase implements SqliteDatabase {
   close(): void {
     for (const statement of this.statements) statement.finalize();
     this.statements.length = 0;
-    translated(() => {
+    translateErrors(() => {
       this.database.close(true);
     });
   }
@@ -58,21 +58,21 @@ class BunStatement implements SqliteStatement {
   constructor(private readonly statement: Sqlite.Statement) {}
 
   run(...parameters: readonly SqliteParameter[]): void {
-    translated(() => this.statement.run(...parameters));
+    translateErrors(() => this.statement.run(...parameters));
   }
 
   get(...parameters: readonly SqliteParameter[]): SqliteRow | null {
-    const row = translated(() => this.statement.get(...parameters));
+    const row = translateErrors(() => this.statement.get(...parameters));
     return row === null || row === undefined ? null : copyRow(row);
   }
 
   all(...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
-    return translated(() => this.statement.all(...parameters)).map(copyRow);
+    return translateErrors(() => this.statement.all(...parameters)).map(copyRow);
   }
 }
 
 /** Runs `operation` and translates SQLite errors to `SqliteError`. Any other error is a bug and propagates. */
-function translated<T>(operation: () => T): T {
+function translateErrors<T>(operation: () => T): T {
   try {
     return operation();
   } catch (error) {

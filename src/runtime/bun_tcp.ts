@@ -52,10 +52,10 @@ class BunStream implements ByteStream {
 
   write(bytes: Uint8Array): void {
     if (this.ending) return;
-    const taken = this.waitingBytes > 0 ? 0 : this.socket.write(bytes);
-    if (taken < 0 || taken === bytes.length) return;
-    this.waiting.push(new Uint8Array(bytes.subarray(taken)));
-    this.waitingBytes += bytes.length - taken;
+    const written = this.waitingBytes > 0 ? 0 : this.socket.write(bytes);
+    if (written < 0 || written === bytes.length) return;
+    this.waiting.push(new Uint8Array(bytes.subarray(written)));
+    this.waitingBytes += bytes.length - written;
   }
 
   get bufferedBytes(): number {
@@ -66,15 +66,15 @@ class BunStream implements ByteStream {
   flush(): void {
     while (this.waiting.length > 0) {
       const [first = new Uint8Array(0)] = this.waiting;
-      const taken = Math.max(0, this.socket.write(first));
-      this.waitingBytes -= taken;
-      if (taken < first.length) {
-        this.waiting[0] = first.subarray(taken);
+      const written = Math.max(0, this.socket.write(first));
+      this.waitingBytes -= written;
+      if (written < first.length) {
+        this.waiting[0] = first.subarray(written);
         return;
       }
       this.waiting.shift();
     }
-    if (this.ending) this.shut();
+    if (this.ending) this.shutdown();
     this.receiver?.drained();
   }
 
@@ -89,7 +89,7 @@ class BunStream implements ByteStream {
   end(): void {
     if (this.ending) return;
     this.ending = true;
-    if (this.waitingBytes === 0) this.shut();
+    if (this.waitingBytes === 0) this.shutdown();
   }
 
   destroy(): void {
@@ -105,7 +105,7 @@ class BunStream implements ByteStream {
   }
 
   /** Half-closes the connection, or closes it fully if the peer has closed its side. */
-  private shut(): void {
+  private shutdown(): void {
     if (this.peerEnded) this.socket.end();
     else this.socket.shutdown();
   }

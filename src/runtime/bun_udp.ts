@@ -54,7 +54,7 @@ function sendAll(socket: BunSocket, packets: readonly UdpPacket[], { onTooLarge 
       continue;
     }
     const [first, ...others] = rest;
-    if (first !== undefined && sendAlone(socket, first) === "EMSGSIZE") onTooLarge?.(first);
+    if (first !== undefined && sendOne(socket, first) === "EMSGSIZE") onTooLarge?.(first);
     rest = others;
   }
 }
@@ -63,7 +63,7 @@ function sendAll(socket: BunSocket, packets: readonly UdpPacket[], { onTooLarge 
 const triesMax = 3;
 
 /** Sends one packet. Returns the error code if it is rejected, otherwise null. */
-function sendAlone(socket: BunSocket, packet: UdpPacket): string | null {
+function sendOne(socket: BunSocket, packet: UdpPacket): string | null {
   for (let tries = 1; ; tries++) {
     const result = sendMany(socket, [packet]);
     if (typeof result === "number") return null;

@@ -137,9 +137,9 @@ class DenoStream implements ByteStream {
     try {
       for (let first = this.waiting.shift(); first !== undefined; first = this.waiting.shift()) {
         for (let sent = 0; sent < first.length;) {
-          const taken = await this.connection.write(first.subarray(sent));
-          sent += taken;
-          this.bufferedBytes -= taken;
+          const written = await this.connection.write(first.subarray(sent));
+          sent += written;
+          this.bufferedBytes -= written;
         }
       }
       if (this.ending && !this.peerEnded) await this.connection.closeWrite();

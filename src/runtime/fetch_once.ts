@@ -38,18 +38,21 @@ async function fetchByNode(
   const { request } = tls === null ? await import("node:http") : await import("node:https");
   const target = tls === null ? url : withTls(url);
   const { Readable } = await import("node:stream");
-  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const secure = tls === null ? {} : connectionOptions(tls);
-    const sending = request(target, { ...secure, method, headers, signal, agent: false }, resolve);
-    sending.on("error", reject);
-    sending.end(body);
+    const outgoing = request(target, { ...secure, method, headers, signal, agent: false }, resolve);
+    outgoing.on("error", reject);
+    outgoing.end(body);
   });
-  const status = answer.statusCode ?? 0;
-  const answered = new Headers();
-  for (const [name, values] of Object.entries(answer.headersDistinct))
-    for (const value of values ?? []) answered.append(name, value);
-  const stream: unknown = Readable.toWeb(answer);
-  return new Response(bodiless.has(status) ? null : (stream as ReadableStream), { status, headers: answered });
+  const status = response.statusCode ?? 0;
+  const responseHeaders = new Headers();
+  for (const [name, values] of Object.entries(response.headersDistinct))
+    for (const value of values ?? []) responseHeaders.append(name, value);
+  const stream: unknown = Readable.toWeb(response);
+  return new Response(nullBodyStatuses.has(status) ? null : (stream as ReadableStream), {
+    status,
+    headers: responseHeaders,
+  });
 }
 
 function withTls(url: string): string {
@@ -57,4 +60,4 @@ function withTls(url: string): string {
 }
 
 /** Statuses whose responses have no body. */
-const bodiless: ReadonlySet<number> = new Set([204, 205, 304]);
+const nullBodyStatuses: ReadonlySet<number> = new Set([204, 205, 304]);

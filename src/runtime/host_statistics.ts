@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { descriptorsMax } from "../net/http/descriptors.ts";
 import type { Runtime } from "./runtime.ts";
 
-export interface ProcessFigures {
+export interface ProcessStats {
   /** The name and version of the runtime, such as `bun 1.4.5`. */
   readonly runtime: string;
   /** When the process started, in seconds since 1970. */
@@ -22,7 +22,7 @@ export interface ProcessFigures {
 }
 
 /** Bytes. */
-export interface DataFigures {
+export interface DataStats {
   /** All files in the data directory except snapshots. */
   readonly log: number;
   readonly snapshots: number;
@@ -37,9 +37,9 @@ export interface Machine {
   /** Identifies the running kernel, and so is shared by all its processes and containers; null if unavailable. */
   readonly id: string | null;
   readonly host: string;
-  process(): Promise<ProcessFigures>;
+  process(): Promise<ProcessStats>;
   /** May be as slow as the disk. Concurrent callers share one result. Rejects with the system error. */
-  data(): Promise<DataFigures>;
+  data(): Promise<DataStats>;
   /** The data disk's latency for a small durable write, in milliseconds. Concurrent callers share one result. */
   syncTime(): Promise<number>;
 }
@@ -48,7 +48,7 @@ export function machineOf(
   { name, version }: Pick<Runtime, "name" | "version">,
   data: { readonly directory: string; readonly snapshots: string },
 ): Machine {
-  let measuring: Promise<DataFigures> | null = null;
+  let measuring: Promise<DataStats> | null = null;
   let syncing: Promise<number> | null = null;
   const limit = process.platform === "win32" ? Infinity : descriptorsMax();
   return {
@@ -67,7 +67,7 @@ export function machineOf(
       };
     },
     data() {
-      measuring ??= figuresOf(data).finally(() => {
+      measuring ??= readDataStats(data).finally(() => {
         measuring = null;
       });
       return measuring;
@@ -81,10 +81,10 @@ export function machineOf(
   };
 }
 
-async function figuresOf(data: { readonly directory: string; readonly snapshots: string }): Promise<DataFigures> {
+async function readDataStats(data: { readonly directory: string; readonly snapshots: string }): Promise<DataStats> {
   const { bavail, blocks, bsize, type } = await statfs(data.directory);
-  const log = await filesIn(data.directory);
-  const snapshots = await filesIn(join(data.directory, data.snapshots));
+  const log = await directoryBytes(data.directory);
+  const snapshots = await directoryBytes(join(data.directory, data.snapshots));
   return { log, snapshots, available: bavail * bsize, size: blocks * bsize, fileSystem: fileSystemName(type) };
 }
 
@@ -104,21 +104,21 @@ async function virtualBytes(): Promise<number | null> {
 }
 
 async function openDescriptors(): Promise<number | null> {
-  const names = await readdir("/dev/fd").catch(() => null); // missing on Windows
-  return names === null ? null : names.length - 1; // minus the descriptor used to read the list
+  const fileSystemNames = await readdir("/dev/fd").catch(() => null); // missing on Windows
+  return fileSystemNames === null ? null : fileSystemNames.length - 1; // minus the descriptor used to read the list
 }
 
 /** The total size of the files in a directory, excluding subdirectories. */
-async function filesIn(directory: string): Promise<number> {
-  const names = await readdir(directory);
-  const sizes = names.map(async (name) => {
+async function directoryBytes(directory: string): Promise<number> {
+  const fileSystemNames = await readdir(directory);
+  const sizes = fileSystemNames.map(async (name) => {
     const found = await stat(join(directory, name)).catch(() => null); // deleted meanwhile
     return found?.isFile() === true ? found.size : 0;
   });
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
 }
 
-const names: Readonly<Record<number, string>> = {
+const fileSystemNames: Readonly<Record<number, string>> = {
   0x0102_1994: "tmpfs",
   0x8584_58f6: "ramfs",
   0x6969: "nfs",
@@ -137,12 +137,12 @@ const names: Readonly<Record<number, string>> = {
 
 /** Null on other platforms and for unlisted types. */
 function fileSystemName(type: number): string | null {
-  return process.platform === "linux" ? (names[type >>> 0] ?? null) : null;
+  return process.platform === "linux" ? (fileSystemNames[type >>> 0] ?? null) : null;
 }
 
 const writesMax = 9;
 /** The time budget. At least one write is measured; a disk that exceeds the budget is evidently slow. Milliseconds. */
-const measuringMs = 400;
+const measurementMs = 400;
 const bytes = new Uint8Array(4096).fill(0x2e);
 
 /**
@@ -154,7 +154,7 @@ async function syncTime(directory: string): Promise<number> {
   const file = await open(path, "w", 0o600);
   const times: number[] = [];
   try {
-    const end = performance.now() + measuringMs;
+    const end = performance.now() + measurementMs;
     while (times.length < writesMax && (times.length === 0 || performance.now() < end)) {
       const startedAt = performance.now();
       await file.write(bytes);

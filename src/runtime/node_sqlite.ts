@@ -28,21 +28,21 @@ class NodeDatabase implements SqliteDatabase {
 
   constructor(path: string) {
     const Database = databaseClass();
-    this.database = translated(() => new Database(path));
+    this.database = translateErrors(() => new Database(path));
   }
 
   exec(sql: string): void {
-    translated(() => {
+    translateErrors(() => {
       this.database.exec(sql);
     });
   }
 
   prepare(sql: string): SqliteStatement {
-    return new NodeStatement(translated(() => this.database.prepare(sql)));
+    return new NodeStatement(translateErrors(() => this.database.prepare(sql)));
   }
 
   close(): void {
-    translated(() => {
+    translateErrors(() => {
       this.database.close();
     });
   }
@@ -52,16 +52,16 @@ class NodeStatement implements SqliteStatement {
   constructor(private readonly statement: StatementSync) {}
 
   run(...parameters: readonly SqliteParameter[]): void {
-    translated(() => this.statement.run(...parameters.map(bindable)));
+    translateErrors(() => this.statement.run(...parameters.map(bindable)));
   }
 
   get(...parameters: readonly SqliteParameter[]): SqliteRow | null {
-    const row = translated(() => this.statement.get(...parameters));
+    const row = translateErrors(() => this.statement.get(...parameters));
     return row === undefined ? null : copyRow(row);
   }
 
   all(...parameters: readonly SqliteParameter[]): readonly SqliteRow[] {
-    return translated(() => this.statement.all(...parameters)).map(copyRow);
+    return translateErrors(() => this.statement.all(...parameters)).map(copyRow);
   }
 }
 
@@ -73,7 +73,7 @@ function bindable(parameter: SqliteParameter): SqliteParameter {
 }
 
 /** Runs `operation` and translates SQLite errors to `SqliteError`. Any other error is a bug and propagates. */
-function translated<T>(operation: () => T): T {
+function translateErrors<T>(operation: () => T): T {
   try {
     return operation();
   } catch (error) {

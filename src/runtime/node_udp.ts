@@ -9,9 +9,9 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
   const socket = createSocket(isIpv6 ? "udp6" : "udp4");
   let isClosed = false;
   /** Datagrams that the kernel has not yet accepted. Closing the socket would drop them. */
-  let leaving = 0;
-  const onLeft = (): void => {
-    if (--leaving === 0 && isClosed) socket.close();
+  let pendingSends = 0;
+  const onSent = (): void => {
+    if (--pendingSends === 0 && isClosed) socket.close();
   };
   const { promise, resolve, reject } = Promise.withResolvers<UdpSocket>();
   socket.on("error", (error) => {
@@ -34,19 +34,19 @@ export function openNodeUdp({ hostname, port, receive, onTooLarge }: UdpOptions)
       isIpv6,
       send(packets) {
         if (isClosed) return;
-        leaving += packets.length;
+        pendingSends += packets.length;
         for (const packet of packets) {
           const { datagram, to } = packet;
           socket.send(datagram, to.port, to.address, (error) => {
             if (error !== null && "code" in error && error.code === "EMSGSIZE") onTooLarge?.(packet);
-            onLeft();
+            onSent();
           });
         }
       },
       close() {
         if (isClosed) return;
         isClosed = true;
-        if (leaving === 0) socket.close();
+        if (pendingSends === 0) socket.close();
       },
     });
   });

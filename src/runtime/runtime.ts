@@ -4,7 +4,7 @@ import type { HttpServer, ServeOptions } from "../net/http/types.ts";
 import type { SocketFunctions } from "./unix_datagram.ts";
 
 /** Whether a node is tuned for speed under load or for minimal memory use. */
-export type MemoryUse = "normal" | "small";
+export type MemoryMode = "normal" | "small";
 
 export interface Runtime {
   readonly name: "bun" | "deno" | "node";
@@ -17,7 +17,7 @@ export interface Runtime {
    * Tunes this process for long-running service. May re-execute the program once in the same process, so call it before
    * opening or writing anything.
    */
-  prepareToServe(memory?: MemoryUse): void;
+  prepareToServe(memory?: MemoryMode): void;
   /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** Opens (and creates) a SQLite database. Throws {@link SqliteError}. */

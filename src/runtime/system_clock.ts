@@ -34,7 +34,7 @@ let startedAt = performance.timeOrigin;
 /** Wall time in fractional milliseconds since 1970, so that events within one millisecond keep their order. */
 export function timeOfDay(): number {
   const now = performance.now();
-  const rough = Date.now();
-  if (Math.abs(startedAt + now - rough) > driftMsMax) startedAt = rough - now;
+  const wallTime = Date.now();
+  if (Math.abs(startedAt + now - wallTime) > driftMsMax) startedAt = wallTime - now;
   return startedAt + now;
 }

@@ -24,7 +24,7 @@ interface RuntimeStore {
  * The CAs of the system and of the runtime, in PEM; null on Deno. As in OpenSSL and Go, `SSL_CERT_FILE` replaces the
  * bundle, `SSL_CERT_DIR` replaces the directories, and unreadable files are skipped.
  */
-export function systemAuthorities(): string | null {
+export function systemCaCertificates(): string | null {
   // Deno has its own switch for the system's CAs. A list from here would drop the CAs of `deno run --cert`.
   if ("Deno" in globalThis) return null;
   // Loaded here, because every client imports this file and most do not use TLS.

@@ -19,7 +19,7 @@ type DenoClientOptions =
   | { readonly caCerts?: readonly string[]; readonly cert?: string; readonly key?: string };
 
 /** Both runtimes accept options after the URL, each in its own format. */
-type OptionedSocket = new (url: string, options: object) => WebSocket;
+type WebSocketConstructor = new (url: string, options: object) => WebSocket;
 
 export interface WebSocketOptions {
   /** The certificates for TLS; null for a plain connection. */
@@ -39,10 +39,10 @@ export function openWebSocket(
   // The adapter implements what a client uses. Its package reads environment variables when it is loaded.
   if (onNode || (tls?.ca !== undefined && deno?.permissions.querySync({ name: "env" }).state === "granted"))
     return new NodeWebSocket(url, { ...(tls !== null && connectionOptions(tls)), headers }) as unknown as WebSocket;
-  const Socket = WebSocket as unknown as OptionedSocket;
+  const Socket = WebSocket as unknown as WebSocketConstructor;
   // The node declines the compression that Bun offers.
   if (deno === undefined) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
-  const client = deno.createHttpClient(tls === null ? directTo(url) : trusting(tls));
+  const client = deno.createHttpClient(tls === null ? directClientOptions(url) : tlsClientOptions(tls));
   const socket = new Socket(url, { client, headers });
   socket.addEventListener("close", () => {
     client.close();
@@ -50,13 +50,13 @@ export function openWebSocket(
   return socket;
 }
 
-function directTo(url: string): DenoClientOptions {
+function directClientOptions(url: string): DenoClientOptions {
   const { hostname, port } = new URL(url);
   const host = hostname.replace(/^\[|\]$/g, "");
   return { proxy: { transport: "tcp", hostname: host, port: Number(port || 80) } };
 }
 
-function trusting({ ca, cert, key }: ClientMaterial): DenoClientOptions {
-  const own = cert === undefined || key === undefined ? {} : { cert, key };
-  return ca === undefined ? own : { caCerts: [ca], ...own };
+function tlsClientOptions({ ca, cert, key }: ClientMaterial): DenoClientOptions {
+  const clientCertificate = cert === undefined || key === undefined ? {} : { cert, key };
+  return ca === undefined ? clientCertificate : { caCerts: [ca], ...clientCertificate };
 }

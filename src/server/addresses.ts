@@ -25,10 +25,10 @@ export function notListed(id: number, servers: readonly { readonly id: number }[
 
 /** The node addresses from the settings and from the cluster being joined. */
 export function serversOf({ servers, join, advertised }: NodeSettings): readonly Server[] {
-  const book = new Map((join?.servers ?? []).map((server) => [server.id, server]));
-  for (const server of servers) book.set(server.id, addressesOf(server));
-  if (advertised !== undefined) book.set(advertised.id, addressesOf(advertised));
-  return [...book.values()].sort((a, b) => a.id - b.id);
+  const serversById = new Map((join?.servers ?? []).map((server) => [server.id, server]));
+  for (const server of servers) serversById.set(server.id, addressesOf(server));
+  if (advertised !== undefined) serversById.set(advertised.id, addressesOf(advertised));
+  return [...serversById.values()].sort((a, b) => a.id - b.id);
 }
 
 /** The advertised etcd address: the etcd port on the host of the service port. */

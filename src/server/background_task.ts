@@ -16,7 +16,7 @@ export interface BackgroundTask {
 
 const callTimeoutMs = 10_000;
 /** Shorter failures are usually elections or concurrent membership changes. */
-const quietMs = 5000;
+const failureGraceMs = 5000;
 
 /** Starts the task and returns a function that stops it. Runs never overlap. */
 export function startTask(
@@ -33,7 +33,7 @@ export function startTask(
       [succeededAt, reported] = [context.clock.now(), ""];
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("request", error);
-      else if (context.clock.now() - succeededAt > quietMs && reported !== error.code) {
+      else if (context.clock.now() - succeededAt > failureGraceMs && reported !== error.code) {
         logger.log("warn", failure, { reason: error.message });
         reported = error.code;
       }

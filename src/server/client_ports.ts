@@ -15,23 +15,23 @@ import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
 import { compactionTask } from "./auto_compaction.ts";
 import { startTask } from "./background_task.ts";
-import type { Breakable } from "./fault_injection.ts";
+import type { FaultInjection } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
-import type { SecureNode } from "./secure_node.ts";
+import type { NodeSecurity } from "./secure_node.ts";
 import { createService } from "./service_port.ts";
-import type { NodeSettings, Surroundings } from "./settings.ts";
+import type { NodeSettings, NodeEnvironment } from "./settings.ts";
 import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface NodeParts {
   readonly node: Node;
-  readonly secure: SecureNode | null;
-  readonly breakable: Breakable | null;
+  readonly secure: NodeSecurity | null;
+  readonly faultInjection: FaultInjection | null;
   /** The advertised addresses of the node. */
   readonly self: ServerAddress;
   readonly replicateHere: HostPort;
-  readonly serviceHere: HostPort;
+  readonly localService: HostPort;
   /** Collects everything that must be closed when the node stops. */
   readonly running: Disposals;
 }
@@ -39,14 +39,14 @@ interface NodeParts {
 /** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
 export async function openClientPorts(
   settings: NodeSettings,
-  { node, secure, breakable, self, replicateHere, serviceHere, running }: NodeParts,
-  { runtime, logger }: Surroundings,
+  { node, secure, faultInjection, self, replicateHere, localService, running }: NodeParts,
+  { runtime, logger }: NodeEnvironment,
 ): ReturnType<typeof createService> {
   const { data, id } = settings;
   running.defer(containInternalErrors(logger));
   const audit = auditOf(settings, logger);
   if (audit !== null) running.defer(() => audit.close());
-  const { host: hostname, port } = serviceHere;
+  const { host: hostname, port } = localService;
   const service = await createService({
     node: withFailureBoundary(node),
     runtime,
@@ -57,20 +57,20 @@ export async function openClientPorts(
     port,
     allowedHosts: settings.allowedHosts ?? [],
     spareDescriptors: spareDescriptors(),
-    breakable,
+    faultInjection,
     audit,
-    demo: breakable?.demo ?? null,
-    page: settings.ui === false ? null : async (asked) => (await import("../ui/serve.ts")).servePage(asked),
+    demo: faultInjection?.demo ?? null,
+    page: settings.ui === false ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }),
     tls: secure?.service ?? null,
     start: {
       replicate: formatHostPort(replicateHere),
-      service: formatHostPort(serviceHere),
+      service: formatHostPort(localService),
       directory: data,
       election_timeout_ms: settings.limits.electionTimeoutMs,
       heartbeat_ms: settings.limits.heartbeatMs,
       needs_certificate: secure !== null && secure.service.needsCertificate && !secure.service.acceptsPlain,
-      takes_faults: breakable !== null,
+      takes_faults: faultInjection !== null,
     },
   });
   running.defer(() => service.stop());
@@ -109,17 +109,17 @@ function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog |
   }
 }
 
-const listening = { answersPlain: true, protocols: ["h2", "http/1.1"] };
+const listenOptions = { respondsToPlain: true, protocols: ["h2", "http/1.1"] };
 
 /** Empty for a node without the etcd API. By default the API has the host and the certificates of the service port. */
 async function etcdListenersOf(
   { etcdPort = null, etcdListeners }: NodeSettings,
-  { hostname, secure }: { readonly hostname: string; readonly secure: SecureNode | null },
+  { hostname, secure }: { readonly hostname: string; readonly secure: NodeSecurity | null },
   logger: Logger,
 ): Promise<readonly EtcdListener[]> {
   if (etcdListeners === undefined) {
     if (etcdPort === null) return [];
-    const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(listening) };
+    const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(listenOptions) };
     return [{ hostname, port: etcdPort, tls }];
   }
   const { addresses, tls: settings } = etcdListeners;
@@ -133,7 +133,7 @@ async function etcdListenersOf(
       hostname: host,
       port,
       serves,
-      tls: { listen: tls.listener(listening), acceptsPlain: http, needsCertificate },
+      tls: { listen: tls.listener(listenOptions), acceptsPlain: http, needsCertificate },
     };
   });
 }

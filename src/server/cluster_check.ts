@@ -39,25 +39,25 @@ export function checkClusters({
   security,
   logger,
 }: ClusterCheckOptions): () => void {
-  const answered = new Set<string>();
+  const responded = new Set<string>();
   let waitMs = firstWaitMs;
   let isStopped = false;
-  const ask = async ({ id, service }: Server): Promise<void> => {
-    const place = `${id} ${service}`;
-    if (id === self || answered.has(place)) return;
+  const checkServer = async ({ id, service }: Server): Promise<void> => {
+    const serverKey = `${id} ${service}`;
+    if (id === self || responded.has(serverKey)) return;
     const view = (): Promise<ClusterView | null> => clusterView(service, { security, headers: headers() });
     const other = await (links === null ? view() : links.ask(id, view).catch(() => null)); // partitioned: retried later
     if (other === null || isStopped) return;
-    answered.add(place);
+    responded.add(serverKey);
     if (other.clusterId === clusterId) return;
     logger.log("error", `node ${id} belongs to another cluster`, {
       its_servers: listOf(other.servers),
       our_servers: listOf(servers()),
-      change: changeFor(other, { cluster, servers: servers() }),
+      change: mismatchHint(other, { cluster, servers: servers() }),
     });
   };
   const round = async (): Promise<void> => {
-    await Promise.all(servers().map(ask));
+    await Promise.all(servers().map(checkServer));
     if (isStopped) return;
     waitMs = Math.min(2 * waitMs, longestWaitMs);
     cancel = systemClock.at(systemClock.now() + waitMs, () => void round());
@@ -69,10 +69,12 @@ export function checkClusters({
   };
 }
 
-function changeFor(other: Omit<ClusterView, "clusterId">, ours: Omit<ClusterView, "clusterId">): string {
-  const isNamed = other.cluster === ours.cluster;
-  const what = isNamed ? "--servers" : `--servers and --cluster (it has ${other.cluster}, this one ${ours.cluster})`;
-  return `give all nodes the same ${what}, and start the one that was wrong with an empty --data directory`;
+function mismatchHint(other: Omit<ClusterView, "clusterId">, ours: Omit<ClusterView, "clusterId">): string {
+  const hasSameName = other.cluster === ours.cluster;
+  const flags = hasSameName
+    ? "--servers"
+    : `--servers and --cluster (it has ${other.cluster}, this one ${ours.cluster})`;
+  return `give all nodes the same ${flags}, and start the one that was wrong with an empty --data directory`;
 }
 
 /** Formats the servers as a value for `--servers`. */

@@ -13,7 +13,7 @@ import { peerHeader } from "../service/routing/leader_connections.ts";
 import { forwardTargetOf } from "../service/routing/peer_http.ts";
 
 /** The minimum interval between warnings, so that clients cannot flood the log. Milliseconds. */
-const quietMs = 60_000;
+const warningIntervalMs = 60_000;
 
 /** Enough time for the first request of a new connection. Milliseconds. */
 const idleMsMin = 1000;
@@ -51,7 +51,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     return Math.max(connectionsMin, spareDescriptors - kept - reserveSize());
   };
   const log = (): void => {
-    if (clock.now() < loggedAt + quietMs) return;
+    if (clock.now() < loggedAt + warningIntervalMs) return;
     loggedAt = clock.now();
     const reason =
       "the other file descriptors are kept for files and peers: raise the limit (ulimit -n) to serve more clients";
@@ -60,7 +60,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
   const slow = { closed: 0, loggedAt: -Infinity };
   const output = new OutputBudget(() => {
     slow.closed++;
-    if (clock.now() < slow.loggedAt + quietMs) return;
+    if (clock.now() < slow.loggedAt + warningIntervalMs) return;
     slow.loggedAt = clock.now();
     logger.log("warn", "closing slow clients", { closed: slow.closed, reason: "too much output is unread" });
   }, outputLimitsFor(options.memoryLimitBytes));
@@ -70,7 +70,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
     connectionsMax,
     idleMsMin,
     reserve: { size: reserveSize, isPeer: (request) => isPeer(request, access) },
-    refuse() {
+    rejectionResponse() {
       counts.refused++;
       log();
       return errorResponse(
@@ -85,7 +85,7 @@ export function newConnectionLimit(options: ConnectionLimitOptions): ConnectionL
         ),
       );
     },
-    closedIdle() {
+    onIdleClosed() {
       counts.closed++;
       log();
     },
@@ -98,6 +98,6 @@ function isPeer(request: ServerRequest, access: Access): boolean {
   if (!headers.has(peerHeader) && forwardTargetOf(headers) === undefined) return false;
   if (!access.rules.enabled) return true;
   const token = (headers.get(peerHeader) ?? headers.get("authorization") ?? "").replace(/^Bearer /, "");
-  const { identity } = access.callerOfProof(token, access.callerOf(request));
+  const { identity } = access.callerOfDelegationToken(token, access.callerOf(request));
   return identity.kind === "node" || (identity.kind === "user" && identity.isForwarded === true);
 }

@@ -1,7 +1,7 @@
 /** Network fault injection for a node started with `--allow-faults`. Other nodes do not load this file. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import type { DemoOrders } from "../protocols/rest/cluster/demo_routes.ts";
-import type { FaultOrders } from "../protocols/rest/cluster/fault_routes.ts";
+import type { DemoControl } from "../protocols/rest/cluster/demo_routes.ts";
+import type { FaultControl } from "../protocols/rest/cluster/fault_routes.ts";
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { faultLine } from "../faults/fault_text.ts";
 import { FaultyRequests } from "../faults/faulty_requests.ts";
@@ -9,24 +9,24 @@ import { FaultyTransport } from "../faults/faulty_transport.ts";
 import { LinkFaults } from "../faults/link_faults.ts";
 import type { Logger } from "../lib/logger.ts";
 import { seededRandom } from "../lib/random.ts";
-import { DemoDesk } from "../demo/demo_orders.ts";
-import { faultJson, readFaults, secretIn } from "../demo/fault_files.ts";
+import { DemoController } from "../demo/demo_controller.ts";
+import { faultJson, readFaults, ensureSecret } from "../demo/fault_files.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { Transport } from "../transport/mod.ts";
 
-export interface Breakable {
+export interface FaultInjection {
   /** The peer transport, wrapped to inject faults. */
   readonly transport: Transport;
   /** Injects faults into the node's requests to the service ports of peers. */
   readonly links: PeerLinks;
-  readonly orders: FaultOrders;
+  readonly control: FaultControl;
   /** Calls `listener` with a one-line summary of the faults: now if there are any, and after each change. */
   listen(listener: (links: string) => void): void;
   /** Runs control commands for the node's demo cluster; null if the node is not part of a demo. */
-  readonly demo: DemoOrders | null;
+  readonly demo: DemoControl | null;
 }
 
-export interface BreakableOptions {
+export interface FaultInjectionOptions {
   readonly self: number;
   /** The directory given with `--allow-faults`. */
   readonly directory: string;
@@ -37,11 +37,11 @@ export interface BreakableOptions {
 }
 
 /** Wraps `transport` with fault injection, and applies the current faults. */
-export function makeBreakable(
+export function withFaultInjection(
   transport: Transport,
-  { self, directory, kind, logger, program }: BreakableOptions,
-): Breakable {
-  secretIn(directory); // created before the first fault command needs it
+  { self, directory, kind, logger, program }: FaultInjectionOptions,
+): FaultInjection {
+  ensureSecret(directory); // created before the first fault command needs it
   const faults = new LinkFaults();
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const shared = { self, faults, random, timers: systemClock };
@@ -49,24 +49,27 @@ export function makeBreakable(
   const reload = (): void => {
     const before = faultLine(faults.list);
     faults.replace(readFaults(directory));
-    const broken = faultLine(faults.list);
-    if (broken === before) return;
-    listener(broken);
-    if (broken === "") logger.log("info", "links healed");
-    else logger.log("info", "network faults injected", { links: broken });
+    const activeFaults = faultLine(faults.list);
+    if (activeFaults === before) return;
+    listener(activeFaults);
+    if (activeFaults === "") logger.log("info", "links healed");
+    else logger.log("info", "network faults injected", { links: activeFaults });
   };
   reload();
-  const isSecret = (text: string): boolean => timingSafeEqual(digest(text), digest(secretIn(directory)));
-  const desk = DemoDesk.of(directory, program);
+  const isSecret = (text: string): boolean => timingSafeEqual(digest(text), digest(ensureSecret(directory)));
+  const demoControl = DemoController.of(directory, program);
   return {
     transport: new FaultyTransport(transport, { ...shared, isOrdered: kind === "tcp" }),
     links: new FaultyRequests(shared),
-    orders: { reload, isSecret, list: () => faults.list.map(faultJson) },
+    control: { reload, isSecret, list: () => faults.list.map(faultJson) },
     listen: (other) => {
       listener = other;
       if (faults.list.length > 0) listener(faultLine(faults.list));
     },
-    demo: desk === null ? null : { isSecret, state: () => desk.state(), run: (words) => desk.run(words) },
+    demo:
+      demoControl === null
+        ? null
+        : { isSecret, state: () => demoControl.state(), run: (args) => demoControl.run(args) },
   };
 }
 

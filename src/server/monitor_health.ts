@@ -8,14 +8,18 @@ import { systemClock } from "../runtime/system_clock.ts";
 import { DiskSpace, type GroupCommitStorage, readQuarantine, writeQuarantine } from "../storage/mod.ts";
 import type { NodeSettings } from "./settings.ts";
 
-interface Parts {
+interface MonitorDependencies {
   readonly storage: GroupCommitStorage;
   readonly transport: GuardedTransport;
   readonly logger: Logger;
 }
 
 /** Must be called before the node's first turn. Returns a function that stops the monitor. */
-export function monitorHealth(node: Node, settings: NodeSettings, { storage, transport, logger }: Parts): () => void {
+export function monitorHealth(
+  node: Node,
+  settings: NodeSettings,
+  { storage, transport, logger }: MonitorDependencies,
+): () => void {
   const { data } = settings;
   const monitor = new HealthMonitor(node, {
     transport,

@@ -16,21 +16,21 @@ import {
   type ClusterKey,
 } from "../transport/mod.ts";
 import { serversOf, etcdAddressOf, parseAddress } from "./addresses.ts";
-import type { NodeSettings, Surroundings } from "./settings.ts";
+import type { NodeSettings, NodeEnvironment } from "./settings.ts";
 
 interface NodeIdentity {
   readonly identity: Identity;
   readonly key: ClusterKey | null;
-  readonly acceptsStrangers: () => boolean;
+  readonly acceptsUnauthenticatedPeers: () => boolean;
 }
 
 export function newNode(
   settings: NodeSettings,
   identity: NodeIdentity,
-  ports: Pick<NodePorts, "storage" | "snapshots" | "transport" | "logger">,
+  dependencies: Pick<NodePorts, "storage" | "snapshots" | "transport" | "logger">,
 ): Node {
   return new Node(nodeConfigOf(settings, identity), {
-    ...ports,
+    ...dependencies,
     clock: systemClock,
     timeOfDay,
     random: seededRandom(randomBytes(4).readUInt32BE()),
@@ -39,7 +39,10 @@ export function newNode(
 }
 
 /** The configuration of the driver, for a store node or a replica of `proa/raft`. */
-export function nodeConfigOf(settings: NodeSettings, { identity, key, acceptsStrangers }: NodeIdentity): NodeConfig {
+export function nodeConfigOf(
+  settings: NodeSettings,
+  { identity, key, acceptsUnauthenticatedPeers }: NodeIdentity,
+): NodeConfig {
   const { id, cluster, limits, version, join, observers } = settings;
   const servers = serversOf(settings);
   const own = servers.find((server) => server.id === id);
@@ -59,22 +62,22 @@ export function nodeConfigOf(settings: NodeSettings, { identity, key, acceptsStr
     transportKind: settings.transport.kind,
     etcd: own === undefined ? null : etcdAddressOf(parseAddress(own), settings),
     clusterKey: key?.fingerprint ?? null,
-    acceptsStrangers,
+    acceptsUnauthenticatedPeers,
   };
 }
 
 export function newTransport(
   { id, transport }: NodeSettings,
-  how: {
+  transportOptions: {
     readonly clusterId: string;
     readonly listen: () => HostPort;
     readonly key: ClusterKey | null;
     readonly tls: PeerTls | null;
     readonly admitsFormerPeer: (message: Message) => boolean;
   },
-  { runtime, logger }: Surroundings,
+  { runtime, logger }: NodeEnvironment,
 ): TcpTransport | UdpTransport {
-  const shared = { ...how, self: id, peers: [], logger };
+  const shared = { ...transportOptions, self: id, peers: [], logger };
   if (transport.kind === "tcp") return new TcpTransport({ ...shared, limits: defaultTcpLimits });
   const { mtu } = transport;
   return new UdpTransport({

@@ -1,5 +1,5 @@
 /** The failure boundary between request code and the node, which call each other on the same stack. */
-import { contained, throwUncaught } from "../net/http/failure_boundary.ts";
+import { catchInternalErrors, throwUncaught } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 
 type Method = (...args: unknown[]) => unknown;
@@ -47,8 +47,8 @@ export function withFailureBoundary(node: NodeService): NodeService {
 export function containedClock(clock: Clock): Clock {
   return {
     now: () => clock.now(),
-    at: (deadline, callback) => clock.at(deadline, contained(callback)),
-    defer: (callback) => clock.defer(contained(callback)),
+    at: (deadline, callback) => clock.at(deadline, catchInternalErrors(callback)),
+    defer: (callback) => clock.defer(catchInternalErrors(callback)),
   };
 }
 
@@ -71,6 +71,6 @@ function fatal(method: Method): Method {
 function containingCallback(method: Method): Method {
   return (...args) => {
     const callback = args.pop() as Method;
-    return method(...args, contained(callback));
+    return method(...args, catchInternalErrors(callback));
   };
 }

@@ -10,7 +10,7 @@ const replayTimeoutMs = 10_000;
  * Throws USAGE if the local log enables users. Call it before the port opens. A node that learns of users later, such
  * as a joining node, ends with the same error as an uncaught exception.
  */
-export async function refuseOpenPeerPort(node: NodeService): Promise<void> {
+export async function rejectOpenPeerPort(node: NodeService): Promise<void> {
   if (!node.status(0).accepts_strangers) return;
   const isReplaying = (): boolean => node.view(0).appliedIndex < node.status(0).commit_index;
   const check = (): void => {

@@ -4,7 +4,7 @@
  * the leader can update it. While a node has no address of a leader, it therefore asks the nodes that it does know.
  */
 import { ProaError } from "../lib/errors.ts";
-import { clusterViewIn } from "../demo/node_view.ts";
+import { parseClusterView } from "../demo/node_view.ts";
 import type { NodeId, RaftState, Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { PeerHttp } from "../service/routing/peer_http.ts";
@@ -25,7 +25,7 @@ export interface DiscoveryOptions {
 }
 
 /** Resolves to the JSON in which `peer` lists the members, or to null. Never rejects. */
-export type AskPeer = (peer: Server, timeoutMs: number) => Promise<unknown>;
+export type QueryPeer = (peer: Server, timeoutMs: number) => Promise<unknown>;
 
 export class PeerDiscovery {
   private readonly discovered = new Map<NodeId, Server>();
@@ -41,17 +41,17 @@ export class PeerDiscovery {
     this.options.transport.setPeers(this.peers.map((peer) => ({ id: peer.id, ...parseAddress(peer).replicate })));
   }
 
-  start(askPeer: AskPeer): void {
+  start(queryPeer: QueryPeer): void {
     const { clusterId, state, servers } = this.options;
-    const ask = async (peer: Server): Promise<void> => {
-      const view = clusterViewIn(await askPeer(peer, intervalMs));
+    const discoverFrom = async (peer: Server): Promise<void> => {
+      const view = parseClusterView(await queryPeer(peer, intervalMs));
       if (!this.isStopped && view?.clusterId === clusterId) this.add(view.servers);
     };
     this.cancelTimer = systemClock.at(systemClock.now() + intervalMs, () => {
       const { leader, isRemoved } = state();
       const isListed = servers().some(({ id }) => id === leader);
-      if (!isListed && !isRemoved) for (const peer of this.peers) void ask(peer);
-      this.start(askPeer);
+      if (!isListed && !isRemoved) for (const peer of this.peers) void discoverFrom(peer);
+      this.start(queryPeer);
     });
   }
 
@@ -79,7 +79,7 @@ export class PeerDiscovery {
  * Asks a node of the store. The status needs a token, which a node cannot sign if it missed the entry that enabled
  * users. The route for joining nodes accepts its certificate or the fingerprint of its cluster key instead.
  */
-export function askStoreNode(http: PeerHttp, keyFingerprint: string | null): AskPeer {
+export function queryStoreNode(http: PeerHttp, keyFingerprint: string | null): QueryPeer {
   const headers = { "x-proa-cluster-key": keyFingerprint ?? "none" };
   return async (peer, timeoutMs) =>
     (await http.get(peer, "/api/status", timeoutMs)) ??

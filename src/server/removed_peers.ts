@@ -2,7 +2,7 @@
 import type { GroupId, Message, MessageKind, RaftState } from "../raft/mod.ts";
 
 /** The core answers these messages of a removed node with `Removed`, and changes nothing (rule M11). */
-const questions: ReadonlySet<MessageKind> = new Set(["RequestPreVote", "RequestVote", "ReadIndex"]);
+const allowedKinds: ReadonlySet<MessageKind> = new Set(["RequestPreVote", "RequestVote", "ReadIndex"]);
 
 /**
  * Whether a message from a node outside the newest configuration may reach the core. `stateOf` returns null for a group
@@ -15,7 +15,7 @@ export function admitsFormerPeer(message: Message, stateOf: (group: GroupId) => 
   const state = stateOf(group);
   if (state === null) return false;
   if (state.leader === from && state.term === term) return true; // a removed leader is transferring leadership
-  if (group === 0) return questions.has(kind);
+  if (group === 0) return allowedKinds.has(kind);
   const { voters, outgoing } = state.committedMembership;
   return voters.includes(from) || outgoing.includes(from); // version 0.1.0 may remove a node that votes in a space
 }

@@ -8,7 +8,7 @@ import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 import type { ClientMaterial, TlsCredentials } from "../net/tls/credentials.ts";
 
-export interface SecureNode {
+export interface NodeSecurity {
   readonly tls: NodeTls;
   /** For the replicate port. */
   readonly peers: PeerTls;
@@ -17,20 +17,20 @@ export interface SecureNode {
 }
 
 /** The parts of the cluster's state that TLS depends on. */
-export interface Membership {
+export interface TlsClusterState {
   readonly hasPeers?: () => boolean;
   readonly policy?: CertificatePolicy | undefined;
 }
 
 /** The timeout for probing whether a node supports TLS. Milliseconds. */
-const answerMs = 500;
+const probeTimeoutMs = 500;
 
 /** Throws TLS_FAILED for certificates that cannot be used. */
 export function secureNode(
   settings: NodeTlsSettings,
   logger: Logger,
-  { hasPeers, policy }: Membership = {},
-): SecureNode {
+  { hasPeers, policy }: TlsClusterState = {},
+): NodeSecurity {
   const tls = new NodeTls(settings, logger, hasPeers);
   const { credentials } = tls;
   const acceptsPlain = settings.mode === "both";
@@ -42,27 +42,27 @@ export function secureNode(
       restrictions: settings.restrictions,
       acceptsPlain,
       logger,
-      memberProblem: policy?.peerProblem.bind(policy),
+      verifyMember: policy?.checkPeer.bind(policy),
     }),
     service: {
-      listen: tls.listener({ answersPlain: true }),
-      security: new PeerSecurity(credentials, acceptsPlain ? speaksTls : null),
+      listen: tls.listener({ respondsToPlain: true }),
+      security: new PeerSecurity(credentials, acceptsPlain ? probeTls : null),
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",
-      clientProblem: policy?.clientProblem.bind(policy),
+      checkClient: policy?.checkClient.bind(policy),
       certificates: () => tls.certificates(),
     },
   };
 }
 
-async function speaksTls(endpoint: string): Promise<boolean | null> {
-  const limits = { beginWithinMs: answerMs, endWithinMs: answerMs };
+async function probeTls(endpoint: string): Promise<boolean | null> {
+  const limits = { headersTimeoutMs: probeTimeoutMs, totalTimeoutMs: probeTimeoutMs };
   const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, plainHttp);
-  return result.kind === "failed" ? null : result.answer.headers.has(tlsHeader);
+  return result.kind === "failed" ? null : result.response.headers.has(tlsHeader);
 }
 
 /** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */
-type SpeaksTls = (endpoint: string) => Promise<boolean | null>;
+type TlsProbe = (endpoint: string) => Promise<boolean | null>;
 
 /** How long a result is cached, because a node may restart with another configuration. Milliseconds. */
 const validMs = 5000;
@@ -71,18 +71,18 @@ const validMs = 5000;
 class PeerSecurity {
   private readonly known = new Map<string, { readonly isSecure: boolean; readonly untilMs: number }>();
 
-  /** `speaksTls` is null if all nodes must use TLS. */
+  /** `probeTls` is null if all nodes must use TLS. */
   constructor(
     private readonly credentials: TlsCredentials,
-    private readonly speaksTls: SpeaksTls | null,
+    private readonly probeTls: TlsProbe | null,
   ) {}
 
   materialFor(endpoint: string): ClientMaterial | null | Promise<ClientMaterial | null> {
-    if (this.speaksTls === null) return this.credentials.current();
+    if (this.probeTls === null) return this.credentials.current();
     const known = this.known.get(endpoint);
     if (known !== undefined && known.untilMs > performance.now())
       return known.isSecure ? this.credentials.current() : null;
-    return this.ask(endpoint, this.speaksTls);
+    return this.probe(endpoint, this.probeTls);
   }
 
   /** The transport logs a peer's certificate problems. Requests report only that they failed. */
@@ -90,10 +90,10 @@ class PeerSecurity {
     return Promise.resolve(null);
   }
 
-  private async ask(endpoint: string, speaksTls: SpeaksTls): Promise<ClientMaterial | null> {
-    const answer = await speaksTls(endpoint);
-    const isSecure = answer ?? this.known.get(endpoint)?.isSecure ?? false;
-    if (answer !== null) this.known.set(endpoint, { isSecure, untilMs: performance.now() + validMs });
+  private async probe(endpoint: string, probeTls: TlsProbe): Promise<ClientMaterial | null> {
+    const supportsTls = await probeTls(endpoint);
+    const isSecure = supportsTls ?? this.known.get(endpoint)?.isSecure ?? false;
+    if (supportsTls !== null) this.known.set(endpoint, { isSecure, untilMs: performance.now() + validMs });
     return isSecure ? this.credentials.current() : null;
   }
 }

@@ -6,19 +6,19 @@ import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
-import { type DemoOrders, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
-import { type FaultOrders, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
+import { type DemoControl, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
+import { type FaultControl, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
 import { type Page, wantsPage } from "../protocols/rest/page.ts";
 import { type Route, timeoutOf } from "../protocols/rest/request/exchange.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 import { parseTarget } from "../protocols/rest/request/target.ts";
-import { answer, awaitCaughtUp, routeOf, routes } from "../protocols/rest/routes.ts";
-import { answerInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
+import { serveRoute, awaitCaughtUp, routeOf, routes } from "../protocols/rest/routes.ts";
+import { serveInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
 import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
 import type { Machine } from "../runtime/host_statistics.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
-import { busy } from "../service/access/access_errors.ts";
+import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
 import { Admission } from "../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
@@ -38,7 +38,7 @@ import { forwardTargetOf } from "../service/routing/peer_http.ts";
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { Router } from "../service/routing/router.ts";
 import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
-import type { StartFacts } from "../service/start_facts.ts";
+import type { StartupInfo } from "../service/startup_info.ts";
 import { Watches } from "../service/watch/watches.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { newConnectionLimit } from "./connection_limit.ts";
@@ -58,11 +58,11 @@ export interface ServiceOptions {
   /** How many more files and connections this process can open. If omitted, connections are not limited. */
   readonly spareDescriptors?: number;
   /** With fault injection: the handler of fault commands, and the faulty links for requests to other nodes. */
-  readonly breakable?: { readonly orders: FaultOrders; readonly links: PeerLinks } | null;
+  readonly faultInjection?: { readonly control: FaultControl; readonly links: PeerLinks } | null;
   /** The dashboard that browsers get at `/`; null to serve none. */
   readonly page?: Page | null;
   /** For a node of a demo: the handler of commands that kill and start nodes. */
-  readonly demo?: DemoOrders | null;
+  readonly demo?: DemoControl | null;
   /** The audit log for changes and denials. If omitted, nothing is audited. */
   readonly audit?: AuditLog | null;
   /** The source of process and disk metrics. If omitted, those metrics are absent. */
@@ -70,7 +70,7 @@ export interface ServiceOptions {
   /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
   /** The start settings that the node reports to clients. */
-  readonly start?: StartFacts;
+  readonly start?: StartupInfo;
 }
 
 export interface Service {
@@ -91,8 +91,8 @@ export interface Service {
 /** Starts listening. Rejects with a {@link ProaError} (PORT_BUSY) if the port is in use. */
 export async function createService(options: ServiceOptions): Promise<Service> {
   const clock = containedClock(options.clock);
-  const { node, limits, logger, breakable = null, tls = null } = options;
-  const links = breakable?.links ?? null;
+  const { node, limits, logger, faultInjection = null, tls = null } = options;
+  const links = faultInjection?.links ?? null;
   const security = tls?.security ?? plainHttp;
   const { audit = null } = options;
   const access = new Access({
@@ -100,7 +100,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     clock,
     limits,
     audit,
-    needsCertificateWithoutUsers: tls?.clientProblem !== undefined,
+    needsCertificateWithoutUsers: tls?.checkClient !== undefined,
   });
   const router = new Router({ node, clock, limits, links, security, access });
   const pipeline: Pipeline = new Pipeline({
@@ -120,9 +120,9 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
   const { page = null, demo = null } = options;
-  const served = [
+  const allRoutes = [
     ...routes,
-    ...(breakable === null ? [] : [faultRoute(breakable.orders)]),
+    ...(faultInjection === null ? [] : [faultRoute(faultInjection.control)]),
     ...(demo === null ? [] : [demoRoute(demo)]),
   ];
   const { machine = null, start = null } = options;
@@ -173,7 +173,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     hostname: options.hostname,
     port: options.port,
     listen: tls?.listen,
-    fetch: (request, upgrade) => serve({ context, routes: served, admission, tls, page }, request, upgrade),
+    fetch: (request, upgrade) => serve({ context, routes: allRoutes, admission, tls, page }, request, upgrade),
     connectionLimit,
     webSocket: new RpcService({
       context,
@@ -184,7 +184,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   });
   await server.bound;
   const backups = new BackupScheduler(context, logger);
-  const stopTelling = audit === null ? () => undefined : auditLeaders(audit, node);
+  const stopLeaderAudit = audit === null ? () => undefined : auditLeaders(audit, node);
   return {
     port: server.port,
     connectionLimit,
@@ -193,7 +193,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     drain: () => router.drain(),
     context,
     async stop() {
-      stopTelling();
+      stopLeaderAudit();
       access.freshness.stop();
       router.stop();
       watches.stop();
@@ -210,11 +210,11 @@ export async function createService(options: ServiceOptions): Promise<Service> {
 const identifyMsMin = 1000;
 
 /** The metrics label of a request: the path of its route, once that is known. */
-interface Asked {
+interface RouteLabel {
   route: string | null;
 }
 
-interface Door {
+interface RequestEnvironment {
   readonly context: ServiceContext;
   readonly routes: readonly Route[];
   readonly admission: Admission;
@@ -223,22 +223,29 @@ interface Door {
 }
 
 /** Any exception other than a {@link ProaError} is a bug, which the HTTP server reports as an internal error. */
-async function serve(door: Door, request: ServerRequest, upgrade: Upgrade): Promise<ServerResponse> {
-  const asked: Asked = { route: null };
-  const { status, headers, body } = await answerOrError(door, asked, request, upgrade);
-  door.context.requests.addHttp({ route: asked.route, method: request.method, code: status });
-  const said = { ...headers, ...door.admission.headersFor(request.headers) };
-  const isAskable = door.tls !== null && !request.client.isEncrypted;
-  return new ServerResponse(body, { status, headers: isAskable ? { ...said, [tlsHeader]: "yes" } : said });
+async function serve(
+  environment: RequestEnvironment,
+  request: ServerRequest,
+  upgrade: Upgrade,
+): Promise<ServerResponse> {
+  const matched: RouteLabel = { route: null };
+  const { status, headers, body } = await handleRequest(environment, matched, request, upgrade);
+  environment.context.requests.addHttp({ route: matched.route, method: request.method, code: status });
+  const allHeaders = { ...headers, ...environment.admission.headersFor(request.headers) };
+  const advertisesTls = environment.tls !== null && !request.client.isEncrypted;
+  return new ServerResponse(body, {
+    status,
+    headers: advertisesTls ? { ...allHeaders, [tlsHeader]: "yes" } : allHeaders,
+  });
 }
 
 /**
  * Runs the checks that precede routing, then the route. The order matters: each step requires the earlier checks to
  * have passed.
  */
-async function answerOrError(
-  { context, routes, admission, tls, page }: Door,
-  asked: Asked,
+async function handleRequest(
+  { context, routes, admission, tls, page }: RequestEnvironment,
+  matched: RouteLabel,
   request: ServerRequest,
   upgrade: Upgrade,
 ): Promise<ServerResponse> {
@@ -252,29 +259,30 @@ async function answerOrError(
       tls?.needsCertificate === true && request.client.isEncrypted && request.client.certificate === null;
     if (tls !== null && !(isPage && lacksCertificate)) checkClient(request.client, target.path, tls);
     if (isPage) {
-      asked.route = "/";
+      matched.route = "/";
       return await page({ request, servers: lacksCertificate ? [] : context.node.servers });
     }
     const inSpace = spaceTargetOf(target.path);
     const route = routeOf(routes, target.path, inSpace);
-    asked.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
+    matched.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
     const caller = context.access.callerOf(request);
-    const label = `${request.method} ${asked.route ?? "other"}`;
+    const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);
     const exchange = { context, routes, request, target, upgrade, deadline, caller, label, forwardedTo };
-    const refusal = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
-    if (refusal !== null) return refusal;
+    const rejection = route === undefined ? null : await awaitCaughtUp(exchange, route, inSpace?.name ?? defaultSpace);
+    if (rejection !== null) return rejection;
     const identifyingAt = context.clock.now();
     await context.access.identify(caller);
     // A password check that used up the timeout would otherwise be reported as a slow leader.
-    if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt))) throw busy();
-    if (inSpace === null || route === undefined) return await answer(exchange, route);
-    const asking = { ...exchange, target: { path: inSpace.path, query: target.query } };
-    return await answerInSpace(asking, { name: inSpace.name, route }, answer);
+    if (context.clock.now() - identifyingAt > Math.max(identifyMsMin, 0.8 * (deadline - identifyingAt)))
+      throw authBusyError();
+    if (inSpace === null || route === undefined) return await serveRoute(exchange, route);
+    const spaceExchange = { ...exchange, target: { path: inSpace.path, query: target.query } };
+    return await serveInSpace(spaceExchange, { name: inSpace.name, route }, serveRoute);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     // The service audits its own denials. The checks of origin and certificate come before any route.
-    if (asked.route === null)
+    if (matched.route === null)
       deny({ context, caller: context.access.callerOf(request), label: `${request.method} other` }, error);
     return errorResponse(context, error);
   }

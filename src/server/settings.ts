@@ -71,7 +71,7 @@ export interface EtcdListenAddress extends HostPort, Required<Pick<EtcdListener,
   readonly https: boolean;
 }
 
-export interface Surroundings {
+export interface NodeEnvironment {
   readonly runtime: Runtime;
   readonly logger: Logger;
   /** Called when the data is loaded and no port is open yet. A rejection aborts the start. */
@@ -79,10 +79,10 @@ export interface Surroundings {
   /** For a cluster that has its own CA. */
   readonly certificatePolicy?: (node: () => Node) => CertificatePolicy;
   /** Called once the node serves; it may not be ready yet. */
-  readonly onServing?: (node: NodeService, serving: Serving) => void;
+  readonly onServing?: (node: NodeService, serving: ServingState) => void;
 }
 
-export interface Serving {
+export interface ServingState {
   readonly context: ServiceContext;
   /** Collects cleanup for when the node stops. Valid only during `onServing`. */
   readonly running: Disposals;

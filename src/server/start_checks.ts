@@ -10,7 +10,7 @@ import { notListed } from "./addresses.ts";
 import type { NodeSettings } from "./settings.ts";
 
 /** A new node must be configured with the cluster that it belongs to. */
-export function refuseNowhere(settings: NodeSettings): void {
+export function requireClusterSettings(settings: NodeSettings): void {
   const { data, servers, join, id } = settings;
   if (join !== null || hasIdentity(data)) return; // a corrupt identity is rejected when the directory is opened
   if (servers.length > 0) {
@@ -26,12 +26,12 @@ export function refuseNowhere(settings: NodeSettings): void {
  * Rejects a server list that differs from the initial membership, which is probably a typo. After a membership change,
  * the list only supplies addresses, and the log determines the members.
  */
-export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, data }: NodeSettings): void {
+export function rejectMembershipMismatch(node: Pick<Node, "inspect">, { id, servers, data }: NodeSettings): void {
   const { memberships } = node.inspect(0).log;
   const members = membersOf(memberships.current);
   const listed = servers.map((server) => server.id);
-  const isAsMade = memberships.changedIndex === 0 && members.length > 0;
-  if (!isAsMade || listed.length === 0 || members.join() === listed.join()) return;
+  const isInitialMembership = memberships.changedIndex === 0 && members.length > 0;
+  if (!isInitialMembership || listed.length === 0 || members.join() === listed.join()) return;
   throw new ProaError(
     "DATA_FOREIGN",
     `Cannot start node ${String(id)}: the server list names nodes ${listed.join(", ")}, but ${data} belongs to a cluster of ${members.join(", ")}`,
@@ -40,7 +40,7 @@ export function refuseOtherMembers(node: Pick<Node, "inspect">, { id, servers, d
 }
 
 /** Warns that without a key, any host that can reach the replicate port can read and change all data. */
-export function warnOfOpenDoor(replicate: HostPort, logger: Logger): void {
+export function warnOfOpenPeerPort(replicate: HostPort, logger: Logger): void {
   if (isLoopback(replicate.host)) return;
   const reason = "without --cluster-key-file anyone who can reach the replicate port can read and change all data";
   logger.log("warn", "no cluster key", { replicate: formatHostPort(replicate), reason });

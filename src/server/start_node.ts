@@ -4,7 +4,7 @@ import { Disposals } from "../lib/disposals.ts";
 import { progressLog } from "../lib/progress_log.ts";
 import type { Logger } from "../lib/logger.ts";
 import { sleep } from "../lib/sleep.ts";
-import { listenAt, reachedHere } from "../api/listen_address.ts";
+import { listenAt, localAddressOf } from "../api/listen_address.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
 import { formatHostPort, type HostPort } from "../api/server_list.ts";
 import type { Node } from "../store/groups/mod.ts";
@@ -13,15 +13,15 @@ import { openDataDirectory, GroupCommitStorage } from "../storage/mod.ts";
 import { isLoopback, readClusterKey, type Transport } from "../transport/mod.ts";
 import { selfOf, addressesOf } from "./addresses.ts";
 import { openClientPorts } from "./client_ports.ts";
-import { askStoreNode, PeerDiscovery } from "./peer_discovery.ts";
+import { queryStoreNode, PeerDiscovery } from "./peer_discovery.ts";
 import { checkClusters } from "./cluster_check.ts";
-import type { Breakable } from "./fault_injection.ts";
+import type { FaultInjection } from "./fault_injection.ts";
 import { newNode, newTransport, clusterIdOf } from "./new_node.ts";
 import { reportUnreachablePeers, waitForName } from "./reachability.ts";
 import { admitsFormerPeer } from "./removed_peers.ts";
-import type { Membership, SecureNode } from "./secure_node.ts";
-import type { NodeSettings, Surroundings } from "./settings.ts";
-import { refuseNowhere, refuseOtherMembers, warnOfOpenDoor } from "./start_checks.ts";
+import type { TlsClusterState, NodeSecurity } from "./secure_node.ts";
+import type { NodeSettings, NodeEnvironment } from "./settings.ts";
+import { requireClusterSettings, rejectMembershipMismatch, warnOfOpenPeerPort } from "./start_checks.ts";
 import { GuardedTransport } from "./health/mod.ts";
 import { monitorHealth } from "./monitor_health.ts";
 
@@ -34,10 +34,10 @@ export const drainMs = 3000;
  * Starts a node. Disposing of the result responds to waiting requests, and releases the ports and the data directory.
  * If the start fails, throws a `ProaError` and leaves nothing running.
  */
-export async function startNode(settings: NodeSettings, around: Surroundings): Promise<Disposals> {
+export async function startNode(settings: NodeSettings, environment: NodeEnvironment): Promise<Disposals> {
   const { data, id } = settings;
-  const { runtime, logger } = around;
-  refuseNowhere(settings);
+  const { runtime, logger } = environment;
+  requireClusterSettings(settings);
   await using running = new Disposals();
 
   const expected = { clusterId: clusterIdOf(settings), cluster: settings.cluster, nodeId: id };
@@ -52,41 +52,41 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   const { listen: { replicate = null, service: listenService = null } = {} } = settings;
   const listen = (): HostPort => listenAt(selfOf(node, settings).replicate, replicate);
   let peers = (): readonly Server[] => []; // known once the log is loaded
-  const policy = around.certificatePolicy?.(() => node);
-  const secure = await secureBy(settings, logger, { hasPeers: () => peers().length > 0, policy });
+  const policy = environment.certificatePolicy?.(() => node);
+  const secure = await loadTls(settings, logger, { hasPeers: () => peers().length > 0, policy });
   const peerOptions = {
     ...{ clusterId: identity.clusterId, listen, key, tls: secure?.peers ?? null },
     admitsFormerPeer: (message: Message): boolean =>
       admitsFormerPeer(message, (group) => (node.hosts(group) ? node.inspect(group) : null)),
   };
-  const transport = newTransport(settings, peerOptions, around);
-  const breakable = await breakableBy(settings, transport, around);
-  const carrier = new GuardedTransport(breakable?.transport ?? transport);
+  const transport = newTransport(settings, peerOptions, environment);
+  const faultInjection = await setUpFaultInjection(settings, transport, environment);
+  const guardedTransport = new GuardedTransport(faultInjection?.transport ?? transport);
   running.defer(() => {
-    carrier.close();
+    guardedTransport.close();
   });
   // On TCP, certificates also authenticate peers.
   const isOpen = key === null && (secure === null || settings.transport.kind === "udp");
-  const acceptsStrangers = (): boolean => isOpen && !isLoopback(listen().host);
+  const acceptsUnauthenticatedPeers = (): boolean => isOpen && !isLoopback(listen().host);
   const node: Node = newNode(
     settings,
-    { identity, key, acceptsStrangers },
-    { storage, snapshots, transport: carrier, logger },
+    { identity, key, acceptsUnauthenticatedPeers },
+    { storage, snapshots, transport: guardedTransport, logger },
   );
   running.defer(() => {
     node.stop();
   });
-  running.defer(monitorHealth(node, settings, { storage, transport: carrier, logger }));
-  refuseOtherMembers(node, settings);
+  running.defer(monitorHealth(node, settings, { storage, transport: guardedTransport, logger }));
+  rejectMembershipMismatch(node, settings);
   if (logger.wantsDebug === true) logEvents(node, logger);
-  breakable?.listen((links) => {
-    node.tell({ kind: "faults-set", facts: { links } });
+  faultInjection?.listen((links) => {
+    node.emit({ kind: "faults-set", facts: { links } });
   });
   const self = selfOf(node, settings);
   peers = () => node.servers.filter((server) => server.id !== id);
   if (peers().length > 0) secure?.tls.credentials.verify();
-  await around.beforeListening?.(node);
-  if (isOpen) warnOfOpenDoor(listen(), logger);
+  await environment.beforeListening?.(node);
+  if (isOpen) warnOfOpenPeerPort(listen(), logger);
   const discovery = new PeerDiscovery({
     clusterId: identity.clusterId,
     state: () => node.inspect(0),
@@ -101,11 +101,11 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
   for (const { host } of [listen(), serviceHere]) await waitForName(host, logger);
   await transport.listen();
   running.defer(reportUnreachablePeers(peers, transport, logger));
-  const parts = { node, secure, breakable, self, replicateHere: listen(), serviceHere, running };
-  const service = await openClientPorts(settings, parts, around);
-  breakable?.orders.reload(); // apply faults that were set before the port was open
-  publish(settings, { self: addressesOf(self), listen: listen(), serviceHere }, logger);
-  discovery.start(askStoreNode(service.context.router.http, key?.fingerprint ?? null));
+  const parts = { node, secure, faultInjection, self, replicateHere: listen(), localService: serviceHere, running };
+  const service = await openClientPorts(settings, parts, environment);
+  faultInjection?.control.reload(); // apply faults that were set before the port was open
+  publish(settings, { self: addressesOf(self), listen: listen(), localService: serviceHere }, logger);
+  discovery.start(queryStoreNode(service.context.router.http, key?.fingerprint ?? null));
   running.defer(() => {
     discovery.stop();
   });
@@ -116,7 +116,7 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
       clusterId,
       cluster,
       servers: () => node.servers,
-      links: breakable?.links ?? null,
+      links: faultInjection?.links ?? null,
       security: secure?.service.security,
       headers: () => service.headersForPeers(),
       logger,
@@ -126,34 +126,34 @@ export async function startNode(settings: NodeSettings, around: Surroundings): P
     removeNodeFile(data);
   });
   running.defer(async () => {
-    node.tell({ kind: "stopping", facts: {} });
-    await Promise.race([Promise.all([service.drain(), handOver(node)]), sleep(drainMs)]);
+    node.emit({ kind: "stopping", facts: {} });
+    await Promise.race([Promise.all([service.drain(), transferLeaderships(node)]), sleep(drainMs)]);
   });
   const reload = (): void => {
     secure?.tls.credentials.reload();
     service.context.access.audit?.reopen();
   };
-  around.onServing?.(node, { context: service.context, running, reload });
+  environment.onServing?.(node, { context: service.context, running, reload });
   return running.move();
 }
 
 /** Sets up fault injection if the node was started with `--allow-faults`; otherwise returns null. */
-async function breakableBy(
+async function setUpFaultInjection(
   { id, allowFaults: directory = null, transport: { kind } }: NodeSettings,
   transport: Transport,
-  { logger, runtime: { self } }: Surroundings,
-): Promise<Breakable | null> {
+  { logger, runtime: { self } }: NodeEnvironment,
+): Promise<FaultInjection | null> {
   if (directory === null) return null;
-  const { makeBreakable } = await import("./fault_injection.ts");
-  return makeBreakable(transport, { self: id, directory, kind, logger, program: self });
+  const { withFaultInjection } = await import("./fault_injection.ts");
+  return withFaultInjection(transport, { self: id, directory, kind, logger, program: self });
 }
 
 /** Loads the TLS code and the node's certificates; null for a node without TLS. */
-async function secureBy(
+async function loadTls(
   { tls = null }: NodeSettings,
   logger: Logger,
-  membership: Membership,
-): Promise<SecureNode | null> {
+  membership: TlsClusterState,
+): Promise<NodeSecurity | null> {
   return tls === null ? null : (await import("./secure_node.ts")).secureNode(tls, logger, membership);
 }
 
@@ -167,32 +167,32 @@ function logEvents({ events }: Node, logger: Logger): void {
 }
 
 /** On a graceful stop, transfers leadership of every group that the node leads, which avoids an election timeout. */
-async function handOver(node: Node): Promise<void> {
+async function transferLeaderships(node: Node): Promise<void> {
   const groups = node.ledGroups.filter((group) => node.status(group).peers.some((peer) => peer.active));
-  const ends = groups.map(async (group) => {
+  const transfers = groups.map(async (group) => {
     const { promise, resolve } = Promise.withResolvers<undefined>();
     node.transferLeader(group, null, () => resolve(undefined));
     await promise; // the outcome is ignored: after a failure, an election chooses the leader
   });
-  await Promise.all(ends);
+  await Promise.all(transfers);
 }
 
 /** Announces that the node serves, in the node file for other commands and in the log. */
 function publish(
   { data, tls = null }: NodeSettings,
-  { self, listen, serviceHere }: { readonly self: Server; readonly listen: HostPort; readonly serviceHere: HostPort },
+  { self, listen, localService }: { readonly self: Server; readonly listen: HostPort; readonly localService: HostPort },
   logger: Logger,
 ): void {
   const { id, replicate, service } = self;
   const scheme = tls === null ? "http" : "https";
-  const here = formatHostPort(reachedHere(serviceHere));
+  const localAddress = formatHostPort(localAddressOf(localService));
   const startedAt = new Date().toISOString();
   writeNodeFile(data, {
     ...{ pid: process.pid, id, service, replicate, startedAt },
-    ...(here === service ? {} : { serviceHere: here }),
+    ...(localAddress === service ? {} : { localService: localAddress }),
   });
   logger.log("info", `node ${String(id)} serving ${scheme}://${service} (replicate ${replicate}, data ${data})`);
-  const places = { replicate: formatHostPort(listen), service: formatHostPort(serviceHere) };
-  if (places.replicate === replicate && places.service === service) return;
-  logger.log("info", `node ${String(id)} listens at other addresses`, places);
+  const boundAddresses = { replicate: formatHostPort(listen), service: formatHostPort(localService) };
+  if (boundAddresses.replicate === replicate && boundAddresses.service === service) return;
+  logger.log("info", `node ${String(id)} listens at other addresses`, boundAddresses);
 }

@@ -2,11 +2,11 @@
 import { dirname } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { parseJson } from "../lib/json.ts";
-import { createDirectory, explainingFileErrors, readTextFile, replaceFileDurably } from "../storage/mod.ts";
+import { createDirectory, wrapFileErrors, readTextFile, replaceFileDurably } from "../storage/mod.ts";
 
 /** Null if the file does not exist. */
 export function readStateFile(path: string): string | null {
-  return explainingFileErrors(`read ${path}`, () => readTextFile(path));
+  return wrapFileErrors(`read ${path}`, () => readTextFile(path));
 }
 
 /** Null if the file does not exist. Throws DATA_CORRUPT if `schema` rejects its content. */
@@ -25,7 +25,7 @@ export function readStateJson<T>(
 
 /** Replaces the file atomically and durably, with mode 0600. An unchanged file is not written: the disk may be full. */
 export function writeStateFile(path: string, text: string): void {
-  explainingFileErrors(`write ${path}`, () => {
+  wrapFileErrors(`write ${path}`, () => {
     if (readTextFile(path) === text) return;
     createDirectory(dirname(path));
     replaceFileDurably(dirname(path), path, text);

@@ -4,12 +4,12 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
 import type { Consistency } from "../store/groups/mod.ts";
 import type { Index } from "../raft/mod.ts";
-import { defaultSpace, readRangeAnswer, type RequestId } from "../wire/mod.ts";
+import { defaultSpace, readRangeResponse, type RequestId } from "../wire/mod.ts";
 import { ownCaller } from "./access/access.ts";
-import { auditRefusal } from "./access/audit.ts";
+import { auditDenial } from "./access/audit.ts";
 import type { Caller } from "./access/caller.ts";
 import { emptyQuery } from "./access/freshness.ts";
-import type { Need } from "./access/need.ts";
+import type { AccessRequirement } from "./access/requirement.ts";
 import type { ServiceContext } from "./context.ts";
 import { waitError } from "./errors.ts";
 import { groupZero } from "./group.ts";
@@ -47,7 +47,7 @@ export function remainingMs({ context, deadline }: Call): number {
 }
 
 /** The same call addressed to the space `default`, which stores users, members, spaces and the feature level. */
-export function inCluster(call: Call): Call {
+export function inDefaultSpace(call: Call): Call {
   if (call.context.group === groupZero) return call;
   const context = call.context.spaces.contextOf({ name: defaultSpace, id: groupZero });
   return { ...call, context, forwardedTo: undefined }; // the leader of a space need not lead `default`
@@ -78,7 +78,7 @@ export function query<T>(
 /** The revision of the store after every write acknowledged so far, or with `stale` on this node. */
 export function newestRevision(call: Call, consistency: Consistency = "linearizable"): Promise<number> {
   const batch = { kind: "read", consistency, count: 1, body: emptyQuery } as const;
-  return submit(call, batch, (response) => readRangeAnswer(response).revision);
+  return submit(call, batch, (response) => readRangeResponse(response).revision);
 }
 
 /**
@@ -86,8 +86,8 @@ export function newestRevision(call: Call, consistency: Consistency = "lineariza
  * the policy that came with those changes. Call it before reading users, members, spaces or records from this node.
  */
 export async function catchUp(call: Call): Promise<void> {
-  await awaitApplied(inCluster(call));
-  await authorizeAgain(call);
+  await awaitApplied(inDefaultSpace(call));
+  await reauthorize(call);
 }
 
 /** Waits until this node has applied every acknowledged change of the space. Reads nothing and authorizes nothing. */
@@ -107,22 +107,22 @@ export async function confirmPolicy(call: Call): Promise<void> {
   const isReady = (): boolean => isAuthority() || freshness.isConfirmedSince(now) || freshness.isCutOff;
   const outcome = await freshness.wait(isReady, now + nodeTimeoutMs(timeoutMs));
   if (outcome !== "ready") throw waitError("other", outcome, { node, group: groupZero }, timeoutMs);
-  await authorizeAgain(call);
+  await reauthorize(call);
 }
 
 /** Repeats the authorization of a call that has waited, because the policy may have changed meanwhile. */
-export async function authorizeAgain(call: Call): Promise<void> {
+export async function reauthorize(call: Call): Promise<void> {
   if (call.check !== undefined) await ensureAllowed(call, call.check);
 }
 
 /** The same call with the requirement `need`, which it checks again after each wait. */
-export function requiring<C extends Call>(call: C, need: Need): C {
-  return { ...call, check: (caller: Caller) => call.context.access.problemWithNeed(caller, need) };
+export function withRequirement<C extends Call>(call: C, need: AccessRequirement): C {
+  return { ...call, check: (caller: Caller) => call.context.access.authorizeNeed(caller, need) };
 }
 
 /** Rejects with UNAUTHORIZED or FORBIDDEN, and audits the denial, unless the caller has what `need` asks for. */
-export function authorize(call: Omit<Call, "deadline">, need: Need): Promise<void> {
-  return ensureAllowed(call, (caller) => call.context.access.problemWithNeed(caller, need));
+export function authorize(call: Omit<Call, "deadline">, need: AccessRequirement): Promise<void> {
+  return ensureAllowed(call, (caller) => call.context.access.authorizeNeed(caller, need));
 }
 
 /** Rejects with the denial that `check` returns under the latest access policy, and audits it. */
@@ -137,14 +137,14 @@ export function ensureAllowed(call: Omit<Call, "deadline">, check: Check): Promi
 
 /** Audits `error` if it is a denial, and returns it. */
 export function deny({ context, caller, label }: Omit<Call, "deadline">, error: ProaError): ProaError {
-  auditRefusal(context.access.audit, caller, label ?? "other", error);
+  auditDenial(context.access.audit, caller, label ?? "other", error);
   return error;
 }
 
 /** The check that a stream runs before each chunk. It returns the denial once the caller no longer has `need`. */
-export function streamGuard(call: Call, need: Need): () => ProaError | null {
+export function streamGuard(call: Call, need: AccessRequirement): () => ProaError | null {
   return () => {
-    const denial = call.context.access.problemWithNeed(call.caller, need);
+    const denial = call.context.access.authorizeNeed(call.caller, need);
     return denial === null ? null : deny(call, denial);
   };
 }

@@ -3,7 +3,7 @@ import type { Clock, NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import type { Machine } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";
-import type { ShownCertificate } from "./access/tls.ts";
+import type { ActiveCertificate } from "./access/tls.ts";
 import type { EventStreams } from "./cluster/event_streams.ts";
 import type { NodeSurveys } from "./cluster/node_survey.ts";
 import type { SnapshotStreams } from "./cluster/snapshot_streams.ts";
@@ -13,7 +13,7 @@ import type { Pipeline } from "./pipeline.ts";
 import type { BodyReceiver } from "./request_bodies.ts";
 import type { Router } from "./routing/router.ts";
 import type { ServedSpaces } from "./spaces/served_spaces.ts";
-import type { StartFacts } from "./start_facts.ts";
+import type { StartupInfo } from "./startup_info.ts";
 import type { Watches } from "./watch/watches.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
@@ -35,9 +35,9 @@ export interface ServiceContext {
   /** Null if process and disk statistics are unavailable. */
   readonly machine: Machine | null;
   /** Null if the start parameters are unknown. */
-  readonly start: StartFacts | null;
+  readonly start: StartupInfo | null;
   /** The certificates in use; empty without TLS. */
-  readonly certificates: () => readonly ShownCertificate[];
+  readonly certificates: () => readonly ActiveCertificate[];
   readonly clock: Clock;
   readonly limits: ServiceLimits;
 }

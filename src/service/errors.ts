@@ -1,6 +1,6 @@
 /** Turns the outcomes of a node into the errors that clients receive. */
 import { ProaError } from "../lib/errors.ts";
-import type { NodeService, Refusal, RefusalReason, TransferOutcome } from "../store/groups/mod.ts";
+import type { NodeService, Rejection, RejectionReason, TransferOutcome } from "../store/groups/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
 import type { WaitOutcome } from "./access/freshness.ts";
 import { OutOfServiceError } from "./alarms.ts";
@@ -11,7 +11,7 @@ export type NodeAddresses = Pick<NodeService, "id" | "servers">;
 
 export type RequestKind = "write" | "read" | "transfer" | "members" | "other";
 
-const verbs: Record<RequestKind, string> = {
+const actions: Record<RequestKind, string> = {
   write: "write",
   read: "read",
   transfer: "transfer leadership",
@@ -19,15 +19,15 @@ const verbs: Record<RequestKind, string> = {
   other: "serve the request",
 };
 
-const tryAgain = "nothing was changed: try again";
+const retryHint = "nothing was changed: try again";
 
 /** The error for a request that `node` rejected, and that is not retried. */
-export function refusalError(
+export function rejectionError(
   kind: RequestKind,
-  { reason, leader }: Pick<Refusal, "reason" | "leader">,
+  { reason, leader }: Pick<Rejection, "reason" | "leader">,
   node: NodeAddresses,
 ): ProaError {
-  const action = `Cannot ${verbs[kind]}`;
+  const action = `Cannot ${actions[kind]}`;
   switch (reason) {
     case "notLeader": {
       const hint = leader === null ? "try another node" : `send the request to the leader, node ${leader}`;
@@ -36,20 +36,20 @@ export function refusalError(
     case "noLeader":
       return new ProaError("NO_LEADER", `${action}: no leader is known`, { hint: "proa cluster status" });
     case "transferring":
-      return new ProaError("TRANSFERRING", `${action}: leadership is being transferred`, { hint: tryAgain });
+      return new ProaError("TRANSFERRING", `${action}: leadership is being transferred`, { hint: retryHint });
     case "overloaded":
       return new ProaError("OVERLOADED", `${action}: too many requests are queued`, {
-        hint: `${tryAgain} with fewer requests at once`,
+        hint: `${retryHint} with fewer requests at once`,
       });
     case "stopping":
       return new ProaError("STOPPING", `${action}: this node is stopping`, { hint: "try another node" });
     case "removed":
-      return new ProaError("REMOVED", `${action}: ${hasLeft}`, { hint: `ask ${otherEndpoints(node).join(",")}` });
+      return new ProaError("REMOVED", `${action}: ${removedReason}`, { hint: `ask ${otherEndpoints(node).join(",")}` });
   }
 }
 
 /** The error reason of a removed node. */
-export const hasLeft = "this node has left the cluster permanently";
+export const removedReason = "this node has left the cluster permanently";
 
 /** The service ports of the other nodes. A removed node returns its last known list. */
 export function otherEndpoints(node: NodeAddresses): readonly string[] {
@@ -58,20 +58,22 @@ export function otherEndpoints(node: NodeAddresses): readonly string[] {
 
 /** Why a held request could not be routed. */
 export type HeldReason =
-  | { readonly kind: "refused"; readonly reason: RefusalReason }
-  /** `why` the connection to the leader failed. */
-  | { readonly kind: "unreachable"; readonly leader: NodeId; readonly why: string };
+  | { readonly kind: "refused"; readonly reason: RejectionReason }
+  /** `detail` the connection to the leader failed. */
+  | { readonly kind: "unreachable"; readonly leader: NodeId; readonly detail: string };
 
 /** The error for a request that timed out while it waited for a leader. */
 export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number): ProaError {
-  const action = `Cannot ${verbs[kind]}`;
+  const action = `Cannot ${actions[kind]}`;
   const hint = "proa cluster status";
   if (held.kind === "unreachable") {
-    const reason = `the leader, node ${held.leader}, could not be reached within ${timeoutMs} ms (${held.why})`;
+    const reason = `the leader, node ${held.leader}, could not be reached within ${timeoutMs} ms (${held.detail})`;
     return new ProaError("NO_LEADER", `${action}: ${reason}`, { hint });
   }
   if (held.reason === "overloaded") {
-    return new ProaError("OVERLOADED", `${action}: the cluster was overloaded for ${timeoutMs} ms`, { hint: tryAgain });
+    return new ProaError("OVERLOADED", `${action}: the cluster was overloaded for ${timeoutMs} ms`, {
+      hint: retryHint,
+    });
   }
   if (held.reason === "transferring") {
     return new ProaError("TRANSFERRING", `${action}: leadership was being transferred for ${timeoutMs} ms`, { hint });
@@ -80,19 +82,19 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
 }
 
 /** The error for a request that this node held for `timeoutMs` and cannot serve, because it has not caught up. */
-export function behindError(kind: RequestKind, { node, group }: ServedGroup, timeoutMs: number): ProaError {
+export function notCaughtUpError(kind: RequestKind, { node, group }: ServedGroup, timeoutMs: number): ProaError {
   if (node.health.outOfService !== null) return new OutOfServiceError(node.health.outOfService);
-  if (node.view(groupZero).removed) return refusalError(kind, { reason: "removed", leader: null }, node);
+  if (node.view(groupZero).removed) return rejectionError(kind, { reason: "removed", leader: null }, node);
   const isSpaceBehind =
     node.catchUpOf(groupZero) === "current" && node.hosts(group) && node.catchUpOf(group) !== "current";
   const lagging = isSpaceBehind ? group : groupZero;
   const { leader, applied_index: applied, commit_index: committed } = node.status(lagging);
   if (leader === null && applied >= committed && (isSpaceBehind || group === groupZero)) {
     const noLeader = { kind: "refused", reason: "noLeader" } as const;
-    return timeoutMs === 0 ? refusalError(kind, { ...noLeader, leader }, node) : heldError(kind, noLeader, timeoutMs);
+    return timeoutMs === 0 ? rejectionError(kind, { ...noLeader, leader }, node) : heldError(kind, noLeader, timeoutMs);
   }
   const reason = `node ${node.id} is still catching up with the cluster, and has applied ${applied} log entries`;
-  return new ProaError("NO_LEADER", `Cannot ${verbs[kind]}: ${reason}`, {
+  return new ProaError("NO_LEADER", `Cannot ${actions[kind]}: ${reason}`, {
     hint:
       leader === null && applied >= committed
         ? "try another node; if the majority is lost, stop this one and run: proa snapshot save FILE --data DIR"
@@ -103,16 +105,16 @@ export function behindError(kind: RequestKind, { node, group }: ServedGroup, tim
 /** The error for a request whose wait for this node to catch up has ended without success. */
 export function waitError(kind: RequestKind, outcome: WaitOutcome, at: ServedGroup, timeoutMs: number): ProaError {
   return outcome === "overloaded" || outcome === "stopping"
-    ? refusalError(kind, { reason: outcome, leader: null }, at.node)
-    : behindError(kind, at, timeoutMs);
+    ? rejectionError(kind, { reason: outcome, leader: null }, at.node)
+    : notCaughtUpError(kind, at, timeoutMs);
 }
 
 /** Why the outcome of a write is unknown. */
 export type UnknownReason =
   | { readonly kind: "leadershipLost" | "stopping" }
   | { readonly kind: "timeout"; readonly timeoutMs: number }
-  /** `why` is the reason that the connection to the leader returned no response. */
-  | { readonly kind: "connection"; readonly leader: NodeId; readonly why: string };
+  /** `detail` is the reason that the connection to the leader returned no response. */
+  | { readonly kind: "connection"; readonly leader: NodeId; readonly detail: string };
 
 /** The error for a write that was proposed, and that may or may not take effect. */
 export function unknownError(reason: UnknownReason): ProaError {
@@ -130,7 +132,7 @@ function unknownText(reason: UnknownReason): string {
     case "timeout":
       return `no majority confirmed it within ${reason.timeoutMs} ms`;
     case "connection":
-      return `the leader, node ${reason.leader}, did not respond to the forwarded request (${reason.why})`;
+      return `the leader, node ${reason.leader}, did not respond to the forwarded request (${reason.detail})`;
   }
 }
 
@@ -181,19 +183,19 @@ export function transferError(
   const target = to === null ? "the most caught-up node" : `node ${to}`;
   switch (outcome.kind) {
     case "notApplied":
-      return refusalError("transfer", outcome, node);
+      return rejectionError("transfer", outcome, node);
     case "refused": {
-      const why = {
+      const detail = {
         alreadyLeader: `${target} already leads`,
         unknownNode: unknownTarget(to, node),
         learner: `${target} does not vote`,
         transferring: "a transfer is already in progress",
       }[outcome.reason];
-      const passing = outcome.reason === "transferring";
-      return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${why}`, {
+      const isTransient = outcome.reason === "transferring";
+      return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${detail}`, {
         hint: "proa cluster status",
-        passing,
-        final: !passing,
+        passing: isTransient,
+        final: !isTransient,
       });
     }
     case "timedOut": {

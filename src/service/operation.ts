@@ -4,15 +4,15 @@ import { parseJson } from "../lib/json.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { auditChange } from "./access/audit.ts";
 import type { AuditEvent } from "./access/audit_events.ts";
-import type { Need } from "./access/need.ts";
+import type { AccessRequirement } from "./access/requirement.ts";
 import { type Call, type Check, confirmPolicy, deny, ensureAllowed } from "./call.ts";
-import { refusalError } from "./errors.ts";
+import { rejectionError } from "./errors.ts";
 
 export interface OperationDefinition<Input, Output> {
   /** Completes "Cannot …" in error messages. */
   readonly action: string;
   /** What the caller needs. Permissions on keys are checked when `run` submits commands or queries. */
-  readonly need: Need | ((input: Input, call: Call) => Need);
+  readonly need: AccessRequirement | ((input: Input, call: Call) => AccessRequirement);
   /** The audit event of an operation that changes something; null if this input changes nothing. */
   readonly audit?: (input: Input) => AuditEvent | null;
   /**
@@ -34,8 +34,8 @@ export function operation<Input = void, Output = void>(
     const { access } = unchecked.context;
     const check: Check =
       typeof need === "string"
-        ? (caller) => access.problemWithNeed(caller, need)
-        : (caller) => access.problemWithNeed(caller, "user") ?? access.problemWithNeed(caller, need(input, unchecked));
+        ? (caller) => access.authorizeNeed(caller, need)
+        : (caller) => access.authorizeNeed(caller, "user") ?? access.authorizeNeed(caller, need(input, unchecked));
     const call = { ...unchecked, check };
     await ensureAllowed(call, check);
     const event = audit?.(input) ?? null;
@@ -48,7 +48,7 @@ export function operation<Input = void, Output = void>(
 export function requireLeader({ context: { node, group } }: Call): void {
   const { role, leader } = node.view(group);
   if (role !== "leader")
-    throw refusalError("write", { reason: leader === null ? "noLeader" : "notLeader", leader }, node);
+    throw rejectionError("write", { reason: leader === null ? "noLeader" : "notLeader", leader }, node);
 }
 
 async function route<Input, Output>(

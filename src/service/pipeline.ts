@@ -2,7 +2,7 @@
  * The steps that every read and write passes, whatever its protocol: identify, validate, authorize, route and audit.
  * The leader checks the quota when it proposes. A permitted request reaches the router synchronously and in order.
  */
-import { touchesLeases } from "../auth/permits.ts";
+import { touchesLeases } from "../auth/permission_checks.ts";
 import { Rights } from "../auth/rights.ts";
 import type { Rules } from "../auth/rules.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -10,8 +10,8 @@ import { reportInternalError } from "../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import {
   hasRequestId,
-  levelKnown,
-  levelOf,
+  supportedLevel,
+  featureLevels,
   CommandCursor,
   decodeOnce,
   leaseError,
@@ -19,12 +19,12 @@ import {
   writeResult,
 } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
-import { auditRefusal, auditRequest } from "./access/audit.ts";
-import { type Caller, stranger } from "./access/caller.ts";
+import { auditDenial, auditRequest } from "./access/audit.ts";
+import { type Caller, anonymousCaller } from "./access/caller.ts";
 import { reusedError } from "./errors.ts";
 import { groupZero, spaceOf } from "./group.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "./limits.ts";
-import { inTime } from "./metrics/in_time.ts";
+import { withTimeoutOrNull } from "./metrics/timeout.ts";
 import { failed, type OnOutcome, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import { bindRequestIds, type BoundRequest, checkReceipts } from "./request_ids.ts";
 import type { Router } from "./routing/router.ts";
@@ -88,8 +88,8 @@ export class Pipeline {
   }
 
   /** Why `request` is invalid at every feature level, or is not permitted under the applied policy; otherwise null. */
-  problemOf(request: ServiceRequest): ProaError | null {
-    const invalid = this.validator.check(request, levelKnown);
+  precheck(request: ServiceRequest): ProaError | null {
+    const invalid = this.validator.check(request, supportedLevel);
     return invalid === null ? this.denialOf(request) : new ProaError(invalid.code, invalid.message);
   }
 
@@ -117,10 +117,10 @@ export class Pipeline {
     const bound = this.bind(request);
     const routed = bound === null ? request : { ...request, body: bound.commands, inFrame: true };
     router.route(routed, rules, deadline, (outcome) => {
-      if (outcome.kind === "policyChanged") return this.authorizeAndRoute(again(attempt));
+      if (outcome.kind === "policyChanged") return this.authorizeAndRoute(copyForRetry(attempt));
       // The leader may have applied a policy that this node has not seen yet.
       if (outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED")
-        return this.refreshOrDeny(again(attempt), outcome.error);
+        return this.refreshOrDeny(copyForRetry(attempt), outcome.error);
       if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
       const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
       if (body === null) this.fail(attempt, reusedError());
@@ -130,7 +130,7 @@ export class Pipeline {
 
   /** Only the first node of a request binds its ids. With authentication on, only a node can claim a later hop. */
   private bind(request: ServiceRequest): BoundRequest | null {
-    const { kind, hops, body, caller = stranger } = request;
+    const { kind, hops, body, caller = anonymousCaller } = request;
     if (kind !== "write" || !hasRequestId(body)) return null;
     const { node, access } = this.options;
     const { enabled } = access.rules;
@@ -144,14 +144,14 @@ export class Pipeline {
    */
   private waitsForOwnerLevel(attempt: Attempt): boolean {
     const { node, clock, raiseLevel } = this.options;
-    const { kind, body, caller = stranger } = attempt.request;
+    const { kind, body, caller = anonymousCaller } = attempt.request;
     if (kind !== "write" || caller.isForwarded || !hasRequestId(body)) return false;
     const now = clock.now();
-    if (now >= this.ownerLevelTriedAt + ownerLevelRetryMs && node.view(groupZero).level < levelOf.origins) {
+    if (now >= this.ownerLevelTriedAt + ownerLevelRetryMs && node.view(groupZero).level < featureLevels.origins) {
       if (this.ownerLevelTriedAt === -Infinity) this.awaitingOwnerLevel = [];
       this.ownerLevelTriedAt = now;
       const deadline = now + Math.min(ownerLevelTimeoutMs, (attempt.deadline - now) / 2);
-      raiseLevel(this.callOf(attempt.request, deadline), levelOf.origins)
+      raiseLevel(this.callOf(attempt.request, deadline), featureLevels.origins)
         .finally(() => {
           const waiting = this.awaitingOwnerLevel ?? [];
           this.awaitingOwnerLevel = null;
@@ -166,29 +166,34 @@ export class Pipeline {
   }
 
   private callOf(request: ServiceRequest, deadline: number): LevelCall {
-    return { caller: request.caller ?? stranger, label: request.label, deadline, check: () => this.denialOf(request) };
+    return {
+      caller: request.caller ?? anonymousCaller,
+      label: request.label,
+      deadline,
+      check: () => this.denialOf(request),
+    };
   }
 
   private rightsOf(request: ServiceRequest): Rights {
-    const rights = this.options.access.rightsOf(request.caller ?? stranger, this.spaceOf(request));
+    const rights = this.options.access.rightsOf(request.caller ?? anonymousCaller, this.spaceOf(request));
     return rights instanceof Rights ? rights : Rights.none;
   }
 
   private denialOf(request: ServiceRequest): ProaError | null {
     const { access } = this.options;
-    const { caller = stranger } = request;
-    if (!access.rules.enabled) return access.problemWithoutUsers(caller);
-    return access.problemWith(caller, request.kind, request.body, this.spaceOf(request));
+    const { caller = anonymousCaller } = request;
+    if (!access.rules.enabled) return access.authorizeWithoutUsers(caller);
+    return access.authorize(caller, request.kind, request.body, this.spaceOf(request));
   }
 
   /** This node may lag, so it catches up before it denies. A stale read waits only if its credentials are in doubt. */
   private refreshOrDeny(attempt: Attempt, denial: ProaError): void {
     const { access, clock } = this.options;
-    const { caller = stranger, consistency } = attempt.request;
+    const { caller = anonymousCaller, consistency } = attempt.request;
     if (attempt.isRefreshed || (consistency === "stale" && denial.code === "FORBIDDEN"))
       return this.fail(attempt, denial);
     attempt.isRefreshed = true;
-    inTime(access.renew(caller), clock, attempt.deadline - clock.now())
+    withTimeoutOrNull(access.renew(caller), clock, attempt.deadline - clock.now())
       .then((renewed) => {
         if (renewed === null) this.fail(attempt, denial);
         else this.authorizeAndRoute(attempt);
@@ -203,7 +208,7 @@ export class Pipeline {
     const invalid = this.validator.check(request, level);
     if (invalid !== null) return attempt.done(failed(new ProaError(invalid.code, invalid.message)));
     access.decide(
-      request.caller ?? stranger,
+      request.caller ?? anonymousCaller,
       () => this.denialOf(request),
       (denial) => {
         if (denial !== null) return this.fail(attempt, denial);
@@ -224,16 +229,16 @@ export class Pipeline {
   /** A read is authorized again if the policy changed meanwhile. The keys of a lease are known only from the result. */
   private filter(request: ServiceRequest, rules: Rules, outcome: ServiceOutcome & { kind: "done" }): ServiceOutcome {
     const { access } = this.options;
-    const { caller = stranger, body, kind, label = kind } = request;
+    const { caller = anonymousCaller, body, kind, label = kind } = request;
     if (kind === "write") {
       const rights = this.rightsOf(request);
       if (rights.isRoot || !touchesLeases(body)) return outcome;
-      const onDenial = (error: ProaError | null): void => auditRefusal(access.audit, caller, label, error);
+      const onDenial = (error: ProaError | null): void => auditDenial(access.audit, caller, label, error);
       return { ...outcome, body: redactLeaseDenials(body, outcome.body, rights, onDenial) };
     }
     const denial =
       (access.rules === rules ? null : this.denialOf(request)) ??
-      access.problemWithAnswer(caller, { queries: body, answers: outcome.body, space: this.spaceOf(request) });
+      access.authorizeResponse(caller, { queries: body, responses: outcome.body, space: this.spaceOf(request) });
     return denial === null ? outcome : failed(denial);
   }
 
@@ -247,7 +252,7 @@ export class Pipeline {
 }
 
 /** A log entry may own the bytes of the first attempt, so the next attempt must be copied. */
-function again(attempt: Attempt): Attempt {
+function copyForRetry(attempt: Attempt): Attempt {
   return { ...attempt, request: { ...attempt.request, inFrame: false } };
 }
 

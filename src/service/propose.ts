@@ -4,13 +4,13 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
 import type { Clock, NodeService, WriteOutcome, WriteCheck } from "../store/groups/mod.ts";
 import {
-  areOfSingleKeys,
+  areSingleKeyCommands,
   checkEntrySize,
   CommandCursor,
   decodeOnce,
   decodeRules,
   payloadHeaderBytesMax,
-  payloadProblem,
+  unsupportedPayloadReason,
   type Right,
   type RulesChange,
   writePayloadHeader,
@@ -64,7 +64,7 @@ export class Proposer {
       throw error;
     }
     const commands = guarded?.commands ?? body;
-    const revokes = group === groupZero && !areOfSingleKeys(body) && mayRevoke(body, rules);
+    const revokes = group === groupZero && !areSingleKeyCommands(body) && mayRevoke(body, rules);
     const end = guarded?.begin();
     node.write(
       group,
@@ -108,8 +108,8 @@ function checkAsFollower(commands: Uint8Array): void {
   const payload = new ByteWriter(commands.length + payloadHeaderBytesMax);
   writePayloadHeader(payload, 0);
   payload.bytes(commands);
-  const problem = payloadProblem(payload.peek());
-  if (problem !== null) throw invalidRequest("write", `a replica could not apply the request: ${problem}`);
+  const payloadError = unsupportedPayloadReason(payload.peek());
+  if (payloadError !== null) throw invalidRequest("write", `a replica could not apply the request: ${payloadError}`);
 }
 
 /**
@@ -119,10 +119,10 @@ function checkAsFollower(commands: Uint8Array): void {
 function quotaCheck({ node, group }: ServedGroup, { length }: Uint8Array): WriteCheck | null {
   const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
   if (quotaBytes === 0 || node.view(group).bytes + length <= quotaBytes) return null;
-  return (commands) => quotaProblem({ node, group }, commands);
+  return (commands) => quotaError({ node, group }, commands);
 }
 
-function* quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
+function* quotaError({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {
   const growth = yield* node.growthBy(group, commands);
   const space = node.spaces.byId(group);
   const { bytes } = node.view(group);
@@ -134,12 +134,12 @@ function* quotaProblem({ node, group }: ServedGroup, commands: Uint8Array): Step
     {
       hint:
         `delete keys: proa kv del --space ${name} KEY, or raise the quota: proa space set ${name} ` +
-        `--quota ${raised(quotaBytes, bytes + growth)}`,
+        `--quota ${suggestedQuota(quotaBytes, bytes + growth)}`,
     },
   );
 }
 
 /** The suggested new quota: twice the current one, or more if needed. */
-function raised(quotaBytes: number, needed: number): number {
+function suggestedQuota(quotaBytes: number, needed: number): number {
   return 2 * (needed > 2 * quotaBytes ? needed : quotaBytes);
 }

@@ -30,10 +30,10 @@ export class BodyReceiver {
    * The whole body, which the caller owns. Throws TOO_LARGE, OVERLOADED, or INVALID_REQUEST if the body does not
    * arrive, or is compressed or partial.
    */
-  async receive(request: ServerRequest, wanted: BodyRequest): Promise<Uint8Array> {
-    refuseCoded(request, wanted);
+  async receive(request: ServerRequest, bodyRequest: BodyRequest): Promise<Uint8Array> {
+    rejectEncodedBody(request, bodyRequest);
     const declared = Number(request.headers.get("content-length"));
-    if (declared > wanted.bytesMax) throw tooLarge(wanted, `${declared} bytes`);
+    if (declared > bodyRequest.bytesMax) throw tooLarge(bodyRequest, `${declared} bytes`);
     const { body, client } = request;
     if (body === null) return new Uint8Array(0);
     const input = new InputBuffer();
@@ -48,14 +48,18 @@ export class BodyReceiver {
         end();
         reject((failure ??= error));
       };
-      const holder: InputHolder = { client, drop: (reason) => fail((reason === "late" ? late : overloaded)(wanted)) };
-      const cancelTimer = this.clock.at(wanted.deadline, () => holder.drop("late"));
+      const holder: InputHolder = {
+        client,
+        drop: (reason) => fail((reason === "late" ? timeoutError : overloaded)(bodyRequest)),
+      };
+      const cancelTimer = this.clock.at(bodyRequest.deadline, () => holder.drop("late"));
       // After a failure, the loop ends with the next chunk, or with the response, when the server abandons the body.
       const read = async (): Promise<void> => {
         for await (const chunk of body) {
           if (failure !== null) return;
           input.push(chunk, declared > 0 ? declared : undefined);
-          if (input.length > wanted.bytesMax) throw tooLarge(wanted, `more than ${wanted.bytesMax} bytes`);
+          if (input.length > bodyRequest.bytesMax)
+            throw tooLarge(bodyRequest, `more than ${bodyRequest.bytesMax} bytes`);
           if (input.length === declared) continue; // the body is complete
           input.trim();
           this.budget.hold(holder, input.length, "incomplete");
@@ -63,7 +67,7 @@ export class BodyReceiver {
         resolve(new Uint8Array(input.bytes));
         end();
       };
-      read().catch((error: unknown) => fail(error instanceof ProaError ? error : brokenOff(wanted, error)));
+      read().catch((error: unknown) => fail(error instanceof ProaError ? error : abortedError(bodyRequest, error)));
     });
   }
 }
@@ -83,7 +87,7 @@ export function jsonOfBody(bytes: Uint8Array, { action, what }: Pick<BodyRequest
  * Rejects bodies that would be stored incorrectly. A compressed value would later be served without its encoding
  * header, and a partial body would replace the whole value.
  */
-function refuseCoded({ headers }: ServerRequest, { action, what }: BodyRequest): void {
+function rejectEncodedBody({ headers }: ServerRequest, { action, what }: BodyRequest): void {
   const coding = headers.get("content-encoding")?.trim() ?? "";
   if (!/^(?:identity)?$/i.test(coding))
     throw invalidRequest(action, `${what} has the content coding ${coding}`, "send it without Content-Encoding");
@@ -91,24 +95,26 @@ function refuseCoded({ headers }: ServerRequest, { action, what }: BodyRequest):
     throw invalidRequest(action, `${what} is only a part`, "send all of it, without Content-Range");
 }
 
-function tooLarge(wanted: BodyRequest, size: string): ProaError {
+function tooLarge(bodyRequest: BodyRequest, size: string): ProaError {
   return new ProaError(
     "TOO_LARGE",
-    `Cannot ${wanted.action}: ${wanted.what} has ${size}, the limit is ${wanted.bytesMax}`,
+    `Cannot ${bodyRequest.action}: ${bodyRequest.what} has ${size}, the limit is ${bodyRequest.bytesMax}`,
   );
 }
 
-function late(wanted: BodyRequest): ProaError {
-  return invalidRequest(wanted.action, `${wanted.what} did not arrive in time`);
+function timeoutError(bodyRequest: BodyRequest): ProaError {
+  return invalidRequest(bodyRequest.action, `${bodyRequest.what} did not arrive in time`);
 }
 
-function overloaded(wanted: BodyRequest): ProaError {
-  return new ProaError("OVERLOADED", `Cannot ${wanted.action}: too many request bodies are being received`, {
+function overloaded(bodyRequest: BodyRequest): ProaError {
+  return new ProaError("OVERLOADED", `Cannot ${bodyRequest.action}: too many request bodies are being received`, {
     hint: "nothing was changed: try again with fewer requests at once",
   });
 }
 
 /** The client disconnected or violated HTTP. No runtime has a distinct error for either case. */
-function brokenOff(wanted: BodyRequest, cause: unknown): ProaError {
-  return new ProaError("INVALID_REQUEST", `Cannot ${wanted.action}: ${wanted.what} was interrupted`, { cause });
+function abortedError(bodyRequest: BodyRequest, cause: unknown): ProaError {
+  return new ProaError("INVALID_REQUEST", `Cannot ${bodyRequest.action}: ${bodyRequest.what} was interrupted`, {
+    cause,
+  });
 }

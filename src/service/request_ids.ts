@@ -1,6 +1,6 @@
 /** Binds requests with an id to their content and their user, and checks a stored response against both. */
 import { hash } from "node:crypto";
-import { touchesLeases } from "../auth/permits.ts";
+import { touchesLeases } from "../auth/permission_checks.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
@@ -12,13 +12,13 @@ import {
   endOnce,
   fingerprintOf,
   haveDifferentOwners,
-  levelOf,
+  featureLevels,
   payloadHeaderBytesMax,
   readResult,
   readStoredResponse,
   readTxnResult,
   type RequestOrigin,
-  writeMark,
+  writeLegacyFingerprint,
   writeResult,
 } from "../wire/mod.ts";
 import type { ServiceRequest } from "./request.ts";
@@ -41,7 +41,7 @@ export function bindRequestIds(
   level: number,
 ): BoundRequest {
   const owner = user === null ? 0 : Number.parseInt(hash("sha256", user).slice(0, 13), 16);
-  const hasField = level >= levelOf.origins;
+  const hasField = level >= featureLevels.origins;
   // Without an owner, only the commands can show that the values in a stored response are for this user.
   const needsContent =
     fingerprint !== undefined && !hasField && user !== null && (readsKeys(body) || touchesLeases(body));
@@ -59,7 +59,7 @@ export function bindRequestIds(
     const origin = { fingerprint: supplied ?? given?.fingerprint ?? fingerprintOf(commands), owner };
     const begin = beginOnce(writer, { born, session, seq, origin: hasField ? origin : undefined });
     writer.bytes(commands);
-    if (!hasField) writeMark(writer, origin.fingerprint);
+    if (!hasField) writeLegacyFingerprint(writer, origin.fingerprint);
     endOnce(writer, begin);
     origins.push(origin);
   }

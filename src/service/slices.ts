@@ -60,10 +60,10 @@ export async function mapInSlices<T, U>(items: readonly T[], convert: (item: T) 
   return converted;
 }
 
-export async function filterInSlices<T>(items: readonly T[], isWanted: (item: T) => boolean): Promise<T[]> {
-  const wanted: T[] = [];
-  for await (const slice of slicesOf(items)) wanted.push(...slice.filter(isWanted));
-  return wanted;
+export async function filterInSlices<T>(items: readonly T[], predicate: (item: T) => boolean): Promise<T[]> {
+  const matching: T[] = [];
+  for await (const slice of slicesOf(items)) matching.push(...slice.filter(predicate));
+  return matching;
 }
 
 /** A stable merge sort. */

@@ -3,15 +3,15 @@ import type { NodeService } from "../store/groups/mod.ts";
 import type { GroupId } from "../raft/mod.ts";
 import {
   type CommandLimits,
-  levelKnown,
-  levelOf,
-  refused,
-  type Refused,
+  supportedLevel,
+  featureLevels,
+  validationFailure,
+  type ValidationFailure,
   validateCommands,
   validateQueries,
-  commandCeilings,
+  commandHardLimits,
 } from "../wire/mod.ts";
-import { stranger } from "./access/caller.ts";
+import { anonymousCaller } from "./access/caller.ts";
 import { checkRules } from "./access/policy_limits.ts";
 import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
@@ -33,9 +33,9 @@ export class Validator {
 
   /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
   check(
-    { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = stranger }: ServiceRequest,
+    { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller }: ServiceRequest,
     level?: number,
-  ): Refused | null {
+  ): ValidationFailure | null {
     if (isFromLeader === true) return null; // checked when it is proposed
     // A forwarded request was checked against the limits of its protocol by the first node.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
@@ -44,16 +44,22 @@ export class Validator {
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
     if (check.count !== count)
-      return refused("INVALID_REQUEST", `Cannot ${kind}: the request declares ${count} but holds ${check.count}`);
+      return validationFailure(
+        "INVALID_REQUEST",
+        `Cannot ${kind}: the request declares ${count} but holds ${check.count}`,
+      );
     const { queriesMax } = this.limits;
     if (kind === "write" || count <= queriesMax) return null;
-    return refused("TOO_LARGE", `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`);
+    return validationFailure(
+      "TOO_LARGE",
+      `Cannot read: the request holds ${count} queries, the limit is ${queriesMax}`,
+    );
   }
 
   /** The lowest feature level that supports everything in `request`. */
   levelNeeded(request: ServiceRequest): number {
     let level = 1;
-    while (level < levelKnown && this.check(request, level)?.code === "UPGRADE_NEEDED") level++;
+    while (level < supportedLevel && this.check(request, level)?.code === "UPGRADE_NEEDED") level++;
     return level;
   }
 
@@ -61,11 +67,11 @@ export class Validator {
     let known = this.byLevel[sizes][level];
     if (known === undefined) {
       const spaces = {
-        ...(sizes === "ceilings" ? commandCeilings : { valueBytesMax: this.limits.valueBytesMax }),
+        ...(sizes === "ceilings" ? commandHardLimits : { valueBytesMax: this.limits.valueBytesMax }),
 
-        comparesRanges: level >= levelOf.ranges,
-        etcdCommands: level >= levelOf.etcd,
-        origins: level >= levelOf.origins,
+        comparesRanges: level >= featureLevels.ranges,
+        etcdCommands: level >= featureLevels.etcd,
+        origins: level >= featureLevels.origins,
       };
       this.byLevel[sizes][level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
     }

@@ -14,6 +14,6 @@
  */
 export { type FaultName, faultNames, type Plan, type PlanOverrides } from "./run/plan.ts";
 export { type RunResult, runSeed } from "./run/simulation.ts";
-export { shrink, type Shrunk } from "./run/shrink.ts";
+export { shrink, type ShrinkResult } from "./run/shrink.ts";
 export type { Failure } from "./run/violation.ts";
 export { checkLinearizability, type Model, type Operation } from "./checks/linearizability.ts";

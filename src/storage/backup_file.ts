@@ -7,7 +7,7 @@
  *     digest     SHA-256 of everything before it
  *
  * The padding's length field covers everything after the first snapshot. A build that predates this format therefore
- * reads the file as a snapshot of `default`, and etcdctl accepts it as it is. The backup of a cluster without further
+ * reads the file as a snapshot of `default`, and etcdctl accepts it is. The backup of a cluster without further
  * spaces is a plain saved snapshot.
  */
 import { createHash } from "node:crypto";
@@ -15,8 +15,8 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
-import type { FileBytes } from "./files.ts";
-import { paddingAfter, paddingMarkBytes, sectorBytes } from "./padded_snapshot.ts";
+import type { RandomAccessFile } from "./files.ts";
+import { paddingAfter, paddingTrailerBytes, sectorBytes } from "./padded_snapshot.ts";
 import { digestBytes, SavedSnapshot, verifyDigest } from "./saved_snapshot.ts";
 
 /** A space of the cluster that a backup does not contain. */
@@ -39,7 +39,7 @@ interface Manifest {
 /** "prbk". */
 const magic = 0x7072626b;
 const manifestEndBytes = 8;
-const trailerBytes = manifestEndBytes + paddingMarkBytes + digestBytes;
+const trailerBytes = manifestEndBytes + paddingTrailerBytes + digestBytes;
 
 /** Observes the bytes of saved snapshots as the caller writes them, and produces the end of the file. */
 export class BackupEncoder {
@@ -72,11 +72,12 @@ export class BackupEncoder {
     if (spaces.length === 1 && missing.length === 0) return new Uint8Array(0);
     const json = Buffer.from(JSON.stringify({ spaces, missing } satisfies Manifest));
     // The JSON absorbs the alignment as trailing blanks, so the manifest ends at a fixed distance from the file's end.
-    const blanks = sectorBytes - ((this.size + json.length + manifestEndBytes + paddingMarkBytes) % sectorBytes);
+    const paddingBytes =
+      sectorBytes - ((this.size + json.length + manifestEndBytes + paddingTrailerBytes) % sectorBytes);
     const writer = new ByteWriter();
     writer.bytes(json);
-    writer.bytes(Buffer.alloc(blanks, " "));
-    writer.u32(json.length + blanks);
+    writer.bytes(Buffer.alloc(paddingBytes, " "));
+    writer.u32(json.length + paddingBytes);
     writer.u32(magic);
     writer.bytes(paddingAfter(this.size + writer.peek().length, spaces[0]?.length));
     writer.bytes(this.hash.update(writer.peek()).digest());
@@ -92,7 +93,7 @@ export class BackupFile {
   /** The spaces that the writer failed to save. */
   readonly missing: readonly MissingSpace[];
 
-  constructor(private readonly file: FileBytes) {
+  constructor(private readonly file: RandomAccessFile) {
     const manifest = readManifest(file);
     const [first = { offset: 0, length: file.size }, ...others] = manifest?.spaces ?? [];
     this.main = new SavedSnapshot(slice(file, first));
@@ -105,12 +106,12 @@ export class BackupFile {
     const main = this.main.verify();
     for (const saved of this.others.values()) saved.verify();
     if (this.main.fileBytes === this.file.size) return main;
-    const whole = verifyDigest(this.file);
-    return this.others.size === 0 ? main : whole;
+    const fileDigest = verifyDigest(this.file);
+    return this.others.size === 0 ? main : fileDigest;
   }
 }
 
-function readManifest(file: FileBytes): Manifest | null {
+function readManifest(file: RandomAccessFile): Manifest | null {
   const end = file.size - trailerBytes;
   if (end < 0 || file.size % sectorBytes !== digestBytes) return null;
   const reader = new ByteReader(file.read({ position: end, length: manifestEndBytes }));
@@ -134,7 +135,7 @@ function isCount(value: unknown): value is number {
   return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }
 
-function slice(file: FileBytes, { offset, length }: Omit<Extent, "space">): FileBytes {
+function slice(file: RandomAccessFile, { offset, length }: Omit<Extent, "space">): RandomAccessFile {
   return {
     size: length,
     read: (range) => file.read({ ...range, position: offset + range.position }),

@@ -14,7 +14,7 @@ import { isFileError } from "./files.ts";
 export const commitFile = "raft.db-committed";
 
 /** The size of a group's slot in the file. */
-const placeBytes = 64;
+const slotBytes = 64;
 
 const utf8 = new TextEncoder();
 
@@ -34,10 +34,10 @@ export function decodeNote(owner: string | null, text: string): EntryId | null {
 
 /** Reads a group's note from the file in `directory`; null if there is no valid note. */
 export function readCommitFile(directory: string, owner: string | null, group: GroupId): EntryId | null {
-  const text = new Uint8Array(placeBytes);
-  const file = trying(() => openSync(join(directory, commitFile), "r"));
+  const text = new Uint8Array(slotBytes);
+  const file = ignoreFileErrors(() => openSync(join(directory, commitFile), "r"));
   if (file === null) return null;
-  const length = trying(() => readSync(file, text, 0, placeBytes, group * placeBytes)) ?? 0;
+  const length = ignoreFileErrors(() => readSync(file, text, 0, slotBytes, group * slotBytes)) ?? 0;
   closeSync(file);
   return decodeNote(owner, new TextDecoder().decode(text.subarray(0, length)).trimEnd());
 }
@@ -51,16 +51,16 @@ export class CommitFile {
     directory: string,
     private readonly owner: string | null,
   ) {
-    this.file = trying(() => openSync(join(directory, commitFile), "a+", 0o600));
+    this.file = ignoreFileErrors(() => openSync(join(directory, commitFile), "a+", 0o600));
     if (this.file !== null) closeSync(this.file); // the file exists, and the next call keeps its contents
-    this.file = trying(() => openSync(join(directory, commitFile), "r+"));
+    this.file = ignoreFileErrors(() => openSync(join(directory, commitFile), "r+"));
   }
 
   write(group: GroupId, id: EntryId): void {
     const { file } = this;
     if (file === null) return;
-    const text = `${encodeNote(this.owner, id).padEnd(placeBytes - 1)}\n`;
-    trying(() => writeSync(file, text, group * placeBytes));
+    const text = `${encodeNote(this.owner, id).padEnd(slotBytes - 1)}\n`;
+    ignoreFileErrors(() => writeSync(file, text, group * slotBytes));
   }
 
   close(): void {
@@ -69,7 +69,7 @@ export class CommitFile {
   }
 }
 
-function trying<T>(work: () => T): T | null {
+function ignoreFileErrors<T>(work: () => T): T | null {
   try {
     return work();
   } catch (error) {
@@ -79,7 +79,7 @@ function trying<T>(work: () => T): T | null {
 }
 
 /** The result of reading a whole log. */
-export interface KnownLog {
+export interface LogSummary {
   readonly compacted: EntryId;
   readonly last: EntryId;
   /** See `Restored`. */
@@ -87,13 +87,14 @@ export interface KnownLog {
 }
 
 /** The newest of `notes` whose index and term match an entry of the log; null if none matches. */
-export function newestCommitted(log: KnownLog, notes: readonly (EntryId | null)[]): EntryId | null {
+export function newestCommitted(log: LogSummary, notes: readonly (EntryId | null)[]): EntryId | null {
   let newest: EntryId | null = null;
-  for (const note of notes) if (note !== null && note.index > (newest?.index ?? 0) && holds(log, note)) newest = note;
+  for (const note of notes)
+    if (note !== null && note.index > (newest?.index ?? 0) && containsEntry(log, note)) newest = note;
   return newest;
 }
 
-function holds({ compacted, last, termRuns }: KnownLog, { index, term }: EntryId): boolean {
+function containsEntry({ compacted, last, termRuns }: LogSummary, { index, term }: EntryId): boolean {
   if (index <= compacted.index || index > last.index) return false;
   return termIn(termRuns, index) === term;
 }

@@ -10,15 +10,15 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { lockFile, type DirectoryLocation } from "./directory_lock.ts";
-import { refuseEtcdDirectory } from "./etcd_directory.ts";
-import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
+import { rejectEtcdDirectory } from "./etcd_directory.ts";
+import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
 import {
   decodeIdentity,
   encodeIdentity,
   identityFile,
   newDirectoryNumber,
   readIdentity,
-  refuseForeign,
+  rejectForeignDirectory,
   writeIdentity,
   type Identity,
   type Owner,
@@ -46,18 +46,18 @@ export const snapshotsDirectory = "snapshots";
  */
 export function openDataDirectory(options: DirectoryLocation & { readonly expected: Owner }): DataDirectory {
   const { directory, expected } = options;
-  return explainingFileErrors(`open ${directory}`, () => {
+  return wrapFileErrors(`open ${directory}`, () => {
     finishClose(join(directory, databaseFile));
     try {
       inspect(directory, expected); // never modify a foreign directory
     } catch (error) {
-      throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? withCopy(options, error) : error;
+      throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? addIdentityCopyHint(options, error) : error;
     }
     createDirectory(directory);
     new DiskSpace(directory).releaseReserveIfFull();
     const storage = openSqliteStorage(options);
     try {
-      const identity = settleIdentity(storage, directory, expected);
+      const identity = resolveIdentity(storage, directory, expected);
       return { identity, storage, snapshots: openSnapshotFiles(join(directory, snapshotsDirectory)) };
     } catch (error) {
       storage.close();
@@ -71,23 +71,23 @@ export function readIdentityOrExplain(location: DirectoryLocation): Identity | n
   try {
     return readIdentity(location.directory);
   } catch (error) {
-    throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? withCopy(location, error) : error;
+    throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? addIdentityCopyHint(location, error) : error;
   }
 }
 
 /** Adds the copy in `raft.db`, if it is readable, to the error for a corrupt `identity.json`. */
-function withCopy(location: DirectoryLocation, refusal: ProaError): ProaError {
+function addIdentityCopyHint(location: DirectoryLocation, original: ProaError): ProaError {
   const { directory } = location;
-  if (!existsSync(join(directory, databaseFile))) return refusal;
+  if (!existsSync(join(directory, databaseFile))) return original;
   try {
     const storage = openSqliteStorage(location);
     const { owner } = storage;
     storage.close();
-    if (owner === null) return refusal;
+    if (owner === null) return original;
     const hint = `${databaseFile} has a copy: put this line into ${join(directory, identityFile)}, and start the node again: ${owner}`;
-    return new ProaError(refusal.code, refusal.message, { hint, cause: refusal });
+    return new ProaError(original.code, original.message, { hint, cause: original });
   } catch (error) {
-    if (error instanceof ProaError) return refusal; // report the first of the two errors
+    if (error instanceof ProaError) return original; // report the first of the two errors
     throw error;
   }
 }
@@ -97,26 +97,26 @@ function inspect(directory: string, expected: Owner): Identity | null {
   const found = readIdentity(directory);
   const hasStore = existsSync(join(directory, databaseFile));
   if (found !== null) {
-    refuseForeign(directory, found, expected);
-    if (!hasStore) throw withoutStore(directory);
-  } else if (!hasStore) refuseOtherFiles(directory);
+    rejectForeignDirectory(directory, found, expected);
+    if (!hasStore) throw missingStoreError(directory);
+  } else if (!hasStore) rejectUnrelatedFiles(directory);
   return found;
 }
 
 /** Throws unless a new node could use the directory. Changes nothing. */
 export function checkNewDirectory(directory: string): void {
-  explainingFileErrors(`use ${directory}`, () => {
-    refuseOtherFiles(directory);
+  wrapFileErrors(`use ${directory}`, () => {
+    rejectUnrelatedFiles(directory);
     let existing = resolve(directory);
     while (!existsSync(existing)) existing = dirname(existing);
     accessSync(existing, constants.W_OK);
   });
 }
 
-function refuseOtherFiles(directory: string): void {
-  refuseEtcdDirectory(directory);
+function rejectUnrelatedFiles(directory: string): void {
+  rejectEtcdDirectory(directory);
   // A joining node stores its certificates in pki before it has a store.
-  if (namesIn(directory).every((name) => isOurs(name) || name === "pki")) return;
+  if (namesIn(directory).every((name) => isProaFile(name) || name === "pki")) return;
   throw new ProaError(
     "DATA_FOREIGN",
     `Cannot open ${directory}: it is not empty, and it is not a proa data directory`,
@@ -127,35 +127,35 @@ function refuseOtherFiles(directory: string): void {
 }
 
 /** Whether another process may have created this entry while initialising the same directory. */
-function isOurs(name: string): boolean {
+function isProaFile(name: string): boolean {
   return name === lockFile || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 
 /** Determines the identity of the directory. The caller holds the lock. */
-function settleIdentity(storage: SqliteStorage, directory: string, expected: Owner): Identity {
+function resolveIdentity(storage: SqliteStorage, directory: string, expected: Owner): Identity {
   const found = inspect(directory, expected);
   if (found === null) return createIdentity(storage, directory, expected);
-  if (storage.owner === null) throw withoutStore(directory);
-  if (found.directoryNumber === 0) return numbered(storage, directory, found);
+  if (storage.owner === null) throw missingStoreError(directory);
+  if (found.directoryNumber === 0) return assignDirectoryNumber(storage, directory, found);
   if (storage.owner === encodeIdentity(found)) return found;
-  throw foreignStore(storage, directory);
+  throw foreignStoreError(storage, directory);
 }
 
 /**
  * Assigns a number to a directory that was created without one. The number is written to the store first, so a crash
  * before `identity.json` is updated leaves a number that the next start reuses.
  */
-function numbered(storage: SqliteStorage, directory: string, found: Identity): Identity {
+function assignDirectoryNumber(storage: SqliteStorage, directory: string, found: Identity): Identity {
   if (storage.owner === encodeIdentity(found))
     storage.claim(encodeIdentity({ ...found, directoryNumber: newDirectoryNumber() }));
   const identity = decodeIdentity(directory, storage.owner ?? "");
   if (encodeIdentity({ ...identity, directoryNumber: 0 }) !== encodeIdentity(found))
-    throw foreignStore(storage, directory);
+    throw foreignStoreError(storage, directory);
   writeIdentity(directory, identity);
   return identity;
 }
 
-function foreignStore(storage: SqliteStorage, directory: string): ProaError {
+function foreignStoreError(storage: SqliteStorage, directory: string): ProaError {
   return new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${databaseFile} belongs to another node`, {
     hint: `it was written for ${storage.owner}: put every file back where it was`,
   });
@@ -177,7 +177,7 @@ function createIdentity(storage: SqliteStorage, directory: string, owner: Owner)
   return identity;
 }
 
-function withoutStore(directory: string): ProaError {
+function missingStoreError(directory: string): ProaError {
   return new ProaError(
     "DATA_CORRUPT",
     `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,

@@ -23,7 +23,7 @@ export interface DirectoryLock {
 }
 
 /** All held locks. Runtimes close unreferenced databases during garbage collection, which would release the lock. */
-const held = new Set<SqliteDatabase>();
+const heldLocks = new Set<SqliteDatabase>();
 
 /**
  * Takes the lock until it is released or the process exits. Throws DATA_LOCKED if any process holds it, including this
@@ -63,10 +63,10 @@ function tryLock({ runtime, directory }: DirectoryLocation): DirectoryLock | nul
     if (error instanceof SqliteError && error.code === "SQLITE_BUSY") return null;
     throw error;
   }
-  held.add(database);
+  heldLocks.add(database);
   return {
     release: () => {
-      held.delete(database);
+      heldLocks.delete(database);
       database.close();
     },
   };

@@ -7,7 +7,7 @@ import { databaseFile } from "./sqlite_database.ts";
 
 /** Room for a full write-ahead log and its checkpoint, plus the share that is kept for the next start. */
 const reserveBytesMax = 10 * 1024 * 1024;
-const startShare = 1 / 5;
+const startupFraction = 1 / 5;
 
 export class DiskSpace {
   private readonly reserve: string;
@@ -45,7 +45,7 @@ export class DiskSpace {
 
   /** The same for a running node. It keeps a part for its next start, because another program may take what is freed. */
   shrinkReserveIfFull(): void {
-    const [size, kept] = [sizeOf(this.reserve), Math.floor(this.reserveBytes() * startShare)];
+    const [size, kept] = [sizeOf(this.reserve), Math.floor(this.reserveBytes() * startupFraction)];
     if (size <= kept || (this.measure()?.available ?? Infinity) >= size) return;
     try {
       truncateSync(this.reserve, kept);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 
 /** Throws DATA_FOREIGN, with the steps to migrate, if `directory` holds the data of an etcd member. */
-export function refuseEtcdDirectory(directory: string): void {
+export function rejectEtcdDirectory(directory: string): void {
   if (!["snap", "wal"].some((name) => existsSync(join(directory, "member", name)))) return;
   throw new ProaError("DATA_FOREIGN", `${directory} is a data directory of etcd, and was left unchanged`, {
     hint:

@@ -43,7 +43,7 @@ export function replaceFileDurably(directory: string, path: string, text: string
 
 /** Copies the named files and directories from one directory to another, skipping any that do not exist. */
 export function copyDurably(from: string, to: string, names: readonly string[]): void {
-  for (const name of names.filter((one) => existsSync(join(from, one)))) {
+  for (const name of names.filter((entryName) => existsSync(join(from, entryName)))) {
     cpSync(join(from, name), join(to, name), { recursive: true, dereference: true });
     syncTree(join(to, name));
   }
@@ -93,7 +93,7 @@ export function namesIn(directory: string): readonly string[] {
 }
 
 /** Runs `work` and converts file system errors to a `ProaError`. Other errors propagate unchanged. */
-export function explainingFileErrors<T>(action: string, work: () => T): T {
+export function wrapFileErrors<T>(action: string, work: () => T): T {
   try {
     return work();
   } catch (cause) {
@@ -114,7 +114,7 @@ export function isFileError(cause: unknown): cause is Error & { readonly code: u
 }
 
 /** Random access to one file. The owner must close it. Closing is idempotent. */
-export interface FileBytes {
+export interface RandomAccessFile {
   readonly size: number;
   /**
    * Returns exactly `length` bytes in a buffer that the caller owns, which may be `into`. Throws {@link CorruptError}
@@ -125,12 +125,12 @@ export interface FileBytes {
 }
 
 /** Opens a file for random access. Throws a `ProaError`: LOCAL_RESOURCE or DISK_FAILED. */
-export function openFileBytes(path: string): FileBytes {
-  const file = explainingFileErrors(`read ${path}`, () => openSync(path, "r"));
+export function openRandomAccessFile(path: string): RandomAccessFile {
+  const file = wrapFileErrors(`read ${path}`, () => openSync(path, "r"));
   let closed = false;
   return {
-    size: explainingFileErrors(`read ${path}`, () => fstatSync(file).size),
-    read: (range) => explainingFileErrors(`read ${path}`, () => readFully(file, range)),
+    size: wrapFileErrors(`read ${path}`, () => fstatSync(file).size),
+    read: (range) => wrapFileErrors(`read ${path}`, () => readFully(file, range)),
     close() {
       if (!closed) closeSync(file);
       closed = true;
@@ -138,7 +138,7 @@ export function openFileBytes(path: string): FileBytes {
   };
 }
 
-function readFully(file: number, { position, length, into }: Parameters<FileBytes["read"]>[0]): Uint8Array {
+function readFully(file: number, { position, length, into }: Parameters<RandomAccessFile["read"]>[0]): Uint8Array {
   const bytes = into !== undefined && into.length >= length ? into.subarray(0, length) : new Uint8Array(length);
   for (let done = 0; done < length;) {
     const count = readSync(file, bytes, done, length - done, position + done);

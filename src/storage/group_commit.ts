@@ -14,11 +14,11 @@ import { changesDisk } from "./write_rules.ts";
 /**
  * Larger writes are synced in the background: they come from many clients, which send more requests meanwhile. Bytes.
  */
-const quickBytesMax = 2048;
+const inlineSyncBytesMax = 2048;
 /** If the average sync takes longer than this, all syncs run in the background. Milliseconds. */
-const quickMsMax = 2;
+const inlineSyncMsMax = 2;
 /** The weight of each sample in the moving average of the sync latency. */
-const learned = 1 / 8;
+const smoothingFactor = 1 / 8;
 
 /**
  * The approximate size limit of a transaction. Without it, a node with a large backlog would confirm no write for a
@@ -27,7 +27,7 @@ const learned = 1 / 8;
 const transactionBytesMax = 1024 * 1024;
 
 /** On macOS, SQLite's sync is stronger than that of the runtimes, so SQLite syncs the files itself. */
-const canSyncApart = process.platform !== "darwin";
+const canSyncInBackground = process.platform !== "darwin";
 
 export class GroupCommitStorage implements Storage {
   onSynced: (elapsedMs: number) => void = () => undefined;
@@ -46,11 +46,11 @@ export class GroupCommitStorage implements Storage {
   constructor(
     private readonly store: SqliteStorage,
     directory: string,
-    private readonly limits = { quickBytesMax },
+    private readonly limits = { inlineSyncBytesMax },
   ) {
     this.log = new FileSync(join(directory, `${databaseFile}-wal`));
     this.database = new FileSync(join(directory, databaseFile));
-    if (!canSyncApart) store.onSynced = (elapsedMs) => this.learn(elapsedMs);
+    if (!canSyncInBackground) store.onSynced = (elapsedMs) => this.recordSyncLatency(elapsedMs);
   }
 
   set onPersisted(listener: (group: GroupId, seq: number) => void) {
@@ -87,8 +87,8 @@ export class GroupCommitStorage implements Storage {
 
   deleteLeftovers(): boolean {
     if (this.isBusy) return true; // nothing is written while a file is being synced
-    if (!this.store.deleteLeftovers({ syncs: !canSyncApart })) return false;
-    if (canSyncApart) this.sync([]);
+    if (!this.store.deleteLeftovers({ syncs: !canSyncInBackground })) return false;
+    if (canSyncInBackground) this.sync([]);
     else this.onDurable([], true);
     return true;
   }
@@ -102,9 +102,9 @@ export class GroupCommitStorage implements Storage {
   }
 
   persist(writes: readonly Persist[]): void {
-    this.store.assertTaking();
+    this.store.assertWritable();
     this.waiting.push(...writes);
-    this.goOn();
+    this.processQueue();
   }
 
   /** Blocks until all accepted writes are durable, and confirms them. */
@@ -129,19 +129,19 @@ export class GroupCommitStorage implements Storage {
     }
   }
 
-  private goOn(): void {
+  private processQueue(): void {
     while (!this.isBusy && this.waiting.length > 0) {
-      const writes = this.takeWaiting();
-      const changes = writes.some(changesDisk);
-      this.store.write(writes, { syncs: !canSyncApart });
-      if (!changes || !canSyncApart) this.onDurable(writes, changes);
-      else if (this.isQuick(writes)) this.syncInline(writes);
+      const writes = this.dequeueBatch();
+      const hasChanges = writes.some(changesDisk);
+      this.store.write(writes, { syncs: !canSyncInBackground });
+      if (!hasChanges || !canSyncInBackground) this.onDurable(writes, hasChanges);
+      else if (this.shouldSyncInline(writes)) this.syncInline(writes);
       else this.sync(writes);
     }
   }
 
   /** Dequeues the next transaction: at least one write, in order, up to about {@link transactionBytesMax}. */
-  private takeWaiting(): readonly Persist[] {
+  private dequeueBatch(): readonly Persist[] {
     let bytes = 0;
     const end = this.waiting.findIndex((write) => (bytes += bytesOf(write)) >= transactionBytesMax);
     if (end !== -1) return this.waiting.splice(0, end + 1);
@@ -150,9 +150,9 @@ export class GroupCommitStorage implements Storage {
     return writes;
   }
 
-  private isQuick(writes: readonly Persist[]): boolean {
-    if (this.syncMs > quickMsMax) return false;
-    return writes.reduce((bytes, write) => bytes + bytesOf(write), 0) <= this.limits.quickBytesMax;
+  private shouldSyncInline(writes: readonly Persist[]): boolean {
+    if (this.syncMs > inlineSyncMsMax) return false;
+    return writes.reduce((bytes, write) => bytes + bytesOf(write), 0) <= this.limits.inlineSyncBytesMax;
   }
 
   /** SQLite's own sync is an `fsync`, which also waits for the file's modification time to reach the disk. */
@@ -160,14 +160,14 @@ export class GroupCommitStorage implements Storage {
     const startedAt = performance.now();
     const error = this.log.syncNow();
     if (error !== null) this.store.fail(error);
-    this.learn(performance.now() - startedAt);
+    this.recordSyncLatency(performance.now() - startedAt);
     this.onDurable(writes, true);
   }
 
   private sync(writes: readonly Persist[]): void {
     const startedAt = performance.now();
-    this.syncApart(this.log, () => {
-      this.learn(performance.now() - startedAt);
+    this.syncInBackground(this.log, () => {
+      this.recordSyncLatency(performance.now() - startedAt);
       this.onDurable(writes, true);
     });
   }
@@ -182,24 +182,24 @@ export class GroupCommitStorage implements Storage {
   private checkpoint(): void {
     if (!this.checkpointIsDue) return; // a flush has already run it
     this.checkpointIsDue = this.isBusy = false;
-    this.store.checkpoint({ syncs: !canSyncApart });
-    if (canSyncApart) this.syncApart(this.database, () => undefined);
-    else this.goOn();
+    this.store.checkpoint({ syncs: !canSyncInBackground });
+    if (canSyncInBackground) this.syncInBackground(this.database, () => undefined);
+    else this.processQueue();
   }
 
   /** Nothing is written until `file` is synced. */
-  private syncApart(file: FileSync, done: () => void): void {
+  private syncInBackground(file: FileSync, done: () => void): void {
     this.isBusy = true;
     file.start((error) => {
       this.isBusy = false;
       if (error !== null) this.store.fail(error);
       done();
-      this.goOn();
+      this.processQueue();
     });
   }
 
-  private learn(elapsedMs: number): void {
-    this.syncMs += learned * (elapsedMs - this.syncMs);
+  private recordSyncLatency(elapsedMs: number): void {
+    this.syncMs += smoothingFactor * (elapsedMs - this.syncMs);
     this.onSynced(elapsedMs);
   }
 }
@@ -210,7 +210,7 @@ function bytesOf({ entries }: Persist): number {
   return bytes;
 }
 
-type Done = (error: Error | null) => void;
+type SyncCallback = (error: Error | null) => void;
 
 /** Syncs a file that SQLite writes through separate descriptors, so that the sync can run in the background. */
 class FileSync {
@@ -218,30 +218,30 @@ class FileSync {
    * The descriptors for {@link start} and {@link finish}. The kernel reports a write error once per open file, so each
    * method needs its own.
    */
-  private files: { readonly apart: number; readonly here: number } | null = null;
-  private underway: Done | null = null;
+  private files: { readonly background: number; readonly inline: number } | null = null;
+  private inFlight: SyncCallback | null = null;
 
   constructor(private readonly path: string) {}
 
   /**
    * Syncs in the background. Calls `done` when all earlier writes are durable or the sync fails. One sync at a time.
    */
-  start(done: Done): void {
-    this.underway = done;
-    fdatasync(this.open().apart, (error) => {
-      if (this.underway === done) this.end(error);
+  start(done: SyncCallback): void {
+    this.inFlight = done;
+    fdatasync(this.open().background, (error) => {
+      if (this.inFlight === done) this.end(error);
     });
   }
 
   /** Blocks until the sync begun by {@link start} is complete. */
   finish(): void {
-    if (this.underway !== null) this.end(this.syncNow());
+    if (this.inFlight !== null) this.end(this.syncNow());
   }
 
   /** Blocks until all earlier writes are durable. Returns the error if the sync fails. */
   syncNow(): Error | null {
     try {
-      fdatasyncSync(this.open().here);
+      fdatasyncSync(this.open().inline);
       return null;
     } catch (error) {
       return error as Error;
@@ -250,19 +250,19 @@ class FileSync {
 
   /** Call this after closing the database: closing a descriptor releases all of this process's locks on the file. */
   close(): void {
-    this.underway = null;
+    this.inFlight = null;
     if (this.files !== null) for (const file of Object.values(this.files)) closeSync(file);
     this.files = null;
   }
 
   private end(error: Error | null): void {
-    const { underway } = this;
-    this.underway = null;
-    underway?.(error);
+    const { inFlight } = this;
+    this.inFlight = null;
+    inFlight?.(error);
   }
 
   /** Opens the file for writing, because Windows cannot sync a read-only descriptor. */
-  private open(): { readonly apart: number; readonly here: number } {
-    return (this.files ??= { apart: openSync(this.path, "r+"), here: openSync(this.path, "r+") });
+  private open(): { readonly background: number; readonly inline: number } {
+    return (this.files ??= { background: openSync(this.path, "r+"), inline: openSync(this.path, "r+") });
   }
 }

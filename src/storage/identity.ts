@@ -66,7 +66,7 @@ export function newDirectoryNumber(): DirectoryNumber {
  * Throws DATA_FOREIGN unless the directory belongs to the expected node of the expected cluster. Cluster ids are not
  * compared: the expected one is derived from the first list of servers, and that list may have changed since.
  */
-export function refuseForeign(directory: string, found: Owner, expected: Owner): void {
+export function rejectForeignDirectory(directory: string, found: Owner, expected: Owner): void {
   if (found.nodeId === expected.nodeId && found.cluster === expected.cluster) return;
   throw new ProaError(
     "DATA_FOREIGN",

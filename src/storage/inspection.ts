@@ -10,14 +10,14 @@ import type { Entry, EntryId, GroupId, Index } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../runtime/runtime.ts";
 import { commitFile, decodeNote, readCommitFile } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
-import { explainingFileErrors } from "./files.ts";
-import { leftOverIn, selectLeftOver } from "./leftovers.ts";
+import { wrapFileErrors } from "./files.ts";
+import { decodeDroppedGroups, selectDroppedGroups } from "./dropped_log_cleaner.ts";
 import {
   decodeEntry,
   decodeGroup,
   indexIn,
-  placeOf,
-  placesOf,
+  rowKeyOf,
+  rowKeyRange,
   selectEntries,
   selectFirst,
   selectLast,
@@ -25,14 +25,14 @@ import {
   type GroupRow,
 } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
-import { damagedWalFrame } from "./wal_scan.ts";
+import { findCorruptWalFrame } from "./wal_scan.ts";
 
 /** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
   | { readonly index: Index; readonly entry: Entry }
   | { readonly index: Index; readonly entry: null; readonly problem: string };
 
-export interface InspectedLocation extends DirectoryLocation {
+export interface InspectionOptions extends DirectoryLocation {
   /** The directory for the temporary copy. */
   readonly scratch: string;
   /** Whether the caller holds the directory lock. By default, the lock is taken while the log is copied. */
@@ -42,8 +42,8 @@ export interface InspectedLocation extends DirectoryLocation {
 /** How many entries are read at once. */
 const batchMax = 256;
 
-/** Runs `look` on a copy of the log in `directory`. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE. */
-export function inspectDirectory<T>(location: InspectedLocation, look: (log: StoredLog) => T): T {
+/** Runs `callback` on a copy of the log in `directory`. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE. */
+export function inspectDirectory<T>(location: InspectionOptions, callback: (log: StoredLog) => T): T {
   const { runtime, directory, scratch } = location;
   if (!existsSync(join(directory, databaseFile))) {
     throw new ProaError("NOT_FOUND", `Cannot read the log in ${directory}: there is no ${databaseFile}`, {
@@ -53,11 +53,11 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
   const copy = mkdtempSync(join(scratch, "proa-log-"));
   try {
     copyLog(location, copy);
-    const damagedFrame = damagedWalFrame(join(copy, `${databaseFile}-wal`)); // SQLite ignores such a frame
+    const corruptFrame = findCorruptWalFrame(join(copy, `${databaseFile}-wal`)); // SQLite ignores such a frame
     const database = runtime.openSqlite(join(copy, databaseFile));
     try {
       upgradeTables(database);
-      return look(new StoredLog(database, { directory: copy, damagedFrame }));
+      return callback(new StoredLog(database, { directory: copy, corruptFrame }));
     } finally {
       database.close();
     }
@@ -76,10 +76,10 @@ export function inspectDirectory<T>(location: InspectedLocation, look: (log: Sto
 }
 
 /** Copies the log of a directory that no node writes to. */
-function copyLog({ runtime, directory, isLocked = false }: InspectedLocation, copy: string): void {
+function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, copy: string): void {
   const lock = isLocked ? null : lockUsedDirectory({ runtime, directory });
   try {
-    explainingFileErrors(`copy the log in ${directory} to ${copy}`, () => {
+    wrapFileErrors(`copy the log in ${directory} to ${copy}`, () => {
       for (const name of [databaseFile, `${databaseFile}-wal`, commitFile]) {
         const path = join(directory, name);
         if (existsSync(path)) copyFileSync(path, join(copy, name), constants.COPYFILE_FICLONE);
@@ -93,19 +93,19 @@ function copyLog({ runtime, directory, isLocked = false }: InspectedLocation, co
 /** The contents of a database that may be corrupt. */
 export class StoredLog {
   /** The first corrupt frame of the write-ahead log; null if there is none. Data after that frame is not visible. */
-  readonly damagedFrame: number | null;
+  readonly corruptFrame: number | null;
   private readonly directory: string;
 
   constructor(
     private readonly database: SqliteDatabase,
-    copy: { readonly directory: string; readonly damagedFrame: number | null },
+    copy: { readonly directory: string; readonly corruptFrame: number | null },
   ) {
     this.directory = copy.directory;
-    this.damagedFrame = copy.damagedFrame;
+    this.corruptFrame = copy.corruptFrame;
   }
 
   /** The problems that SQLite's own integrity check finds; empty if there are none. */
-  damages(): readonly string[] {
+  integrityErrors(): readonly string[] {
     const rows = this.rows("PRAGMA integrity_check(10)");
     return rows.flatMap((row) => {
       const text = String(Object.values(row)[0]);
@@ -122,8 +122,8 @@ export class StoredLog {
   /** The groups that have state or entries, except dropped groups. */
   get groups(): readonly GroupId[] {
     const rows = this.rows("SELECT group_id AS id FROM groups UNION SELECT group_id FROM entries ORDER BY id");
-    const leftOver = leftOverIn(this.first(selectLeftOver));
-    return rows.map((row) => Number(row["id"])).filter((group) => !leftOver.includes(group));
+    const droppedGroups = decodeDroppedGroups(this.first(selectDroppedGroups));
+    return rows.map((row) => Number(row["id"])).filter((group) => !droppedGroups.includes(group));
   }
 
   /** The state of a group; null if it has none. Throws {@link CorruptError} if it is corrupt. */
@@ -151,24 +151,25 @@ export class StoredLog {
   /** The newest entry that was noted as committed; null if no note matches a stored entry. */
   committed(group: GroupId): EntryId | null {
     const { last } = this.bounds(group);
-    const note = last === 0 ? null : this.first(selectNote, placeOf(group, last))?.["committed"];
+    const note = last === 0 ? null : this.first(selectNote, rowKeyOf(group, last))?.["committed"];
     const notes = [
       typeof note === "string" ? decodeNote(this.owner, note) : null,
       readCommitFile(this.directory, this.owner, group),
     ];
     let newest: EntryId | null = null;
-    for (const id of notes) if (id !== null && id.index > (newest?.index ?? 0) && this.holds(group, id)) newest = id;
+    for (const id of notes)
+      if (id !== null && id.index > (newest?.index ?? 0) && this.containsEntry(group, id)) newest = id;
     return newest;
   }
 
-  private holds(group: GroupId, { index, term }: EntryId): boolean {
+  private containsEntry(group: GroupId, { index, term }: EntryId): boolean {
     return this.batch(group, { from: index, to: index })[0]?.entry?.term === term;
   }
 
-  /** Null if there is no entry, or no readable one. In the latter case, {@link damages} reports the cause. */
+  /** Null if there is no entry, or no readable one. In the latter case, {@link integrityErrors} reports the cause. */
   private end(group: GroupId, sql: string): Index | null {
     try {
-      return indexIn(this.first(sql, ...placesOf(group)));
+      return indexIn(this.first(sql, ...rowKeyRange(group)));
     } catch (error) {
       if (!(error instanceof SqliteError)) throw error;
       return null;
@@ -185,7 +186,7 @@ export class StoredLog {
   private batch(group: GroupId, { from, to }: { readonly from: Index; readonly to: Index }): readonly InspectedEntry[] {
     try {
       const rows = new Map(
-        this.rows(selectEntries, placeOf(group, from), placeOf(group, to)).map((row) => [row["idx"], row]),
+        this.rows(selectEntries, rowKeyOf(group, from), rowKeyOf(group, to)).map((row) => [row["idx"], row]),
       );
       return Array.from({ length: to - from + 1 }, (_, at) => inspect(group, from + at, rows.get(from + at)));
     } catch (error) {

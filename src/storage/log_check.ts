@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Entry, GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { encodeIdentity, identityFile, readIdentity } from "./identity.ts";
-import { inspectDirectory, type InspectedLocation, type StoredLog } from "./inspection.ts";
+import { inspectDirectory, type InspectionOptions, type StoredLog } from "./inspection.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
-import { damagedWalFrame } from "./wal_scan.ts";
+import { findCorruptWalFrame } from "./wal_scan.ts";
 
 /** The intact data of one group. */
 export interface CheckedGroup {
@@ -31,36 +31,36 @@ export interface LogReport {
 }
 
 /** The maximum number of problems to report. */
-const problemsMax = 100;
+const issuesMax = 100;
 
 /** The subdirectory of a data directory that holds the snapshots. */
 const snapshotDirectory = "snapshots";
 
 /**
- * Reads the whole directory. `payloadProblem` validates an entry's payload and returns the problem, or null. Throws
+ * Reads the whole directory. `validatePayload` validates an entry's payload and returns the problem, or null. Throws
  * like {@link inspectDirectory}.
  */
 export function checkDirectory(
-  location: InspectedLocation,
-  payloadProblem: (entry: Entry) => string | null,
+  location: InspectionOptions,
+  validatePayload: (entry: Entry) => string | null,
 ): LogReport {
   const { directory } = location;
-  const problems: string[] = [];
-  const frame = damagedWalFrame(join(directory, `${databaseFile}-wal`));
+  const issues: string[] = [];
+  const frame = findCorruptWalFrame(join(directory, `${databaseFile}-wal`));
   if (frame !== null) {
-    problems.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
+    issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
   }
   const groups = inspectDirectory(location, (log) => {
-    problems.push(...log.damages(), ...identityProblems(directory, log));
-    return log.groups.map((group) => checkGroup(log, group, { problems, payloadProblem }));
+    issues.push(...log.integrityErrors(), ...identityIssues(directory, log));
+    return log.groups.map((group) => checkGroup(log, group, { problems: issues, validatePayload }));
   });
-  const snapshots = checkSnapshots(directory, problems);
-  const more = problems.length - problemsMax;
-  if (more > 0) problems.splice(problemsMax, more, `and ${more} more`);
-  return { groups, snapshots, problems };
+  const snapshots = checkSnapshots(directory, issues);
+  const more = issues.length - issuesMax;
+  if (more > 0) issues.splice(issuesMax, more, `and ${more} more`);
+  return { groups, snapshots, problems: issues };
 }
 
-function identityProblems(directory: string, log: StoredLog): readonly string[] {
+function identityIssues(directory: string, log: StoredLog): readonly string[] {
   try {
     const identity = readIdentity(directory);
     if (identity === null) return [`${identityFile} is missing`];
@@ -75,45 +75,45 @@ function checkGroup(
   log: StoredLog,
   group: GroupId,
   {
-    problems,
-    payloadProblem,
-  }: { readonly problems: string[]; readonly payloadProblem: (entry: Entry) => string | null },
+    problems: issues,
+    validatePayload,
+  }: { readonly problems: string[]; readonly validatePayload: (entry: Entry) => string | null },
 ): CheckedGroup {
-  const complain = (problem: string): number => problems.push(`group ${group}: ${problem}`);
-  const state = stateOf(log, group, complain);
+  const report = (issue: string): number => issues.push(`group ${group}: ${issue}`);
+  const state = stateOf(log, group, report);
   const { first, last } = log.bounds(group);
   const found = { entries: 0, bytes: 0 };
   let previousTerm = state?.compacted.term ?? 0;
-  for (const place of log.entries(group, { from: first, to: last })) {
-    if (place.entry === null) {
-      complain(`entry ${place.index}: ${place.problem}`);
+  for (const inspected of log.entries(group, { from: first, to: last })) {
+    if (inspected.entry === null) {
+      report(`entry ${inspected.index}: ${inspected.problem}`);
       continue;
     }
-    const { index, term, payload } = place.entry;
+    const { index, term, payload } = inspected.entry;
     found.entries++;
     found.bytes += payload.length;
-    if (term < previousTerm) complain(`entry ${index}: term ${term} follows term ${previousTerm}`);
+    if (term < previousTerm) report(`entry ${index}: term ${term} follows term ${previousTerm}`);
     if (state !== null && term > state.hardState.term)
-      complain(`entry ${index}: term ${term} is above the stored term ${state.hardState.term}`);
+      report(`entry ${index}: term ${term} is above the stored term ${state.hardState.term}`);
     previousTerm = Math.max(previousTerm, term);
-    const problem = payloadProblem(place.entry);
-    if (problem !== null) complain(`entry ${index}: ${problem}`);
+    const issue = validatePayload(inspected.entry);
+    if (issue !== null) report(`entry ${index}: ${issue}`);
   }
   const { term, vote } = state?.hardState ?? { term: null, vote: null };
   return { group, term, vote, firstIndex: first, lastIndex: last, ...found };
 }
 
-function stateOf(log: StoredLog, group: GroupId, complain: (problem: string) => void): ReturnType<StoredLog["state"]> {
+function stateOf(log: StoredLog, group: GroupId, report: (issue: string) => void): ReturnType<StoredLog["state"]> {
   try {
     const state = log.state(group);
-    if (state === null) complain("its state is missing: term, vote and members");
+    if (state === null) report("its state is missing: term, vote and members");
     else if (state.hardState.vote !== null && !mayVoteFor(state.membership, state.hardState.vote)) {
-      complain(`it voted for node ${state.hardState.vote}, which is not a known member`);
+      report(`it voted for node ${state.hardState.vote}, which is not a known member`);
     }
     return state;
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    complain(error.message.replace(/^state of group \d+: /, "its state: "));
+    report(error.message.replace(/^state of group \d+: /, "its state: "));
     return null;
   }
 }
@@ -124,7 +124,7 @@ function mayVoteFor({ voters, outgoing, learners, retired }: Membership, id: num
 }
 
 /** Verifies the snapshots and returns their number. */
-function checkSnapshots(directory: string, problems: string[]): number {
+function checkSnapshots(directory: string, issues: string[]): number {
   const path = join(directory, snapshotDirectory);
   if (!existsSync(path)) return 0;
   const store = openSnapshotFiles(path);
@@ -134,7 +134,7 @@ function checkSnapshots(directory: string, problems: string[]): number {
       store.verify(name);
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      problems.push(error.message);
+      issues.push(error.message);
     }
   }
   return names.length;

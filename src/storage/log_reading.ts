@@ -4,7 +4,7 @@ import { release } from "../lib/release.ts";
 import type { Entry, EntryId, GroupId, HardState } from "../raft/mod.ts";
 
 /** The stored state that the entries are validated against. */
-export interface LogFrame {
+export interface LogContext {
   readonly group: GroupId;
   readonly compacted: EntryId;
   readonly hardState: HardState;
@@ -16,18 +16,18 @@ export interface LogFrame {
  * runs of terms, and the configurations. Throws {@link CorruptError} with the first index that breaks a rule.
  */
 export function checkLog(
-  frame: LogFrame,
+  context: LogContext,
   entries: Iterable<Entry>,
 ): { readonly last: EntryId; readonly termRuns: readonly EntryId[]; readonly memberships: readonly Entry[] } {
   const termRuns: EntryId[] = [];
   const memberships: Entry[] = [];
-  let last = frame.compacted;
+  let last = context.compacted;
   for (const entry of entries) {
     const { index, term } = entry;
-    if (index !== last.index + 1) throw damagedEntry(frame.group, last.index + 1, "missing");
-    if (term < last.term) throw damagedEntry(frame.group, index, `term ${term} follows term ${last.term}`);
-    if (term > frame.hardState.term) {
-      throw damagedEntry(frame.group, index, `term ${term} is above the stored term ${frame.hardState.term}`);
+    if (index !== last.index + 1) throw corruptEntryError(context.group, last.index + 1, "missing");
+    if (term < last.term) throw corruptEntryError(context.group, index, `term ${term} follows term ${last.term}`);
+    if (term > context.hardState.term) {
+      throw corruptEntryError(context.group, index, `term ${term} is above the stored term ${context.hardState.term}`);
     }
     if (entry.kind === "membership") memberships.push(entry);
     if (termRuns.at(-1)?.term !== term) termRuns.push({ index, term });
@@ -37,7 +37,7 @@ export function checkLog(
 }
 
 /** Frees each entry's payload when the next entry is requested, so that checking a long log reuses the same memory. */
-export function* releasing(copies: Iterable<Entry>): Iterable<Entry> {
+export function* releasePayloads(copies: Iterable<Entry>): Iterable<Entry> {
   for (const entry of copies) {
     yield entry;
     if (entry.kind === "commands") release(entry.payload);
@@ -57,6 +57,6 @@ export function takeEntries(entries: Iterable<Entry>, bytesMax: number): readonl
 }
 
 /** The error for a corrupt entry. */
-export function damagedEntry(group: GroupId, index: number, reason: string, cause?: unknown): CorruptError {
+export function corruptEntryError(group: GroupId, index: number, reason: string, cause?: unknown): CorruptError {
   return new CorruptError(`entry ${index} of group ${group}: ${reason}`, cause === undefined ? undefined : { cause });
 }

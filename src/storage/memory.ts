@@ -18,7 +18,7 @@ import type {
   Term,
 } from "../raft/mod.ts";
 import { newestCommitted } from "./commit_note.ts";
-import { checkLog, damagedEntry, takeEntries } from "./log_reading.ts";
+import { checkLog, corruptEntryError, takeEntries } from "./log_reading.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
 import { assertBootstrap, positionAfter, type Position } from "./write_rules.ts";
 
@@ -46,7 +46,7 @@ interface AcceptedGroup {
 }
 
 /** A pending request to drop groups. */
-interface Drop {
+interface PendingDrop {
   readonly groups: readonly GroupId[];
   readonly at: Index;
   readonly done: () => void;
@@ -55,11 +55,11 @@ interface Drop {
 /** Which unsynced data survives a power failure. */
 export interface CrashOptions {
   readonly unconfirmed?: number;
-  readonly noteLeft?: (notes: readonly EntryId[]) => EntryId | null;
+  readonly survivingNote?: (notes: readonly EntryId[]) => EntryId | null;
 }
 
 /** The start of a log that was never compacted. */
-const start: EntryId = { index: 0, term: 0 };
+const logStart: EntryId = { index: 0, term: 0 };
 const checksumBytes = 4;
 
 export class MemoryStorage implements Storage {
@@ -68,7 +68,7 @@ export class MemoryStorage implements Storage {
   private readonly durable = new Map<GroupId, DurableGroup>();
   private readonly accepted = new Map<GroupId, AcceptedGroup>();
   /** Calls of `persist` and `drop` that are not durable, oldest first. */
-  private readonly pending = new RingQueue<readonly Persist[] | Drop>();
+  private readonly pending = new RingQueue<readonly Persist[] | PendingDrop>();
   private droppedAt: Index = 0;
   private confirming = false;
   private usable = true;
@@ -111,8 +111,8 @@ export class MemoryStorage implements Storage {
       hardState: { term: 0, vote: null },
       boot: 0,
       membership: bootstrap,
-      compacted: start,
-      snapshot: start,
+      compacted: logStart,
+      snapshot: logStart,
       entries: [],
       committed: null,
       notes: [],
@@ -120,7 +120,7 @@ export class MemoryStorage implements Storage {
     this.durable.set(group, disk);
     disk.boot++;
     const { hardState, membership, boot, compacted, snapshot, entries } = disk;
-    const log = checkLog({ group, compacted, hardState }, verified(group, entries));
+    const log = checkLog({ group, compacted, hardState }, verifyEntries(group, entries));
     const { last, termRuns, memberships } = log;
     const committed = newestCommitted({ compacted, ...log }, [disk.committed, disk.notes.at(-1) ?? null]);
     this.accepted.set(group, {
@@ -186,7 +186,7 @@ export class MemoryStorage implements Storage {
   /**
    * Simulates a power failure: disables this storage and returns a new one with the durable data. The oldest
    * `unconfirmed` pending calls (default 0) reach the disk without being confirmed. Commit notes are not synced, so any
-   * of them may be the last to survive. `noteLeft` selects that note, or null for none; the default is the newest.
+   * of them may be the last to survive. `survivingNote` selects that note, or null for none; the default is the newest.
    */
   crash(options: CrashOptions = {}): MemoryStorage {
     assert(this.usable, "this storage is closed or lost its power");
@@ -195,8 +195,8 @@ export class MemoryStorage implements Storage {
     const restarted = new MemoryStorage({ autoComplete: this.autoComplete });
     restarted.droppedAt = this.droppedAt;
     for (const [group, disk] of this.durable) {
-      const left = options.noteLeft === undefined ? disk.notes.at(-1) : options.noteLeft(disk.notes);
-      disk.notes = left === undefined || left === null ? [] : [left];
+      const survivingNote = options.survivingNote === undefined ? disk.notes.at(-1) : options.survivingNote(disk.notes);
+      disk.notes = survivingNote === undefined || survivingNote === null ? [] : [survivingNote];
       restarted.durable.set(group, disk);
     }
     return restarted;
@@ -204,13 +204,13 @@ export class MemoryStorage implements Storage {
 
   /** The number of durable entries of `group`, and the entry before the first. */
   stored(group: GroupId): { readonly compacted: EntryId; readonly count: number } {
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
+    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
     return { compacted, count: entries.length };
   }
 
   /** Flips bit `bit` of the stored entry `index`, counting from its checksum. The corruption is detected on read. */
-  damage(group: GroupId, { index, bit }: { readonly index: Index; readonly bit: number }): void {
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
+  corrupt(group: GroupId, { index, bit }: { readonly index: Index; readonly bit: number }): void {
+    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
     const position = index - compacted.index - 1;
     const entry = entries[position];
     assert(entry !== undefined, "the entry to corrupt is not stored");
@@ -228,7 +228,7 @@ export class MemoryStorage implements Storage {
     this.usable = false;
   }
 
-  private store(writes: readonly Persist[] | Drop): void {
+  private store(writes: readonly Persist[] | PendingDrop): void {
     if ("done" in writes) {
       for (const group of writes.groups) this.durable.delete(group);
       this.droppedAt = writes.at;
@@ -253,11 +253,11 @@ export class MemoryStorage implements Storage {
     range: { readonly from: Index; readonly to: Index; readonly bytesMax: number },
   ): readonly Entry[] {
     assert(this.usable, "this storage is closed or lost its power");
-    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: start };
+    const { entries, compacted } = this.durable.get(group) ?? { entries: [], compacted: logStart };
     const { from, to, bytesMax } = range;
     const first = compacted.index + 1;
     assert(from >= first && from <= to && to < first + entries.length, "entries outside the durable log");
-    const taken = takeEntries(verified(group, entries.slice(from - first, to - first + 1)), bytesMax);
+    const taken = takeEntries(verifyEntries(group, entries.slice(from - first, to - first + 1)), bytesMax);
     return taken.map((entry) => ({ ...entry, payload: entry.payload.slice() }));
   }
 
@@ -275,9 +275,9 @@ function termAt(group: AcceptedGroup, index: Index): Term {
 }
 
 /** Payloads are shared, so a bug elsewhere could modify one. The checksum detects that like disk corruption. */
-function* verified(group: GroupId, entries: Iterable<Entry>): Iterable<Entry> {
+function* verifyEntries(group: GroupId, entries: Iterable<Entry>): Iterable<Entry> {
   for (const entry of entries) {
-    if (entryChecksum(entry) !== entry.checksum) throw damagedEntry(group, entry.index, "checksum mismatch");
+    if (entryChecksum(entry) !== entry.checksum) throw corruptEntryError(group, entry.index, "checksum mismatch");
     yield entry;
   }
 }

@@ -17,7 +17,7 @@ import {
 } from "./snapshots.ts";
 
 export class MemorySnapshots implements SnapshotStore {
-  /** The committed files. Only {@link damage} modifies them. */
+  /** The committed files. Only {@link corrupt} modifies them. */
   private readonly files = new Map<string, Uint8Array>();
   /** The files removed since the last directory sync. Each commit syncs the directory. */
   private readonly removed = new Map<string, Uint8Array>();
@@ -64,14 +64,14 @@ export class MemorySnapshots implements SnapshotStore {
 
   /**
    * Simulates a power failure: disables this store and its writers, and returns a new store with the committed
-   * snapshots. Removals are not synced, so a removed snapshot reappears if `returns` is true for it.
+   * snapshots. Removals are not synced, so a removed snapshot reappears if `reappears` is true for it.
    */
-  crash(returns: (name: string) => boolean = () => false): MemorySnapshots {
+  crash(reappears: (name: string) => boolean = () => false): MemorySnapshots {
     this.assertUsable();
     this.usable = false;
     const restarted = new MemorySnapshots();
     for (const [name, file] of this.files) restarted.files.set(name, file);
-    for (const [name, file] of this.removed) if (returns(name)) restarted.files.set(name, file);
+    for (const [name, file] of this.removed) if (reappears(name)) restarted.files.set(name, file);
     return restarted;
   }
 
@@ -81,11 +81,11 @@ export class MemorySnapshots implements SnapshotStore {
   }
 
   /** Simulates disk corruption: flips the lowest bit at `offset` of the file for all later reads. */
-  damage(name: string, offset: number): void {
-    const rotten = this.file(name).slice();
-    assert(offset < rotten.length, "the offset is outside the file");
-    rotten[offset] = (rotten[offset] ?? 0) ^ 1;
-    this.files.set(name, rotten);
+  corrupt(name: string, offset: number): void {
+    const corrupted = this.file(name).slice();
+    assert(offset < corrupted.length, "the offset is outside the file");
+    corrupted[offset] = (corrupted[offset] ?? 0) ^ 1;
+    this.files.set(name, corrupted);
   }
 
   private decoder(name: string): SnapshotDecoder {

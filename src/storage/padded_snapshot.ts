@@ -6,32 +6,32 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { FileBytes } from "./files.ts";
+import type { RandomAccessFile } from "./files.ts";
 
 /** "prpd". */
 const magic = 0x70727064;
 export const sectorBytes = 512;
 const digestBytes = 32;
-export const paddingMarkBytes = 8;
+export const paddingTrailerBytes = 8;
 
 /** The padding between the first `savedBytes` of a file and its digest. The saved snapshot ends at `snapshotEnd`. */
 export function paddingAfter(savedBytes: number, snapshotEnd = savedBytes): Uint8Array {
-  const filled = (savedBytes + paddingMarkBytes) % sectorBytes;
+  const filled = (savedBytes + paddingTrailerBytes) % sectorBytes;
   const zeros = filled === 0 ? 0 : sectorBytes - filled;
-  const writer = new ByteWriter(zeros + paddingMarkBytes);
+  const writer = new ByteWriter(zeros + paddingTrailerBytes);
   writer.bytes(new Uint8Array(zeros));
   writer.u32(magic);
   // Only a backup can exceed 32 bits here. Its manifest has the true offsets.
-  writer.u32(Math.min(savedBytes - snapshotEnd + zeros + paddingMarkBytes + digestBytes, 0xffff_ffff));
+  writer.u32(Math.min(savedBytes - snapshotEnd + zeros + paddingTrailerBytes + digestBytes, 0xffff_ffff));
   return writer.take();
 }
 
 /** The saved snapshot in `file`, whether something follows it or not. */
-export function withoutPadding(file: FileBytes): FileBytes {
-  const markAt = file.size - digestBytes - paddingMarkBytes;
-  if (markAt < 0 || file.size % sectorBytes !== digestBytes) return file;
-  const mark = new ByteReader(file.read({ position: markAt, length: paddingMarkBytes }));
-  if (mark.remaining < paddingMarkBytes || mark.u32() !== magic) return file;
-  const size = file.size - mark.u32();
+export function withoutPadding(file: RandomAccessFile): RandomAccessFile {
+  const trailerAt = file.size - digestBytes - paddingTrailerBytes;
+  if (trailerAt < 0 || file.size % sectorBytes !== digestBytes) return file;
+  const trailer = new ByteReader(file.read({ position: trailerAt, length: paddingTrailerBytes }));
+  if (trailer.remaining < paddingTrailerBytes || trailer.u32() !== magic) return file;
+  const size = file.size - trailer.u32();
   return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Alarm } from "../lib/alarms.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
-import { explainingFileErrors, readTextFile, replaceFileDurably, syncDirectory } from "./files.ts";
+import { wrapFileErrors, readTextFile, replaceFileDurably, syncDirectory } from "./files.ts";
 
 export interface Quarantine {
   readonly alarm: Alarm;
@@ -33,7 +33,7 @@ export function readQuarantine(directory: string, node: NodeId): Quarantine | nu
 export function writeQuarantine(directory: string, { alarm: { kind, message }, group, boot }: Quarantine): void {
   const path = join(directory, quarantineFile);
   const text = `${JSON.stringify({ kind, message, group, boot })}\n`;
-  explainingFileErrors(`write ${path}`, () => replaceFileDurably(directory, path, text));
+  wrapFileErrors(`write ${path}`, () => replaceFileDurably(directory, path, text));
 }
 
 export function liftQuarantine(directory: string): void {

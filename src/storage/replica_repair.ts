@@ -6,10 +6,10 @@ import type { NodeId, Term } from "../raft/mod.ts";
 import { commitFile } from "./commit_note.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
-import { copyDurably, createDirectory, explainingFileErrors } from "./files.ts";
+import { copyDurably, createDirectory, wrapFileErrors } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { liftQuarantine, readQuarantine } from "./quarantine.ts";
-import { decodeGroup, encodeGroup, placesOf } from "./rows.ts";
+import { decodeGroup, encodeGroup, rowKeyRange } from "./rows.ts";
 import type { SavedSnapshot } from "./saved_snapshot.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
@@ -27,13 +27,13 @@ export class ReplicaRepair {
   ) {}
 
   /** Copies the present data to `path`: a diverged replica may hold the only copy of an acknowledged write. */
-  keepCopy(path: string): void {
+  backUp(path: string): void {
     const { directory } = this.location;
-    const kept = [databaseFile, `${databaseFile}-wal`, commitFile, identityFile, snapshotsDirectory];
-    explainingFileErrors(`copy the old data to ${path}`, () => {
+    const files = [databaseFile, `${databaseFile}-wal`, commitFile, identityFile, snapshotsDirectory];
+    wrapFileErrors(`copy the old data to ${path}`, () => {
       finishClose(join(directory, databaseFile));
       createDirectory(path);
-      copyDurably(directory, path, kept);
+      copyDurably(directory, path, files);
     });
   }
 
@@ -41,7 +41,7 @@ export class ReplicaRepair {
   add(snapshot: SavedSnapshot, term: Term): void {
     const writer = openSnapshotFiles(join(this.location.directory, snapshotsDirectory)).create(snapshot.meta);
     try {
-      snapshot.readAll((piece) => writer.append(piece));
+      snapshot.readAll((chunk) => writer.append(chunk));
       writer.commit();
     } finally {
       writer.abort();
@@ -76,7 +76,7 @@ export class ReplicaRepair {
         const hardState = { term: Math.max(term, meta.term, old?.hardState.term ?? 0), vote: this.node };
         const boot = Math.max(old?.boot ?? 0, seenBoot) + skippedBoots;
         const row = { group, hardState, boot, membership, compacted: snapshot, snapshot, lastIndexMin: index };
-        statements.deleteEntries.run(...placesOf(group));
+        statements.deleteEntries.run(...rowKeyRange(group));
         statements.replaceGroup.run(...encodeGroup(row));
       }
       statements.commit.run();

@@ -9,14 +9,14 @@ import { ProaError } from "../lib/errors.ts";
 import type { GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
-import { createDirectory, explainingFileErrors, namesIn } from "./files.ts";
+import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
 import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 
-export interface Restoring extends RestoredGroup {
+export interface RestoreOptions extends RestoredGroup {
   readonly owner: Owner;
   /** Additional groups to restore. */
   readonly others?: readonly RestoredGroup[];
@@ -37,13 +37,13 @@ export interface RestoredGroup {
  * Creates the directory, which must be empty or missing. The result is durable on return. Throws a `ProaError` and
  * leaves the directory unchanged: DATA_FOREIGN, LOCAL_RESOURCE or DISK_FAILED.
  */
-export function createRestoredDirectory({ runtime, directory }: DirectoryLocation, restoring: Restoring): void {
+export function createRestoredDirectory({ runtime, directory }: DirectoryLocation, options: RestoreOptions): void {
   const existed = existsSync(directory);
-  explainingFileErrors(`restore to ${directory}`, () => {
-    refuseUsed(directory);
+  wrapFileErrors(`restore to ${directory}`, () => {
+    rejectNonEmpty(directory);
     createDirectory(directory);
     try {
-      fill({ runtime, directory }, restoring);
+      populateDirectory({ runtime, directory }, options);
       if (existed) copyOwner(directory, directory);
     } catch (error) {
       for (const name of namesIn(directory)) rmSync(join(directory, name), { recursive: true, force: true });
@@ -59,22 +59,22 @@ export function isStoreFile(name: string): boolean {
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 
-/** Gives files that root created under `path` to the owner of `model`, who could not start a node on them otherwise. */
-export function copyOwner(model: string, path: string): void {
-  const { uid, gid } = statSync(model);
+/** Gives files that root created under `path` to the owner of `reference`, who could not start a node on them otherwise. */
+export function copyOwner(reference: string, path: string): void {
+  const { uid, gid } = statSync(reference);
   const status = statSync(path);
   if (status.uid === 0 && uid !== 0) chownSync(path, uid, gid);
-  if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(model, join(path, name));
+  if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(reference, join(path, name));
 }
 
-function refuseUsed(directory: string): void {
+function rejectNonEmpty(directory: string): void {
   if (namesIn(directory).length === 0) return;
   throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
     hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
   });
 }
 
-function fill(location: DirectoryLocation, { owner, others = [], ...first }: Restoring): void {
+function populateDirectory(location: DirectoryLocation, { owner, others = [], ...first }: RestoreOptions): void {
   const { directory } = location;
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
   const groups: readonly RestoredGroup[] = [first, ...others];
@@ -94,15 +94,15 @@ function fill(location: DirectoryLocation, { owner, others = [], ...first }: Res
     for (const { group, membership } of groups) storage.load(group, membership);
     storage.persist(
       groups.map(({ group, index, term, membership }) => {
-        const place = { index, term };
+        const entryId = { index, term };
         return {
           group,
           seq: 1,
           hardState: { term, vote: null },
           truncateFrom: null,
-          compaction: { compacted: place, snapshot: place, membership },
+          compaction: { compacted: entryId, snapshot: entryId, membership },
           entries: [],
-          thenSend: [],
+          sendWhenDurable: [],
         };
       }),
     );

@@ -4,7 +4,7 @@ import { crc32, entryChecksum } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Entry, EntryId, EntryKind, GroupId, HardState, Index, Membership } from "../raft/mod.ts";
 import type { SqliteParameter, SqliteRow, SqliteValue } from "../runtime/runtime.ts";
-import { damagedEntry } from "./log_reading.ts";
+import { corruptEntryError } from "./log_reading.ts";
 
 /** The hard state and configuration of a group. Checksummed, because a corrupt vote could allow a second vote. */
 export interface GroupRow {
@@ -28,27 +28,27 @@ export const replaceGroup = `
   VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
 
 /** The row keys reserved for group 0, which come first: enough for a million entries per second for half a year. */
-const placesOfFirst = 2 ** 44;
+const rowKeysOfGroupZero = 2 ** 44;
 /**
  * The row keys reserved for each other group: enough for 10,000 entries per second for three years. This allows eight
  * million groups, including removed ones.
  */
-const placesOfOther = 2 ** 40;
+const rowKeysPerGroup = 2 ** 40;
 const groupMax = 2 ** 23 - 2 ** 4;
 
 /** The row key (column `place`) of an entry. */
-export function placeOf(group: GroupId, index: Index): number | bigint {
-  assert(index < (group === 0 ? placesOfFirst : placesOfOther), "no place for so many entries in a group");
+export function rowKeyOf(group: GroupId, index: Index): number | bigint {
+  assert(index < (group === 0 ? rowKeysOfGroupZero : rowKeysPerGroup), "no place for so many entries in a group");
   assert(group <= groupMax, "no place for so many groups");
   if (group === 0) return index;
-  const place = placesOfFirst + (group - 1) * placesOfOther + index;
-  if (Number.isSafeInteger(place)) return place;
-  return BigInt(placesOfFirst) + BigInt(group - 1) * BigInt(placesOfOther) + BigInt(index);
+  const rowKey = rowKeysOfGroupZero + (group - 1) * rowKeysPerGroup + index;
+  if (Number.isSafeInteger(rowKey)) return rowKey;
+  return BigInt(rowKeysOfGroupZero) + BigInt(group - 1) * BigInt(rowKeysPerGroup) + BigInt(index);
 }
 
-/** {@link placeOf} as an SQL expression over the columns `group_id` and `idx`. */
-export const placeInSql = `
-  CASE group_id WHEN 0 THEN idx ELSE ${placesOfFirst} + (group_id - 1) * ${placesOfOther} + idx END`;
+/** {@link rowKeyOf} as an SQL expression over the columns `group_id` and `idx`. */
+export const rowKeySql = `
+  CASE group_id WHEN 0 THEN idx ELSE ${rowKeysOfGroupZero} + (group_id - 1) * ${rowKeysPerGroup} + idx END`;
 
 /** Selects an inclusive range of row keys. */
 export const selectEntries = `
@@ -68,8 +68,8 @@ export function indexIn(row: SqliteRow | null): Index | null {
 }
 
 /** The parameters of {@link selectFirst} and {@link selectLast} for the whole log of `group`. */
-export function placesOf(group: GroupId): readonly [number | bigint, number | bigint] {
-  return [placeOf(group, 0), placeOf(group, (group === 0 ? placesOfFirst : placesOfOther) - 1)];
+export function rowKeyRange(group: GroupId): readonly [number | bigint, number | bigint] {
+  return [rowKeyOf(group, 0), rowKeyOf(group, (group === 0 ? rowKeysOfGroupZero : rowKeysPerGroup) - 1)];
 }
 
 /** Deletes an inclusive range of row keys. */
@@ -83,8 +83,8 @@ export function encodeGroup(row: GroupRow): readonly SqliteValue[] {
   const { group, hardState, boot, membership, compacted, snapshot, lastIndexMin } = row;
   const { term, vote } = hardState;
   const members = JSON.stringify(membership);
-  const places = [compacted.index, compacted.term, snapshot.index, snapshot.term, lastIndexMin];
-  const cells = [group, term, vote, boot, members, ...places];
+  const positions = [compacted.index, compacted.term, snapshot.index, snapshot.term, lastIndexMin];
+  const cells = [group, term, vote, boot, members, ...positions];
   return [...cells, cellsChecksum(cells)];
 }
 
@@ -92,14 +92,14 @@ export function encodeGroup(row: GroupRow): readonly SqliteValue[] {
 export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
   const { term, vote, boot, membership, checksum } = row;
   const { compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min } = row;
-  const places = [compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min];
-  const cells = [group, term, vote, boot, membership, ...places];
+  const positions = [compacted_index, compacted_term, snapshot_index, snapshot_term, last_index_min];
+  const cells = [group, term, vote, boot, membership, ...positions];
   if (cellsChecksum(cells) !== checksum) throw new CorruptError(`state of group ${group}: checksum mismatch`);
   return {
     group,
     hardState: { term: integer(term), vote: vote === null ? null : integer(vote) },
     boot: integer(boot),
-    membership: { ...olderMembership, ...(JSON.parse(String(membership)) as Membership) }, // verified by the checksum
+    membership: { ...legacyMembershipDefaults, ...(JSON.parse(String(membership)) as Membership) }, // verified by the checksum
     compacted: { index: integer(compacted_index), term: integer(compacted_term) },
     snapshot: { index: integer(snapshot_index), term: integer(snapshot_term) },
     lastIndexMin: integer(last_index_min),
@@ -109,7 +109,7 @@ export function decodeGroup(group: GroupId, row: SqliteRow): GroupRow {
 /** The parameters of {@link insertEntry}. `note` is the output of `encodeNote`. */
 export function encodeEntry(group: GroupId, entry: Entry, note: string | null): readonly SqliteParameter[] {
   const { index, term, kind, checksum, payload } = entry;
-  return [placeOf(group, index), group, index, term, kind, checksum, payload, note];
+  return [rowKeyOf(group, index), group, index, term, kind, checksum, payload, note];
 }
 
 /**
@@ -117,13 +117,13 @@ export function encodeEntry(group: GroupId, entry: Entry, note: string | null): 
  * row is missing or invalid.
  */
 export function decodeEntry(group: GroupId, index: Index, row: SqliteRow | undefined): Entry {
-  if (row?.["idx"] !== index) throw damagedEntry(group, index, "missing");
+  if (row?.["idx"] !== index) throw corruptEntryError(group, index, "missing");
   const { term, kind, checksum, payload } = row;
   if (typeof term !== "number" || !isEntryKind(kind) || !(payload instanceof Uint8Array)) {
-    throw damagedEntry(group, index, "malformed");
+    throw corruptEntryError(group, index, "malformed");
   }
   const found = entryChecksum({ index, term, kind, payload });
-  if (found !== checksum) throw damagedEntry(group, index, "checksum mismatch");
+  if (found !== checksum) throw corruptEntryError(group, index, "checksum mismatch");
   return { index, term, kind, payload, checksum: found };
 }
 
@@ -132,7 +132,7 @@ function isEntryKind(value: SqliteValue | undefined): value is EntryKind {
 }
 
 /** Defaults for configurations that were written before directories had numbers. */
-export const olderMembership: Pick<Membership, "directories"> = { directories: [] };
+export const legacyMembershipDefaults: Pick<Membership, "directories"> = { directories: [] };
 
 const utf8 = new TextEncoder();
 

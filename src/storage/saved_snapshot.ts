@@ -11,14 +11,14 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
-import type { FileBytes } from "./files.ts";
+import type { RandomAccessFile } from "./files.ts";
 import { withoutPadding } from "./padded_snapshot.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { SnapshotEncoder } from "./snapshot_encoder.ts";
 import { snapshotName, type SnapshotId, type SnapshotMeta } from "./snapshots.ts";
 
 /** The metadata in the header of a saved snapshot. */
-export interface SavedFacts extends SnapshotId {
+export interface SavedSnapshotMetadata extends SnapshotId {
   readonly clusterId: string;
   readonly cluster: string;
   /** The node that wrote it. */
@@ -43,7 +43,7 @@ const magic = 0x70727376;
 const format = 1;
 const fixedHeadBytes = 3 * 4;
 /** Larger than any valid header. Rejects a corrupt length field. */
-const factsBytesMax = 4096;
+const metadataBytesMax = 4096;
 /** The length of the digest, which ends the file. */
 export const digestBytes = 32;
 /** The read size for computing the digest. */
@@ -58,7 +58,7 @@ export class SavedSnapshotEncoder {
 
   /** `write` gets the bytes of the file in order and must not keep them. */
   constructor(
-    facts: Omit<SavedFacts, keyof SnapshotId>,
+    facts: Omit<SavedSnapshotMetadata, keyof SnapshotId>,
     meta: SnapshotMeta,
     private readonly write: (bytes: Uint8Array) => void,
   ) {
@@ -84,19 +84,19 @@ export class SavedSnapshotEncoder {
 
 /** Reads a saved snapshot. */
 export class SavedSnapshot {
-  readonly facts: SavedFacts;
+  readonly facts: SavedSnapshotMetadata;
   private readonly decoder: SnapshotDecoder;
 
   /**
    * Reads both ends of `file`, and takes ownership of it: closes it on `close` or on failure. Throws
    * {@link CorruptError}.
    */
-  constructor(private readonly file: FileBytes) {
+  constructor(private readonly file: RandomAccessFile) {
     this.file = file = withoutPadding(file);
     try {
       const { facts, bytes } = readHead(file);
       this.facts = facts;
-      this.decoder = new SnapshotDecoder(snapshotName(facts), inner(file, bytes));
+      this.decoder = new SnapshotDecoder(snapshotName(facts), snapshotSection(file, bytes));
     } catch (error) {
       file.close();
       throw error;
@@ -127,8 +127,8 @@ export class SavedSnapshot {
   }
 
   /** Reads the snapshot data. See {@link SnapshotDecoder.readAll}. */
-  readAll(take: (piece: Uint8Array) => void): void {
-    this.decoder.readAll(take);
+  readAll(consume: (piece: Uint8Array) => void): void {
+    this.decoder.readAll(consume);
   }
 
   close(): void {
@@ -137,7 +137,7 @@ export class SavedSnapshot {
 }
 
 /** Checks the SHA-256 at the end of `file`, and returns it in hexadecimal. Throws {@link CorruptError}. */
-export function verifyDigest(file: FileBytes): string {
+export function verifyDigest(file: RandomAccessFile): string {
   const hash = createHash("sha256");
   const end = file.size - digestBytes;
   for (let position = 0; position < end; position += readBytes)
@@ -156,18 +156,18 @@ export class DigestCheck {
 
   update(bytes: Uint8Array): void {
     const joined = Buffer.concat([this.tail, bytes]);
-    const known = Math.max(0, joined.length - digestBytes);
-    this.hash.update(joined.subarray(0, known));
-    this.tail = new Uint8Array(joined.subarray(known));
+    const hashableBytes = Math.max(0, joined.length - digestBytes);
+    this.hash.update(joined.subarray(0, hashableBytes));
+    this.tail = new Uint8Array(joined.subarray(hashableBytes));
   }
 
   /** Whether the received file is complete and intact. Call it once, after the last piece. */
-  isWhole(): boolean {
+  isIntact(): boolean {
     return Buffer.from(this.tail).equals(this.hash.digest());
   }
 }
 
-function encodeHead(facts: SavedFacts): Uint8Array {
+function encodeHead(facts: SavedSnapshotMetadata): Uint8Array {
   const text = utf8.encode(JSON.stringify(facts));
   const writer = new ByteWriter();
   writer.u32(magic);
@@ -179,24 +179,24 @@ function encodeHead(facts: SavedFacts): Uint8Array {
 }
 
 /** The metadata and the size of the header. */
-function readHead(file: FileBytes): { readonly facts: SavedFacts; readonly bytes: number } {
+function readHead(file: RandomAccessFile): { readonly facts: SavedSnapshotMetadata; readonly bytes: number } {
   const fixed = new ByteReader(file.read({ position: 0, length: Math.min(fixedHeadBytes, file.size) }));
   if (fixed.remaining < fixedHeadBytes || fixed.u32() !== magic) throw new CorruptError("it is not a proa backup");
   const found = fixed.u32();
   if (found !== format) throw new CorruptError(`it has format ${found}, but this proa supports only ${format}`);
   const length = fixed.u32();
   const bytes = fixedHeadBytes + length + 4;
-  if (length > factsBytesMax) throw new CorruptError("head: length mismatch");
+  if (length > metadataBytesMax) throw new CorruptError("head: length mismatch");
   if (bytes + digestBytes > file.size) throw new CorruptError("it is truncated");
   const head = file.read({ position: 0, length: bytes });
   const checksum = new ByteReader(head.subarray(bytes - 4)).u32();
   if (checksum !== crc32(head.subarray(0, bytes - 4))) throw new CorruptError("head: checksum mismatch");
   const text = new TextDecoder().decode(head.subarray(fixedHeadBytes, bytes - 4));
-  return { facts: JSON.parse(text) as SavedFacts, bytes }; // verified by the checksum
+  return { facts: JSON.parse(text) as SavedSnapshotMetadata, bytes }; // verified by the checksum
 }
 
 /** The part of the file between the header and the digest. */
-function inner(file: FileBytes, headBytes: number): FileBytes {
+function snapshotSection(file: RandomAccessFile, headBytes: number): RandomAccessFile {
   return {
     size: file.size - headBytes - digestBytes,
     read: (range) => file.read({ ...range, position: headBytes + range.position }),

@@ -2,35 +2,35 @@
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { CorruptError } from "../lib/errors.ts";
-import type { FileBytes } from "./files.ts";
+import type { RandomAccessFile } from "./files.ts";
 import {
   chunkChecksum,
   chunkHeaderBytes,
-  continuedChecksum,
-  decodeEnd,
+  chainChecksum,
+  decodeTrailer,
   decodeHeader,
-  endBytes,
+  trailerBytes,
   fixedHeaderBytes,
   headerBytes,
-  type SnapshotEnd,
+  type SnapshotTrailer,
   type SnapshotHeader,
 } from "./snapshot_format.ts";
 import { snapshotName, type SnapshotMeta, type SnapshotReader } from "./snapshots.ts";
 
 export class SnapshotDecoder implements SnapshotReader {
   private readonly header: SnapshotHeader;
-  private readonly end: SnapshotEnd;
+  private readonly end: SnapshotTrailer;
   /** Caches the last chunk, because transfers read a chunk in several consecutive parts. */
   private latest: { readonly number: number; readonly bytes: Uint8Array } | null = null;
 
   /** Takes ownership of `file`: closes it on `close` or on failure. Throws {@link CorruptError}. */
   constructor(
     private readonly name: string,
-    private readonly file: FileBytes,
+    private readonly file: RandomAccessFile,
   ) {
     try {
-      this.header = this.inPart("header", () => this.readHeader());
-      this.end = this.inPart("end", () => this.readEnd());
+      this.header = this.withErrorContext("header", () => this.readHeader());
+      this.end = this.withErrorContext("end", () => this.readEnd());
     } catch (error) {
       file.close();
       throw error;
@@ -55,10 +55,10 @@ export class SnapshotDecoder implements SnapshotReader {
   }
 
   /** Reuses one buffer for all pieces, so that a large snapshot creates no garbage. */
-  readAll(take: (piece: Uint8Array) => void): void {
+  readAll(consume: (piece: Uint8Array) => void): void {
     const into = new Uint8Array(Math.min(chunkHeaderBytes + this.header.chunkBytes, this.file.size));
     for (let number = 1; number <= this.end.chunkCount; number++) {
-      take(this.inPart(`chunk ${number}`, () => this.readChunk(number, into)));
+      consume(this.withErrorContext(`chunk ${number}`, () => this.readChunk(number, into)));
     }
   }
 
@@ -67,9 +67,10 @@ export class SnapshotDecoder implements SnapshotReader {
     let checksum = 0;
     let number = 0;
     this.readAll((chunk) => {
-      checksum = continuedChecksum(checksum, chunkChecksum(this.header, ++number, chunk));
+      checksum = chainChecksum(checksum, chunkChecksum(this.header, ++number, chunk));
     });
-    if (checksum !== this.end.chunksChecksum) throw this.damaged("end", "its chunks are not those that were written");
+    if (checksum !== this.end.chunksChecksum)
+      throw this.corruptionError("end", "its chunks are not those that were written");
   }
 
   close(): void {
@@ -81,17 +82,17 @@ export class SnapshotDecoder implements SnapshotReader {
     const { file } = this;
     if (file.size < fixedHeaderBytes) throw new CorruptError("truncated");
     const length = headerBytes(file.read({ position: 0, length: fixedHeaderBytes }));
-    if (length + endBytes > file.size) throw new CorruptError("truncated");
+    if (length + trailerBytes > file.size) throw new CorruptError("truncated");
     const header = decodeHeader(file.read({ position: 0, length }));
     if (header.chunkBytes === 0) throw new CorruptError("chunks without bytes");
     if (snapshotName(header.meta) !== this.name) throw new CorruptError(`it belongs to ${snapshotName(header.meta)}`);
     return header;
   }
 
-  private readEnd(): SnapshotEnd {
+  private readEnd(): SnapshotTrailer {
     const { file, header } = this;
-    const end = decodeEnd(header, file.read({ position: file.size - endBytes, length: endBytes }));
-    const size = header.bytes + end.chunkCount * chunkHeaderBytes + end.bytes + endBytes;
+    const end = decodeTrailer(header, file.read({ position: file.size - trailerBytes, length: trailerBytes }));
+    const size = header.bytes + end.chunkCount * chunkHeaderBytes + end.bytes + trailerBytes;
     const chunkCount = Math.ceil(end.bytes / header.chunkBytes);
     if (end.chunkCount !== chunkCount || size !== file.size) throw new CorruptError("its size is wrong");
     return end;
@@ -100,36 +101,36 @@ export class SnapshotDecoder implements SnapshotReader {
   /** The bytes of chunk `number`, verified. */
   private chunk(number: number): Uint8Array {
     if (this.latest?.number === number) return this.latest.bytes;
-    const bytes = this.inPart(`chunk ${number}`, () => this.readChunk(number));
+    const bytes = this.withErrorContext(`chunk ${number}`, () => this.readChunk(number));
     this.latest = { number, bytes };
     return bytes;
   }
 
   private readChunk(number: number, into?: Uint8Array): Uint8Array {
     const { chunkBytes, bytes: start } = this.header;
-    const before = number - 1;
-    const length = Math.min(chunkBytes, this.bytes - before * chunkBytes);
-    const position = start + before * (chunkHeaderBytes + chunkBytes);
+    const chunkIndex = number - 1;
+    const length = Math.min(chunkBytes, this.bytes - chunkIndex * chunkBytes);
+    const position = start + chunkIndex * (chunkHeaderBytes + chunkBytes);
     const range = { position, length: chunkHeaderBytes + length };
-    const whole = this.file.read(into === undefined ? range : { ...range, into });
-    const head = new ByteReader(whole);
-    const bytes = whole.subarray(chunkHeaderBytes);
+    const rawChunk = this.file.read(into === undefined ? range : { ...range, into });
+    const head = new ByteReader(rawChunk);
+    const bytes = rawChunk.subarray(chunkHeaderBytes);
     if (head.u32() !== length) throw new CorruptError("length mismatch");
     if (head.u32() !== chunkChecksum(this.header, number, bytes)) throw new CorruptError("checksum mismatch");
     return bytes;
   }
 
   /** Adds the snapshot's name and `part` to any corruption error that `read` throws. */
-  private inPart<T>(part: string, read: () => T): T {
+  private withErrorContext<T>(part: string, read: () => T): T {
     try {
       return read();
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      throw this.damaged(part, error.message, error);
+      throw this.corruptionError(part, error.message, error);
     }
   }
 
-  private damaged(part: string, reason: string, cause?: unknown): CorruptError {
+  private corruptionError(part: string, reason: string, cause?: unknown): CorruptError {
     return new CorruptError(`snapshot ${this.name}: ${part}: ${reason}`, cause === undefined ? undefined : { cause });
   }
 }

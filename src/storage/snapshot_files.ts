@@ -20,10 +20,10 @@ import type { GroupId } from "../raft/mod.ts";
 import { CorruptError } from "../lib/errors.ts";
 import {
   createDirectory,
-  explainingFileErrors,
-  type FileBytes,
+  wrapFileErrors,
+  type RandomAccessFile,
   namesIn,
-  openFileBytes,
+  openRandomAccessFile,
   syncDirectory,
 } from "./files.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
@@ -43,11 +43,11 @@ import {
 const unsyncedBytesMax = 1024 * 1024;
 
 /** The blocks of a larger file are freed in the background. Bytes. */
-const quickUnlinkBytesMax = 32 * 1024 * 1024;
+const inlineUnlinkBytesMax = 32 * 1024 * 1024;
 
 /** Opens the snapshots in `directory`, creating it if necessary. The store must be the only writer. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
-  explainingFileErrors(`open ${directory}`, () => createDirectory(directory));
+  wrapFileErrors(`open ${directory}`, () => createDirectory(directory));
   return new SnapshotFiles(directory);
 }
 
@@ -60,7 +60,7 @@ class SnapshotFiles implements SnapshotStore {
    * Caches the files that may exist for each group, because a starting node queries each of possibly a thousand groups.
    * Null before the first query.
    */
-  private known: Map<GroupId, Set<string>> | null = null;
+  private filesByGroup: Map<GroupId, Set<string>> | null = null;
 
   constructor(private readonly directory: string) {}
 
@@ -71,7 +71,7 @@ class SnapshotFiles implements SnapshotStore {
       this.unfinished.delete(temporary);
     });
     this.unfinished.add(temporary);
-    for (const name of [temporary, snapshotName(meta)]) this.remember(name);
+    for (const name of [temporary, snapshotName(meta)]) this.trackFile(name);
     return writer;
   }
 
@@ -89,12 +89,12 @@ class SnapshotFiles implements SnapshotStore {
   }
 
   list(): readonly string[] {
-    return explainingFileErrors(`read ${this.directory}`, () => sortedSnapshotNames(namesIn(this.directory)));
+    return wrapFileErrors(`read ${this.directory}`, () => sortedSnapshotNames(namesIn(this.directory)));
   }
 
   groups(): ReadonlySet<GroupId> {
-    const found = explainingFileErrors(`read ${this.directory}`, () => namesIn(this.directory));
-    return groupsOf(found.map((name) => name.replace(temporaryEnd, "")));
+    const found = wrapFileErrors(`read ${this.directory}`, () => namesIn(this.directory));
+    return groupsOf(found.map((name) => name.replace(temporarySuffix, "")));
   }
 
   remove(name: string): void {
@@ -103,12 +103,11 @@ class SnapshotFiles implements SnapshotStore {
   }
 
   removeAllBut(group: GroupId, names: readonly string[]): void {
-    if (this.known === null) {
-      this.known = new Map();
-      for (const name of explainingFileErrors(`read ${this.directory}`, () => namesIn(this.directory)))
-        this.remember(name);
+    if (this.filesByGroup === null) {
+      this.filesByGroup = new Map();
+      for (const name of wrapFileErrors(`read ${this.directory}`, () => namesIn(this.directory))) this.trackFile(name);
     }
-    const known = this.known.get(group);
+    const known = this.filesByGroup.get(group);
     if (known === undefined) return;
     const kept = new Set([...names, ...this.unfinished]);
     for (const name of known) {
@@ -118,27 +117,27 @@ class SnapshotFiles implements SnapshotStore {
     }
   }
 
-  private remember(name: string): void {
-    const group = parseSnapshotName(name.replace(temporaryEnd, ""))?.group;
-    if (this.known === null || group === undefined) return;
-    const known = this.known.get(group);
-    if (known === undefined) this.known.set(group, new Set([name]));
+  private trackFile(name: string): void {
+    const group = parseSnapshotName(name.replace(temporarySuffix, ""))?.group;
+    if (this.filesByGroup === null || group === undefined) return;
+    const known = this.filesByGroup.get(group);
+    if (known === undefined) this.filesByGroup.set(group, new Set([name]));
     else known.add(name);
   }
 
   /** Need not be durable: a file that reappears after a power failure is removed again. */
   private removeFile(name: string): void {
-    explainingFileErrors(`remove ${join(this.directory, name)}`, () => unlink(join(this.directory, name)));
+    wrapFileErrors(`remove ${join(this.directory, name)}`, () => unlink(join(this.directory, name)));
   }
 
   private decoder(name: string): SnapshotDecoder {
     assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
-    return new SnapshotDecoder(name, openBytes(name, join(this.directory, name)));
+    return new SnapshotDecoder(name, openSnapshotFile(name, join(this.directory, name)));
   }
 }
 
 /** The suffix of a snapshot's temporary file. */
-const temporaryEnd = /\.\d+\.tmp$/;
+const temporarySuffix = /\.\d+\.tmp$/;
 
 class FileWriter implements SnapshotWriter {
   readonly name: string;
@@ -151,15 +150,15 @@ class FileWriter implements SnapshotWriter {
   private unsyncedBytes = 0;
 
   constructor(
-    place: { readonly directory: string; readonly temporary: string },
+    location: { readonly directory: string; readonly temporary: string },
     meta: SnapshotMeta,
     onDone: () => void,
   ) {
     this.name = snapshotName(meta);
-    this.directory = place.directory;
-    this.path = join(place.directory, place.temporary);
+    this.directory = location.directory;
+    this.path = join(location.directory, location.temporary);
     this.onDone = onDone;
-    this.file = explainingFileErrors(`write ${this.path}`, () => openSync(this.path, "w", 0o600));
+    this.file = wrapFileErrors(`write ${this.path}`, () => openSync(this.path, "w", 0o600));
     this.encoder = new SnapshotEncoder(meta, (bytes) => this.write(bytes));
   }
 
@@ -176,7 +175,7 @@ class FileWriter implements SnapshotWriter {
     const { file } = this;
     assert(file !== null, "a snapshot is committed once");
     this.encoder.finish();
-    explainingFileErrors(`write ${this.path}`, () => {
+    wrapFileErrors(`write ${this.path}`, () => {
       fsyncSync(file);
       closeSync(file);
       this.file = null;
@@ -190,7 +189,7 @@ class FileWriter implements SnapshotWriter {
     const { file } = this;
     if (file === null) return;
     this.file = null;
-    explainingFileErrors(`remove ${this.path}`, () => {
+    wrapFileErrors(`remove ${this.path}`, () => {
       closeSync(file);
       unlink(this.path);
     });
@@ -200,7 +199,7 @@ class FileWriter implements SnapshotWriter {
   private write(bytes: Uint8Array): void {
     const { file } = this;
     assert(file !== null, "a snapshot that is done is not written");
-    explainingFileErrors(`write ${this.path}`, () => {
+    wrapFileErrors(`write ${this.path}`, () => {
       for (let done = 0; done < bytes.length;) done += writeSync(file, bytes, done);
       this.unsyncedBytes += bytes.length;
       if (this.unsyncedBytes < unsyncedBytesMax) return;
@@ -216,7 +215,7 @@ class FileWriter implements SnapshotWriter {
  */
 function unlink(path: string): void {
   const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  const file = bytes > quickUnlinkBytesMax ? openSync(path, "r") : null;
+  const file = bytes > inlineUnlinkBytesMax ? openSync(path, "r") : null;
   try {
     rmSync(path, { force: true });
   } finally {
@@ -224,7 +223,7 @@ function unlink(path: string): void {
   }
 }
 
-function openBytes(name: string, path: string): FileBytes {
+function openSnapshotFile(name: string, path: string): RandomAccessFile {
   if (!existsSync(path)) throw new CorruptError(`snapshot ${name}: missing`);
-  return openFileBytes(path);
+  return openRandomAccessFile(path);
 }

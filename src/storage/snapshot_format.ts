@@ -13,7 +13,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { olderMembership } from "./rows.ts";
+import { legacyMembershipDefaults } from "./rows.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
 
 /** Large enough to amortise seeks and system calls, and small enough for one iteration of the event loop. */
@@ -21,7 +21,7 @@ export const chunkBytesDefault = 256 * 1024;
 
 export const fixedHeaderBytes = 4 * 4;
 export const chunkHeaderBytes = 4 + 4;
-export const endBytes = 8 + 3 * 4;
+export const trailerBytes = 8 + 3 * 4;
 
 /** "prsn". */
 const magic = 0x7072736e;
@@ -37,7 +37,7 @@ export interface SnapshotHeader {
   readonly checksum: number;
 }
 
-export interface SnapshotEnd {
+export interface SnapshotTrailer {
   readonly bytes: number;
   readonly chunkCount: number;
   readonly chunksChecksum: number;
@@ -77,7 +77,7 @@ export function decodeHeader(header: Uint8Array): SnapshotHeader {
   if (new ByteReader(header.subarray(header.length - 4)).u32() !== checksum)
     throw new CorruptError("checksum mismatch");
   const meta = JSON.parse(new TextDecoder().decode(text)) as SnapshotMeta; // verified by the checksum
-  const membership = { ...olderMembership, ...meta.membership };
+  const membership = { ...legacyMembershipDefaults, ...meta.membership };
   return {
     meta: { ...meta, membership },
     chunkBytes: new ByteReader(header.subarray(8)).u32(),
@@ -92,12 +92,12 @@ export function chunkChecksum(header: { readonly checksum: number }, number: num
 }
 
 /** Adds one chunk's checksum to the running checksum over all chunks, which starts at 0. */
-export function continuedChecksum(chunksChecksum: number, checksum: number): number {
+export function chainChecksum(chunksChecksum: number, checksum: number): number {
   return crc32(encodeU32(checksum), chunksChecksum);
 }
 
-export function encodeEnd(header: { readonly checksum: number }, end: SnapshotEnd): Uint8Array {
-  const writer = new ByteWriter(endBytes);
+export function encodeTrailer(header: { readonly checksum: number }, end: SnapshotTrailer): Uint8Array {
+  const writer = new ByteWriter(trailerBytes);
   writer.u53(end.bytes);
   writer.u32(end.chunkCount);
   writer.u32(end.chunksChecksum);
@@ -106,10 +106,10 @@ export function encodeEnd(header: { readonly checksum: number }, end: SnapshotEn
 }
 
 /** Decodes the trailer, which must fill `bytes` exactly. Throws {@link CorruptError}. */
-export function decodeEnd(header: SnapshotHeader, bytes: Uint8Array): SnapshotEnd {
-  const checksum = crc32(bytes.subarray(0, endBytes - 4), header.checksum);
+export function decodeTrailer(header: SnapshotHeader, bytes: Uint8Array): SnapshotTrailer {
+  const checksum = crc32(bytes.subarray(0, trailerBytes - 4), header.checksum);
   const reader = new ByteReader(bytes);
-  reader.skip(endBytes - 4);
+  reader.skip(trailerBytes - 4);
   if (reader.u32() !== checksum) throw new CorruptError("checksum mismatch");
   const fields = new ByteReader(bytes);
   return { bytes: fields.u53(), chunkCount: fields.u32(), chunksChecksum: fields.u32() };

@@ -58,8 +58,8 @@ export interface SnapshotReader {
    * returned bytes are never overwritten.
    */
   read(range: { readonly offset: number; readonly bytesMax: number }): Uint8Array;
-  /** Passes all data to `take` in verified pieces. Each piece is valid only until `take` returns. */
-  readAll(take: (piece: Uint8Array) => void): void;
+  /** Passes all data to `consume` in verified pieces. Each piece is valid only until `consume` returns. */
+  readAll(consume: (piece: Uint8Array) => void): void;
   close(): void;
 }
 

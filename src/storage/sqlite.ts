@@ -9,9 +9,9 @@ import type { Entry, EntryId, GroupId, Index, LogReader, Membership, Persist, Re
 import { SqliteError, type SqliteDatabase } from "../runtime/runtime.ts";
 import { CommitFile, decodeNote, encodeNote, newestCommitted, readCommitFile } from "./commit_note.ts";
 import { lockDirectory, type DirectoryLocation, type DirectoryLock } from "./directory_lock.ts";
-import { Leftovers } from "./leftovers.ts";
-import { checkLog, releasing } from "./log_reading.ts";
-import { decodeGroup, encodeEntry, encodeGroup, indexIn, placeOf, placesOf, type GroupRow } from "./rows.ts";
+import { DroppedLogCleaner } from "./dropped_log_cleaner.ts";
+import { checkLog, releasePayloads } from "./log_reading.ts";
+import { decodeGroup, encodeEntry, encodeGroup, indexIn, rowKeyOf, rowKeyRange, type GroupRow } from "./rows.ts";
 import { databaseFile, diskError, openDatabase, walFrameBytes } from "./sqlite_database.ts";
 import { SqliteEntries } from "./sqlite_entries.ts";
 import type { NewGroup, Storage, StoredGroups } from "./storage.ts";
@@ -31,8 +31,8 @@ const walPagesMax = 256;
  * How many compacted entries a write deletes: a number per appended entry, plus a constant. The ratio is above 1, so
  * that the backlog shrinks while the log grows. It is small, because each deletion may read many pages.
  */
-const deletedForEach = 2;
-const deletedBesides = 2;
+const deletesPerAppend = 2;
+const extraDeletesPerWrite = 2;
 
 /** Values of `PRAGMA synchronous`. Below `full`, the caller syncs the file. */
 type SyncLevel = "full" | "normal" | "off";
@@ -49,7 +49,7 @@ interface LoadedGroup {
   /** The value on disk: see {@link GroupRow}. It covers all checkpointed entries. */
   lastIndexMin: Index;
   /** Whether the next write must also update the group's row, to advance `lastIndexMin`. */
-  rowIsDue: boolean;
+  needsRowUpdate: boolean;
 }
 
 /**
@@ -83,7 +83,7 @@ export class SqliteStorage implements Storage {
   /** Opened for the first commit note. */
   private commitFile: CommitFile | null = null;
   private readonly walGauge: WalGauge;
-  private readonly leftovers: Leftovers;
+  private readonly cleaner: DroppedLogCleaner;
   /** The level of the last write. Changing it costs about as much as inserting a small entry. */
   private syncLevel: SyncLevel = "full";
   private confirming = false;
@@ -100,7 +100,7 @@ export class SqliteStorage implements Storage {
     this.walGauge = new WalGauge(`${this.path}-wal`, { frames: walPagesMax, frameBytes: walFrameBytes });
     this.statements = prepareAll(opened.database);
     this.entries = new SqliteEntries(this.statements);
-    this.leftovers = new Leftovers(opened.database);
+    this.cleaner = new DroppedLogCleaner(opened.database);
     keepWalOnExit(this.database, this.path);
   }
 
@@ -138,7 +138,7 @@ export class SqliteStorage implements Storage {
 
   loadAll(groups: readonly NewGroup[]): readonly Restored[] {
     this.notesOwner = this.owner;
-    this.use("write to", () => this.leftovers.deleteAllOf(groups));
+    this.use("write to", () => this.cleaner.deleteAllOf(groups));
     const found = groups.map((group) => this.find(group));
     this.saveRows(found.map(({ loaded }) => loaded));
     for (const { loaded } of found) this.groups.set(loaded.group, loaded);
@@ -149,7 +149,7 @@ export class SqliteStorage implements Storage {
     this.use("write to", () => {
       this.statements.begin.run();
       for (const group of groups) this.statements.deleteGroup.run(group);
-      this.leftovers.add(groups);
+      this.cleaner.add(groups);
       this.statements.replaceDroppedAt.run(`${at}`);
       this.commit();
     });
@@ -158,8 +158,8 @@ export class SqliteStorage implements Storage {
   }
 
   deleteLeftovers({ syncs } = { syncs: true }): boolean {
-    if (this.use("read", () => this.leftovers.isEmpty)) return false;
-    this.use("write to", () => this.leftovers.deletePiece(), syncs ? "full" : "normal");
+    if (this.use("read", () => this.cleaner.isEmpty)) return false;
+    this.use("write to", () => this.cleaner.deleteBatch(), syncs ? "full" : "normal");
     return true;
   }
 
@@ -176,7 +176,7 @@ export class SqliteStorage implements Storage {
       position: { seq: 0, hardState, last, compacted, snapshot },
       firstRow: this.use("read", () => this.indexOf("firstEntry", group)) ?? compacted.index + 1,
       lastIndexMin: row.lastIndexMin,
-      rowIsDue: false,
+      needsRowUpdate: false,
     };
     const restored = {
       hardState,
@@ -215,12 +215,12 @@ export class SqliteStorage implements Storage {
    * lose an earlier one.
    */
   write(writes: readonly Persist[], { syncs }: { readonly syncs: boolean }): void {
-    this.assertTaking();
+    this.assertWritable();
     this.use("write to", () => this.store(writes), syncs ? "full" : "normal");
   }
 
   /** Asserts that the store accepts writes: it is open, and the call does not come from an `onPersisted` callback. */
-  assertTaking(): void {
+  assertWritable(): void {
     assert(!this.closed, "the storage is closed");
     assert(!this.confirming, "persist must not be called while writes are confirmed");
   }
@@ -241,9 +241,9 @@ export class SqliteStorage implements Storage {
     return this.use("read", () => {
       if (!this.walGauge.isFull()) return false;
       const stale = this.staleGroups();
-      const isKnown = stale.every(({ rowIsDue }) => rowIsDue);
-      for (const loaded of stale) loaded.rowIsDue = true;
-      return isKnown;
+      const allScheduled = stale.every(({ needsRowUpdate }) => needsRowUpdate);
+      for (const loaded of stale) loaded.needsRowUpdate = true;
+      return allScheduled;
     });
   }
 
@@ -325,7 +325,7 @@ export class SqliteStorage implements Storage {
     const last = this.lastEntry(group);
     const lastIndex = Math.max(row.lastIndexMin, compacted.index, last instanceof SqliteError ? 0 : last);
     const entries = this.entries.all(group, { from: compacted.index + 1, to: lastIndex }, this.onVerified);
-    const log = checkLog({ group, compacted, hardState }, releasing(entries)); // names the first entry that cannot be read
+    const log = checkLog({ group, compacted, hardState }, releasePayloads(entries)); // names the first entry that cannot be read
     if (last instanceof SqliteError) throw last;
     const notes = [this.noteAt(group, log.last.index), readCommitFile(this.directory, this.notesOwner, group)];
     return { row, ...log, committed: newestCommitted({ compacted, ...log }, notes) };
@@ -333,7 +333,7 @@ export class SqliteStorage implements Storage {
 
   /** The commit note stored with the entry at `index`. */
   private noteAt(group: GroupId, index: Index): EntryId | null {
-    const note = this.statements.selectNote.get(placeOf(group, index))?.["committed"];
+    const note = this.statements.selectNote.get(rowKeyOf(group, index))?.["committed"];
     return typeof note === "string" ? decodeNote(this.notesOwner, note) : null;
   }
 
@@ -348,7 +348,7 @@ export class SqliteStorage implements Storage {
   }
 
   private indexOf(end: "firstEntry" | "lastEntry", group: GroupId): Index | null {
-    return indexIn(this.statements[end].get(...placesOf(group)));
+    return indexIn(this.statements[end].get(...rowKeyRange(group)));
   }
 
   private readRange(
@@ -365,11 +365,11 @@ export class SqliteStorage implements Storage {
 
   /** Stores all writes in one transaction. Skips the transaction if there is nothing to write. */
   private store(writes: readonly Persist[]): void {
-    const changes = writes.some(changesDisk);
+    const hasChanges = writes.some(changesDisk);
     if (writes.some(({ compaction }) => compaction !== null)) this.database.flushDrive?.(); // the snapshot comes first
-    if (changes) this.statements.begin.run();
+    if (hasChanges) this.statements.begin.run();
     for (const write of writes) this.storeOne(write);
-    if (!changes) return;
+    if (!hasChanges) return;
     const startedAt = performance.now();
     this.commit();
     this.onSynced(performance.now() - startedAt);
@@ -386,15 +386,15 @@ export class SqliteStorage implements Storage {
     const { group, hardState, truncateFrom, compaction, entries, committed } = write;
     const before = loaded.position;
     loaded.position = positionAfter(before, write, (index) => this.entries.termAt(group, index));
-    if (truncateFrom !== null) this.statements.deleteEntries.run(placeOf(group, truncateFrom), placesOf(group)[1]);
+    if (truncateFrom !== null) this.statements.deleteEntries.run(rowKeyOf(group, truncateFrom), rowKeyRange(group)[1]);
     if (compaction !== null) loaded.membership = compaction.membership;
-    const beginsAnew = loaded.position.compacted.index >= (truncateFrom ?? before.last.index + 1);
-    const deletedMax = beginsAnew ? Infinity : deletedForEach * entries.length + deletedBesides;
-    if (changesDisk(write)) this.deleteCompacted(loaded, deletedMax);
+    const resetsLog = loaded.position.compacted.index >= (truncateFrom ?? before.last.index + 1);
+    const deletesMax = resetsLog ? Infinity : deletesPerAppend * entries.length + extraDeletesPerWrite;
+    if (changesDisk(write)) this.deleteCompacted(loaded, deletesMax);
     const note = committed === undefined ? null : encodeNote(this.notesOwner, committed);
     for (const entry of entries) this.statements.insertEntry.run(...encodeEntry(group, entry, note));
     const shortens = truncateFrom !== null && truncateFrom <= loaded.lastIndexMin;
-    if (hardState !== null || shortens || compaction !== null || (loaded.rowIsDue && changesDisk(write)))
+    if (hardState !== null || shortens || compaction !== null || (loaded.needsRowUpdate && changesDisk(write)))
       this.saveRow(loaded);
   }
 
@@ -403,7 +403,7 @@ export class SqliteStorage implements Storage {
     const { group, firstRow, position } = loaded;
     const to = Math.min(position.compacted.index, firstRow + countMax - 1);
     if (to < firstRow) return;
-    this.statements.deleteEntries.run(placeOf(group, 0), placeOf(group, to));
+    this.statements.deleteEntries.run(rowKeyOf(group, 0), rowKeyOf(group, to));
     loaded.firstRow = to + 1;
   }
 
@@ -411,7 +411,7 @@ export class SqliteStorage implements Storage {
     const { group, boot, membership, position } = loaded;
     const { hardState, compacted, snapshot, last } = position;
     loaded.lastIndexMin = last.index;
-    loaded.rowIsDue = false;
+    loaded.needsRowUpdate = false;
     const row: GroupRow = { group, hardState, boot, membership, compacted, snapshot, lastIndexMin: last.index };
     this.statements.replaceGroup.run(...encodeGroup(row));
   }

@@ -10,26 +10,26 @@ import type { SqliteDatabase } from "../runtime/runtime.ts";
 import { isFileError } from "./files.ts";
 
 /** Open databases and their paths. Bun closes every open database when the process exits, even after an error. */
-const open = new Map<SqliteDatabase, string>();
+const openDatabases = new Map<SqliteDatabase, string>();
 
-function abandonAll(): void {
-  for (const database of open.keys()) closeDatabase(database, { checkpoint: false });
+function closeAllWithoutCheckpoint(): void {
+  for (const database of openDatabases.keys()) closeDatabase(database, { checkpoint: false });
 }
 
 /** Keeps the write-ahead log if the process exits before {@link closeDatabase} is called. */
 export function keepWalOnExit(database: SqliteDatabase, path: string): void {
-  if (open.size === 0) process.on("exit", abandonAll);
-  open.set(database, path);
+  if (openDatabases.size === 0) process.on("exit", closeAllWithoutCheckpoint);
+  openDatabases.set(database, path);
 }
 
 /** Closes a database that was passed to {@link keepWalOnExit}. If the file cannot be renamed, it stays open. */
 export function closeDatabase(database: SqliteDatabase, { checkpoint }: { readonly checkpoint: boolean }): void {
-  const path = open.get(database);
+  const path = openDatabases.get(database);
   if (path === undefined) return;
   try {
     if (!checkpoint) renameSync(path, `${path}-closing`);
-    open.delete(database);
-    if (open.size === 0) process.off("exit", abandonAll);
+    openDatabases.delete(database);
+    if (openDatabases.size === 0) process.off("exit", closeAllWithoutCheckpoint);
     database.close();
     finishClose(path);
   } catch (error) {

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { SqliteError, type SqliteDatabase, type SqliteValue } from "../runtime/runtime.ts";
 import type { DirectoryLocation } from "./directory_lock.ts";
-import { placeInSql } from "./rows.ts";
-import { damagedWalFrame } from "./wal_scan.ts";
+import { rowKeySql } from "./rows.ts";
+import { findCorruptWalFrame } from "./wal_scan.ts";
 import { makePrivate } from "./files.ts";
 
 export const databaseFile = "raft.db";
@@ -72,11 +72,11 @@ const schema = `
 /** Opens the database of a directory whose lock is held, creating its tables if there are none. */
 export function openDatabase({ runtime, directory }: DirectoryLocation): SqliteDatabase {
   const path = join(directory, databaseFile);
-  const damaged = damagedWalFrame(`${path}-wal`);
-  if (damaged !== null) {
+  const corruptFrame = findCorruptWalFrame(`${path}-wal`);
+  if (corruptFrame !== null) {
     throw new ProaError(
       "DATA_CORRUPT",
-      `Cannot open ${directory}: frame ${damaged} of ${databaseFile}-wal is corrupt`,
+      `Cannot open ${directory}: frame ${corruptFrame} of ${databaseFile}-wal is corrupt`,
       {
         hint: corruptHint,
       },
@@ -148,23 +148,23 @@ function configure(database: SqliteDatabase, directory: string): void {
  * transaction, so a power failure leaves either the old or the new schema.
  */
 export function upgradeTables(database: SqliteDatabase): void {
-  if (formatOf(database) === String(formatWithIndex)) giveEntriesPlaces(database);
-  if (formatOf(database) === String(format)) addNotes(database);
+  if (formatOf(database) === String(formatWithIndex)) migrateToRowKeys(database);
+  if (formatOf(database) === String(format)) addCommitNoteColumn(database);
 }
 
-function giveEntriesPlaces(database: SqliteDatabase): void {
+function migrateToRowKeys(database: SqliteDatabase): void {
   database.exec(`
     BEGIN IMMEDIATE;
     ALTER TABLE entries RENAME TO entries_with_index;
     ${entriesTable}
-    INSERT INTO entries SELECT ${placeInSql}, *, NULL FROM entries_with_index NOT INDEXED;
+    INSERT INTO entries SELECT ${rowKeySql}, *, NULL FROM entries_with_index NOT INDEXED;
     DROP TABLE entries_with_index;
     UPDATE meta SET value = '${format}' WHERE name = 'format';
     COMMIT;`);
 }
 
 /** Adds the column for commit notes. Older builds leave it empty, so the format number does not change. */
-function addNotes(database: SqliteDatabase): void {
+function addCommitNoteColumn(database: SqliteDatabase): void {
   const table = database.prepare("SELECT sql FROM sqlite_schema WHERE name = 'entries'").get()?.["sql"];
   if (!String(table).includes("committed TEXT")) database.exec("ALTER TABLE entries ADD COLUMN committed TEXT");
 }
@@ -180,9 +180,9 @@ function prepareTables(database: SqliteDatabase, directory: string): void {
     database.exec(`BEGIN IMMEDIATE; ${schema} COMMIT;`);
     return;
   }
-  const isOurs = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'meta'").get() !== null;
-  if (isOurs) upgradeTables(database);
-  const found = isOurs ? formatOf(database) : undefined;
+  const isProaDatabase = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = 'meta'").get() !== null;
+  if (isProaDatabase) upgradeTables(database);
+  const found = isProaDatabase ? formatOf(database) : undefined;
   if (found === String(format)) return;
   const reason =
     found === undefined

@@ -3,8 +3,8 @@ import { assert } from "../lib/assert.ts";
 import type { Progress } from "../lib/progress_log.ts";
 import type { Entry, GroupId, Index, Term } from "../raft/mod.ts";
 import { SqliteError } from "../runtime/runtime.ts";
-import { damagedEntry, takeEntries } from "./log_reading.ts";
-import { decodeEntry, indexIn, placeOf } from "./rows.ts";
+import { corruptEntryError, takeEntries } from "./log_reading.ts";
+import { decodeEntry, indexIn, rowKeyOf } from "./rows.ts";
 import type { Statements } from "./sqlite_statements.ts";
 
 /** Both ends are included. */
@@ -36,14 +36,14 @@ export class SqliteEntries {
       yield* batch; // the caller may free the payloads
       from += batch.length;
       progress?.(from - range.from, range.to - range.from + 1);
-      const affordable = Math.floor((batchBytesMax * batch.length) / (bytes + 1));
-      count = Math.max(1, Math.min(2 * count, affordable, batchEntriesMax));
+      const fittingCount = Math.floor((batchBytesMax * batch.length) / (bytes + 1));
+      count = Math.max(1, Math.min(2 * count, fittingCount, batchEntriesMax));
     }
   }
 
   private lastFitting(group: GroupId, { from, to }: Span, bytesMax: number): Index {
     try {
-      const row = this.statements.selectExceeding.get(placeOf(group, from), placeOf(group, to), bytesMax);
+      const row = this.statements.selectExceeding.get(rowKeyOf(group, from), rowKeyOf(group, to), bytesMax);
       return Math.min(to, (indexIn(row) ?? Infinity) - 1);
     } catch (error) {
       if (error instanceof SqliteError && error.code === "SQLITE_CORRUPT") return to; // reading names the corrupt entry
@@ -55,11 +55,11 @@ export class SqliteEntries {
   private readBatch(group: GroupId, range: Span): readonly Entry[] {
     const { from, to } = range;
     try {
-      const rows = this.statements.selectEntries.all(placeOf(group, from), placeOf(group, to));
+      const rows = this.statements.selectEntries.all(rowKeyOf(group, from), rowKeyOf(group, to));
       return Array.from({ length: to - from + 1 }, (_, i) => decodeEntry(group, from + i, rows[i]));
     } catch (error) {
       if (!(error instanceof SqliteError) || error.code !== "SQLITE_CORRUPT") throw error;
-      if (from === to) throw damagedEntry(group, from, error.message, error);
+      if (from === to) throw corruptEntryError(group, from, error.message, error);
       for (let index = from; index <= to; index++) this.readBatch(group, { from: index, to: index }); // which entry?
       throw error;
     }

@@ -9,27 +9,27 @@ const saltsBytes = 8;
  * The offsets of the salts in the log header and in a frame header. The salts match if the frame was written since the
  * log was last restarted.
  */
-const saltsInHeader = 16;
-const saltsInFrame = 8;
+const headerSaltsOffset = 16;
+const frameSaltsOffset = 8;
 
 export class WalGauge {
   private file: number | null = null;
   private readonly current = new Uint8Array(saltsBytes);
   private readonly found = new Uint8Array(saltsBytes);
-  private readonly place: number;
+  private readonly saltsOffset: number;
 
   constructor(
     private readonly path: string,
     { frames, frameBytes }: { readonly frames: number; readonly frameBytes: number },
   ) {
-    this.place = 32 + (frames - 1) * frameBytes + saltsInFrame;
+    this.saltsOffset = 32 + (frames - 1) * frameBytes + frameSaltsOffset;
   }
 
   /** Whether the log has reached the frame limit. Call it after a write, when the file exists. */
   isFull(): boolean {
     this.file ??= openSync(this.path, "r");
-    if (readSync(this.file, this.found, 0, saltsBytes, this.place) < saltsBytes) return false;
-    readSync(this.file, this.current, 0, saltsBytes, saltsInHeader);
+    if (readSync(this.file, this.found, 0, saltsBytes, this.saltsOffset) < saltsBytes) return false;
+    readSync(this.file, this.current, 0, saltsBytes, headerSaltsOffset);
     return this.found.every((byte, at) => byte === this.current[at]);
   }
 

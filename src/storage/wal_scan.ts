@@ -22,13 +22,13 @@ const magic = 0x377f0682;
 type Checksum = readonly [first: number, second: number];
 
 /** The number of the first corrupt (not merely torn) frame, from 1; 0 for the header; null if there is none. */
-export function damagedWalFrame(path: string): number | null {
+export function findCorruptWalFrame(path: string): number | null {
   if (!existsSync(path)) return null;
   const bytes = readFileSync(path);
   if (bytes.length <= headerBytes) return null; // no transaction was ever written to it
   const wal = new Wal(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   if (!wal.hasValidHeader()) return 0; // it was synced before the first frame was written
-  return wal.damagedFrame();
+  return wal.corruptFrame();
 }
 
 class Wal {
@@ -47,12 +47,12 @@ class Wal {
   }
 
   /** The first frame that is bad although a later transaction was begun, from 1; null if there is none. */
-  damagedFrame(): number | null {
+  corruptFrame(): number | null {
     let checksum = this.headerChecksum();
     for (let frame = 0; frame < this.frameCount; frame++) {
-      const found = this.after(frame, checksum);
+      const found = this.checksumAfter(frame, checksum);
       if (this.isCurrent(frame) && equal(found, this.storedChecksum(frame))) checksum = found;
-      else return this.wasFollowed(frame, { before: checksum, found }) ? frame + 1 : null;
+      else return this.hasLaterTransaction(frame, { before: checksum, found }) ? frame + 1 : null;
     }
     return null;
   }
@@ -62,26 +62,26 @@ class Wal {
    * previous frame. `found` is computed from the bytes of `bad`, and is needed if the stored checksum itself is
    * corrupt.
    */
-  private wasFollowed(
+  private hasLaterTransaction(
     bad: number,
     { before, found }: { readonly before: Checksum; readonly found: Checksum },
   ): boolean {
     if (this.commits(bad) && this.continues(bad + 1, found)) return true;
-    if (this.lostItsCommit(bad, before) && this.continues(bad + 1, this.storedChecksum(bad))) return true;
+    if (this.lostCommitFlag(bad, before) && this.continues(bad + 1, this.storedChecksum(bad))) return true;
     for (let frame = bad; frame < this.frameCount; frame++)
       if (this.commits(frame) && this.continues(frame + 1, this.storedChecksum(frame))) return true;
     return false;
   }
 
   /** Whether `frame` was a commit frame whose only corruption is one flipped bit that cleared its commit field. */
-  private lostItsCommit(frame: number, before: Checksum): boolean {
+  private lostCommitFlag(frame: number, before: Checksum): boolean {
     if (this.commits(frame)) return false;
-    const mark = this.start(frame) + 4;
+    const commitFieldOffset = this.start(frame) + 4;
     for (let pages = 1; pages < 2 ** 32; pages *= 2) {
-      this.view.setUint32(mark, pages);
-      if (equal(this.after(frame, before), this.storedChecksum(frame))) return true;
+      this.view.setUint32(commitFieldOffset, pages);
+      if (equal(this.checksumAfter(frame, before), this.storedChecksum(frame))) return true;
     }
-    this.view.setUint32(mark, 0);
+    this.view.setUint32(commitFieldOffset, 0);
     return false;
   }
 
@@ -93,7 +93,7 @@ class Wal {
   /** Whether `frame` is intact and directly follows a frame with `checksum`. */
   private continues(frame: number, checksum: Checksum): boolean {
     if (frame >= this.frameCount || !this.isCurrent(frame)) return false;
-    return equal(this.after(frame, checksum), this.storedChecksum(frame));
+    return equal(this.checksumAfter(frame, checksum), this.storedChecksum(frame));
   }
 
   /** Whether the frame was written since the file was last rewound. */
@@ -106,7 +106,7 @@ class Wal {
   }
 
   private headerChecksum(): Checksum {
-    return this.continued([0, 0], 0, 24);
+    return this.extendChecksum([0, 0], 0, 24);
   }
 
   private storedChecksum(frame: number): Checksum {
@@ -118,13 +118,13 @@ class Wal {
   }
 
   /** Computes the checksum of `frame`, given the `checksum` of the previous frame. */
-  private after(frame: number, checksum: Checksum): Checksum {
+  private checksumAfter(frame: number, checksum: Checksum): Checksum {
     const start = this.start(frame);
-    const withHeader = this.continued(checksum, start, start + 8);
-    return this.continued(withHeader, start + frameHeaderBytes, start + this.frameBytes);
+    const withHeader = this.extendChecksum(checksum, start, start + 8);
+    return this.extendChecksum(withHeader, start + frameHeaderBytes, start + this.frameBytes);
   }
 
-  private continued(checksum: Checksum, from: number, to: number): Checksum {
+  private extendChecksum(checksum: Checksum, from: number, to: number): Checksum {
     let [first, second] = checksum;
     for (let offset = from; offset < to; offset += 8) {
       first = (first + this.view.getUint32(offset, this.wordsAreLittleEndian) + second) >>> 0;

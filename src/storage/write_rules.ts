@@ -36,8 +36,8 @@ export function positionAfter(position: Position, write: Persist, termAt: (index
   assert(write.seq === position.seq + 1, "the writes of a group must be numbered without a gap");
   const hardState = write.hardState ?? position.hardState;
   assertNoRegress(position.hardState, hardState);
-  let last = write.truncateFrom === null ? position.last : lastBefore(position, write.truncateFrom, termAt);
-  if (write.compaction !== null) last = lastBehind({ ...position, last }, write.compaction, termAt);
+  let last = write.truncateFrom === null ? position.last : lastAfterTruncation(position, write.truncateFrom, termAt);
+  if (write.compaction !== null) last = lastAfterCompaction({ ...position, last }, write.compaction, termAt);
   const { compacted, snapshot } = write.compaction ?? position;
   for (const entry of write.entries) {
     assertFollows(last, entry);
@@ -55,7 +55,7 @@ function assertNoRegress(before: HardState, after: HardState): void {
 }
 
 /** The last entry after truncating the log from `index`. */
-function lastBefore({ last, compacted }: Position, index: Index, termAt: (index: Index) => Term): EntryId {
+function lastAfterTruncation({ last, compacted }: Position, index: Index, termAt: (index: Index) => Term): EntryId {
   assert(index > compacted.index, "a truncation must not reach into the compacted prefix");
   assert(index <= last.index + 1, "a truncation must begin inside the log or right behind it");
   if (index === last.index + 1) return last;
@@ -64,7 +64,7 @@ function lastBefore({ last, compacted }: Position, index: Index, termAt: (index:
 }
 
 /** The last entry after a compaction: unchanged, or the compacted entry if the log restarts at a snapshot. */
-function lastBehind(
+function lastAfterCompaction(
   { last, compacted, snapshot }: Position,
   compaction: Compaction,
   termAt: (index: Index) => Term,

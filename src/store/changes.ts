@@ -1,31 +1,31 @@
 /** Serves watches: reads the history from a position, up to the size limit of one response. */
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { Change, ChangesPlace, ChangesQuery } from "../wire/mod.ts";
+import type { Change, ChangesPosition, ChangesQuery } from "../wire/mod.ts";
 import {
   changeBytes,
-  changesAnswerBytesMax,
+  changesResponseBytesMax,
   changesScanMax,
-  writeChangesAnswer,
-  writeUnreadable,
+  writeChangesResponse,
+  writeUnavailableRevision,
   aliasedIdMin,
   keyBytes,
   keyText,
 } from "../wire/mod.ts";
 import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
-import type { Pace } from "./work.ts";
+import type { WorkBudget } from "./work.ts";
 
 /** Stops before the change that would exceed the response size limit, but always includes the first change. */
-export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter, pace: Pace): void {
+export function serveChanges(keys: ReadableKeys, query: ChangesQuery, responses: ByteWriter, budget: WorkBudget): void {
   const { history, revision } = keys;
   const { compactedRevision } = history;
   if (query.extended === true && query.from.revision === compactedRevision && keys.compactedKeys.keys.length > 0)
-    return answerCompactedRevision(keys, query, answers, pace);
+    return serveCompactedRevision(keys, query, responses, budget);
   if (query.from.revision <= compactedRevision) {
-    writeUnreadable(answers, { revision, asked: query.from.revision, compactedRevision });
+    writeUnavailableRevision(responses, { revision, requested: query.from.revision, compactedRevision });
     return;
   }
-  const isWanted = filterOf(keys, query);
+  const matches = filterOf(keys, query);
   const changes: Change[] = [];
   const begin = firstFrom(history, query.from);
   const end = Math.min(history.length, begin + changesScanMax);
@@ -33,18 +33,23 @@ export function answerChanges(keys: ReadableKeys, query: ChangesQuery, answers: 
   let offset = begin;
   for (; offset < end; offset++) {
     const row = history.at(offset);
-    if (!isWanted(row)) continue;
+    if (!matches(row)) continue;
     const change = changeOf(keys, row, query);
     bytes += changeBytes(change);
-    if (changes.length > 0 && bytes > changesAnswerBytesMax) break;
+    if (changes.length > 0 && bytes > changesResponseBytesMax) break;
     changes.push(query.extended === true ? withAliases(keys, change) : change);
   }
-  pace.spend(offset - begin);
-  writeChangesAnswer(answers, { revision, next: placeOf(keys, offset, query.from), changes });
+  budget.spend(offset - begin);
+  writeChangesResponse(responses, { revision, next: resumePosition(keys, offset, query.from), changes });
 }
 
 /** The versions that these changes replaced are compacted, so no change has a previous version. */
-function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answers: ByteWriter, pace: Pace): void {
+function serveCompactedRevision(
+  keys: ReadableKeys,
+  query: ChangesQuery,
+  responses: ByteWriter,
+  budget: WorkBudget,
+): void {
   const { from, only } = query;
   const { keys: changed } = keys.compactedKeys;
   const [start, end] = [keyText(query.start), query.end === null ? null : keyText(query.end)];
@@ -52,7 +57,7 @@ function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answer
   const changes: Change[] = [];
   const last = Math.min(changed.length, from.skip + changesScanMax);
   let { skip } = from;
-  for (let bytes = 0; skip < last && bytes < changesAnswerBytesMax; skip++) {
+  for (let bytes = 0; skip < last && bytes < changesResponseBytesMax; skip++) {
     const text = changed[skip] ?? "";
     if (text < start || (end !== null && text >= end)) continue;
     const key = keyBytes(text);
@@ -62,9 +67,9 @@ function answerCompactedRevision(keys: ReadableKeys, query: ChangesQuery, answer
     bytes += changeBytes(change);
     changes.push(withAliases(keys, change));
   }
-  pace.spend(skip - from.skip);
+  budget.spend(skip - from.skip);
   const next = skip < changed.length ? { ...from, skip } : { revision: from.revision + 1, skip: 0 };
-  writeChangesAnswer(answers, { revision: keys.revision, next, changes });
+  writeChangesResponse(responses, { revision: keys.revision, next, changes });
 }
 
 function withAliases(keys: ReadableKeys, change: Change): Change {
@@ -74,13 +79,17 @@ function withAliases(keys: ReadableKeys, change: Change): Change {
   return { ...change, aliases: [keys.aliasOf(lease), keys.aliasOf(previousLease)] };
 }
 
-function firstFrom(history: ReadableChanges, { revision, skip }: ChangesPlace): number {
+function firstFrom(history: ReadableChanges, { revision, skip }: ChangesPosition): number {
   const first = history.firstFrom(revision);
   return skip === 0 ? first : Math.min(first + skip, history.firstFrom(revision + 1));
 }
 
 /** The resume position: change `offset`, or the end of the history. Never before `from`, which may be in the future. */
-function placeOf({ history, revision, versions }: ReadableKeys, offset: number, from: ChangesPlace): ChangesPlace {
+function resumePosition(
+  { history, revision, versions }: ReadableKeys,
+  offset: number,
+  from: ChangesPosition,
+): ChangesPosition {
   if (offset === history.length) return { revision: Math.max(revision + 1, from.revision), skip: 0 };
   const next = versions.rows.modRevision(history.at(offset));
   return { revision: next, skip: offset - history.firstFrom(next) };
@@ -99,10 +108,10 @@ function filterOf({ table, versions }: ReadableKeys, range: ChangesQuery): (row:
 
 function changeOf({ table, versions }: ReadableKeys, row: Row, { previous: wantsPrevious }: ChangesQuery): Change {
   const previous = versions.rows.previous(row);
-  const isShown = wantsPrevious && previous !== noRow && !versions.isTombstone(previous);
+  const includesPrevious = wantsPrevious && previous !== noRow && !versions.isTombstone(previous);
   return {
     key: table.bytes(versions.rows.key(row)),
     state: versions.state(row),
-    previous: isShown ? versions.state(previous) : null,
+    previous: includesPrevious ? versions.state(previous) : null,
   };
 }

@@ -10,7 +10,7 @@ import type { Index } from "../raft/mod.ts";
 import {
   CommandCursor,
   type CommandResult,
-  decodeAs,
+  decodeAsUser,
   decodeCompact,
   decodeLease,
   decodeLevel,
@@ -18,19 +18,19 @@ import {
   decodeRecordChanges,
   decodeSettings,
   decodeSpaceChange,
-  decodeWithin,
+  decodeWithRights,
   defaultSpace,
-  grantedBody,
+  encodeGrantedLease,
   keyBytes,
-  levelOf,
-  missingBody,
-  type Once,
-  rangeAnswerBytesMax,
+  featureLevels,
+  encodeMissingLease,
+  type OnceRequest,
+  rangeResponseBytesMax,
   retainsChanges,
   rulesChangesIn,
-  rulesProblemBody,
+  encodeRulesRejection,
   spaceIdBody,
-  spaceProblemBody,
+  encodeSpaceRejection,
   writeReceipt,
   writeResult,
 } from "../wire/mod.ts";
@@ -41,24 +41,24 @@ import { deleteRange } from "./range_delete.ts";
 import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
-import { commandCost, costOfCoding, costOfCopying, type Pace, paced, type Work } from "./work.ts";
+import { commandCost, encodingCost, copyCost, type WorkBudget, runWithinBudget, type Work } from "./work.ts";
 
 /** A mutable result, reused for each command. */
-export type ResultDraft = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
+export type MutableResult = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
 
 /** Limit on the query results of one transaction, the same as for a range page. Bytes. */
-const txnAnswerBytesMax = rangeAnswerBytesMax;
+const txnResponseBytesMax = rangeResponseBytesMax;
 
 /** The least cost of a command that is not a single-key command. */
 const compoundCommandCost = 4 * commandCost;
 
 /** The context in which a command is applied. */
-export interface Circumstances {
+export interface CommandContext {
   /** The index of the command's entry. */
   readonly index: Index;
   /** Limit on the query results of a transaction; it affects nothing else. Bytes. */
-  readonly answerBytesMax: number;
-  readonly pace: Pace;
+  readonly responseBytesMax: number;
+  readonly budget: WorkBudget;
   /** Permissions that could not be checked before apply time. Absent if there is nothing to check. */
   readonly rights?: Rights;
 }
@@ -70,41 +70,46 @@ export interface Circumstances {
 export function applyCommand(
   state: StoreState,
   command: CommandCursor,
-  result: ResultDraft,
-  at: Circumstances,
+  result: MutableResult,
+  context: CommandContext,
 ): Work | null {
-  if (command.kind !== "put" && command.kind !== "delete") return workOn(state, command, result, at);
+  if (command.kind !== "put" && command.kind !== "delete") return applyCompoundCommand(state, command, result, context);
   applyToKey(state.keys, command, result);
-  at.pace.spend(commandCost + costOfCopying(command.keyLength + command.restLength));
+  context.budget.spend(commandCost + copyCost(command.keyLength + command.restLength));
   return null;
 }
 
 /** Applies a put or delete of one key. */
-export function applyToKey(keys: KeySpace, command: CommandCursor, result: ResultDraft): void {
+export function applyToKey(keys: KeySpace, command: CommandCursor, result: MutableResult): void {
   result.body = undefined;
   putOrDelete(keys, command, result);
   keys.leases.endEmptied(Infinity); // the key's previous lease may now be empty
   result.revision = keys.revision;
 }
 
-function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft, at: Circumstances): Work {
+function* applyCompoundCommand(
+  state: StoreState,
+  command: CommandCursor,
+  result: MutableResult,
+  context: CommandContext,
+): Work {
   result.body = undefined;
   const { keys } = state;
-  const { pace } = at;
-  pace.spend(compoundCommandCost + costOfCoding(command.restLength));
+  const { budget } = context;
+  budget.spend(compoundCommandCost + encodingCost(command.restLength));
   switch (command.kind) {
     case "put":
     case "delete":
       assert(false, "command about one key applied in slices");
     case "deleteRange": {
       const revision = keys.revision + 1;
-      finish(result, yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), pace));
+      finish(result, yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), budget));
       break;
     }
     case "compact": {
       const retain = retainsChanges(command.body());
       if (retain) raiseToEtcdLevel(state);
-      yield* keys.compact(decodeCompact(command.body()), pace, { retain });
+      yield* keys.compact(decodeCompact(command.body()), budget, { retain });
       finish(result, 0);
       break;
     }
@@ -117,41 +122,41 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       finish(result, 0);
       break;
     case "rules": {
-      const after = yield* paced(state.rules.afterInSteps(rulesChangesIn(command.body())), pace);
+      const after = yield* runWithinBudget(state.rules.afterInSteps(rulesChangesIn(command.body())), budget);
       finish(result, 0);
       if (after instanceof Rules) state.rules = after;
       else {
         result.status = "rulesRefused";
-        result.body = rulesProblemBody(after);
+        result.body = encodeRulesRejection(after);
       }
       break;
     }
     case "records":
-      pace.spend(state.records.size);
+      budget.spend(state.records.size);
       changeRecords(state, command.body(), result);
       break;
     case "space":
       changeSpaces(state, command.body(), result);
       break;
     case "as": {
-      const { user: name, command: inner } = decodeAs(command.body());
+      const { user: name, command: inner } = decodeAsUser(command.body());
       const { rules } = state;
       const user = rules.users.get(name);
       const rights = user === undefined ? Rights.none : rules.rightsOf(user, defaultSpace);
-      pace.spend(user?.roles.length ?? 0);
-      const work = applyCommand(state, inner, result, rules.enabled ? { ...at, rights } : at);
+      budget.spend(user?.roles.length ?? 0);
+      const work = applyCommand(state, inner, result, rules.enabled ? { ...context, rights } : context);
       if (work !== null) yield* work;
       break;
     }
     case "within": {
-      const { rights, command: inner } = decodeWithin(command.body());
-      const work = applyCommand(state, inner, result, { ...at, rights: new Rights(rights) });
+      const { rights, command: inner } = decodeWithRights(command.body());
+      const work = applyCommand(state, inner, result, { ...context, rights: new Rights(rights) });
       if (work !== null) yield* work;
       break;
     }
     case "txn": {
-      const answerBytesMax = Math.min(at.answerBytesMax, txnAnswerBytesMax);
-      const outcome = yield* applyTxn(keys, command.body(), { answerBytesMax, pace });
+      const responseBytesMax = Math.min(context.responseBytesMax, txnResponseBytesMax);
+      const outcome = yield* applyTxn(keys, command.body(), { responseBytesMax, budget });
       finish(result, outcome.changed);
       result.status = outcome.status;
       result.body = outcome.body;
@@ -161,10 +166,10 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       const request = decodeLease(command.body());
       if (request.kind === "grant" && request.etcd !== undefined) raiseToEtcdLevel(state);
       const forbidden =
-        request.kind === "revoke" || request.kind === "renew" ? yield* forbiddenKey(state, request, at) : null;
+        request.kind === "revoke" || request.kind === "renew" ? yield* forbiddenKey(state, request, context) : null;
       const outcome: LeaseOutcome =
         forbidden === null
-          ? yield* applyLease(keys, request, pace)
+          ? yield* applyLease(keys, request, budget)
           : { status: "forbidden", changed: 0, body: keyBytes(forbidden) };
       finish(result, outcome.changed);
       result.status = outcome.status;
@@ -172,20 +177,21 @@ function* workOn(state: StoreState, command: CommandCursor, result: ResultDraft,
       break;
     }
     case "once":
-      yield* applyOnce(state, command.body(), result, at);
-      limitResponse(result, Math.max(at.answerBytesMax, writeResultsRatioMax * command.body().length));
+      yield* applyOnce(state, command.body(), result, context);
+      limitResponse(result, Math.max(context.responseBytesMax, writeResultsRatioMax * command.body().length));
       break;
     case "query":
       assert(false, "query outside of a transaction");
     default:
       unreachable(command.kind);
   }
-  for (let { room } = pace; keys.leases.endEmptied(room); { room } = pace) if (pace.isOver(4 * room)) yield;
+  for (let { stepLimit } = budget; keys.leases.endEmptied(stepLimit); { stepLimit } = budget)
+    if (budget.spendAndCheck(4 * stepLimit)) yield;
   result.revision = keys.revision;
 }
 
 /** A failed condition and an exceeded size limit both give `preconditionFailed`; the writer can tell which applies. */
-function changeRecords(state: StoreState, body: Uint8Array, result: ResultDraft): void {
+function changeRecords(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const after = state.records.after(decodeRecordChanges(body));
   finish(result, 0);
   if (typeof after === "string") result.status = "preconditionFailed";
@@ -194,10 +200,10 @@ function changeRecords(state: StoreState, body: Uint8Array, result: ResultDraft)
 
 /** Levels are agreed in the `default` space. Another space needs the level too, because it selects the image format. */
 function raiseToEtcdLevel(state: StoreState): void {
-  state.level = Math.max(state.level, levelOf.etcd);
+  state.level = Math.max(state.level, featureLevels.etcd);
 }
 
-function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft): void {
+function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const change = decodeSpaceChange(body);
   const after = state.spaces.after(change);
   finish(result, 0);
@@ -206,7 +212,7 @@ function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft):
     state.spaces = after;
   } else {
     result.status = "spaceRefused";
-    result.body = spaceProblemBody(after);
+    result.body = encodeSpaceRejection(after);
   }
 }
 
@@ -217,7 +223,7 @@ function changeSpaces(state: StoreState, body: Uint8Array, result: ResultDraft):
 function* forbiddenKey(
   { keys }: StoreState,
   { kind, id }: { readonly kind: "renew" | "revoke"; readonly id: number },
-  { rights, pace }: Circumstances,
+  { rights, budget }: CommandContext,
 ): Work<string | null> {
   const attached = keys.leases.get(id)?.keys;
   if (rights === undefined || attached === undefined || rights.mayWriteAll) return null;
@@ -225,46 +231,47 @@ function* forbiddenKey(
   let first: string | null = null;
   for (let start = ""; ;) {
     const page: string[] = [];
-    const { room } = pace;
-    attached.visit(start, (key) => page.push(key) <= room);
-    pace.spend(page.length);
+    const { stepLimit } = budget;
+    attached.visit(start, (key) => page.push(key) <= stepLimit);
+    budget.spend(page.length);
     if (kind === "renew" && page.some(mayWrite)) return null;
     first ??= page.find((key) => !mayWrite(key)) ?? null;
-    if (page.length <= room || (kind === "revoke" && first !== null)) return first;
+    if (page.length <= stepLimit || (kind === "revoke" && first !== null)) return first;
     start = page.at(-1) ?? "";
-    if (pace.isSpent) yield;
+    if (budget.isSpent) yield;
   }
 }
 
 /** Applies the commands unless this request id was already applied, in which case it returns the stored response. */
-function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at: Circumstances): Work {
+function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, context: CommandContext): Work {
   const request = decodeOnce(body);
   const once = state.sessions.idOf(request);
   finish(result, 0);
-  if (once.born >= at.index) {
+  if (once.born >= context.index) {
     result.status = "requestUnborn";
     return;
   }
-  const remembered = state.sessions.find(once);
-  switch (remembered.kind) {
+  const lookup = state.sessions.find(once);
+  switch (lookup.kind) {
     case "answered":
-      result.body = remembered.answer;
-      at.pace.spend(costOfCopying(remembered.answer.length));
+      result.body = lookup.answer;
+      context.budget.spend(copyCost(lookup.answer.length));
       return;
     case "expired":
       result.status = "requestExpired";
       return;
     case "new": {
       const { settings, sessions } = state;
-      const { pace } = at;
-      result.body = yield* runAll(state, request, at);
+      const { budget } = context;
+      result.body = yield* runAll(state, request, context);
       sessions.save(once, result.body);
-      const limits = { answersMax: settings.request_answers, bytesMax: settings.request_bytes };
-      for (let { room } = pace; sessions.forgetBeyond(limits, room); { room } = pace) if (pace.isOver(room)) yield;
+      const limits = { responsesMax: settings.request_answers, bytesMax: settings.request_bytes };
+      for (let { stepLimit } = budget; sessions.evictExcess(limits, stepLimit); { stepLimit } = budget)
+        if (budget.spendAndCheck(stepLimit)) yield;
       return;
     }
     default:
-      unreachable(remembered);
+      unreachable(lookup);
   }
 }
 
@@ -272,21 +279,21 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: ResultDraft, at
 const writeResultsRatioMax = 8;
 
 /** Withholds a stored response that does not fit into the results of the entry. A retry still finds the response. */
-function limitResponse(result: ResultDraft, bytesMax: number): void {
+function limitResponse(result: MutableResult, bytesMax: number): void {
   if (result.body === undefined || result.body.length <= bytesMax) return;
   result.status = "requestExpired";
   result.body = undefined;
 }
 
 /** Returns the results of `commands`. They are stored, so they must be identical on every node. */
-function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstances): Work<Uint8Array> {
+function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: CommandContext): Work<Uint8Array> {
   const results = new ByteWriter();
-  const result: ResultDraft = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
+  const result: MutableResult = { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
   for (const command = new CommandCursor(commands); command.next();) {
-    if (at.pace.isSpent) yield;
+    if (context.budget.isSpent) yield;
     const work = applyCommand(state, command, result, {
-      ...at,
-      answerBytesMax: txnAnswerBytesMax - results.length,
+      ...context,
+      responseBytesMax: txnResponseBytesMax - results.length,
     });
     if (work !== null) yield* work;
     writeResult(results, result);
@@ -296,13 +303,13 @@ function* runAll(state: StoreState, { commands, origin }: Once, at: Circumstance
 }
 
 /** Sets the result of a command that is not a single-key command. */
-function finish(result: ResultDraft, changed: number): void {
+function finish(result: MutableResult, changed: number): void {
   result.status = "ok";
   result.modRevision = 0;
   result.changed = changed;
 }
 
-function putOrDelete(keys: KeySpace, command: CommandCursor, result: ResultDraft): void {
+function putOrDelete(keys: KeySpace, command: CommandCursor, result: MutableResult): void {
   const previous = keys.find(command.commands, command.keyStart, command.keyEnd);
   const modRevision = keys.versions.rows.modRevision(previous); // 0 if the key does not exist
   if (command.ifRevision !== null && command.ifRevision !== modRevision) {
@@ -320,12 +327,12 @@ function putOrDelete(keys: KeySpace, command: CommandCursor, result: ResultDraft
 }
 
 /** Overwrites `previous` or creates the key. Fails if the lease is missing or a new lease cannot be granted. */
-function put(keys: KeySpace, previous: Row, command: CommandCursor, result: ResultDraft): void {
+function put(keys: KeySpace, previous: Row, command: CommandCursor, result: MutableResult): void {
   let { lease } = command;
   if (lease > 0 && keys.leases.get(lease) === null) {
     result.status = "leaseNotFound";
     result.changed = 0;
-    result.body = missingBody(lease);
+    result.body = encodeMissingLease(lease);
     return;
   }
   if (command.ttlMs > 0) {
@@ -336,7 +343,7 @@ function put(keys: KeySpace, previous: Row, command: CommandCursor, result: Resu
       return;
     }
     lease = granted.id;
-    result.body = grantedBody(granted);
+    result.body = encodeGrantedLease(granted);
   }
   const revision = ++keys.revision;
   const state = { value: command.valueIn(keys.scratch), revision, lease };

@@ -2,17 +2,17 @@
 import { runToEnd, type Steps } from "../lib/steps.ts";
 import {
   CommandCursor,
-  decodeAs,
+  decodeAsUser,
   decodeLease,
   decodeOnce,
   decodeTxn,
-  decodeWithin,
+  decodeWithRights,
   keyText,
   type Txn,
 } from "../wire/mod.ts";
-import { compareTexts, newOrderedKeys, noRow } from "./memory/mod.ts";
+import { compareStrings, newOrderedKeys, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
-import { commandCost, costOfCoding } from "./work.ts";
+import { commandCost, encodingCost } from "./work.ts";
 
 /** At most this many stored keys of deleted ranges are counted. The rest are credited only after they are deleted. */
 const countedKeysMax = 1000;
@@ -26,7 +26,7 @@ const stepCost = 256;
  * outcome. The work is linear in the size of the commands. Entries may be applied between the steps.
  */
 export function* growthBy(state: StoreState, commands: Uint8Array): Steps<number> {
-  const estimate = new Estimate(state, commands.length);
+  const estimate = new GrowthEstimator(state, commands.length);
   const growth = yield* estimate.ofCommands(commands);
   yield estimate.takeCost();
   return growth;
@@ -53,15 +53,15 @@ function createsRecord(state: StoreState, commands: Uint8Array): boolean {
 }
 
 /** Replaced sizes, in the order of their replacement. A key without an earlier size has `undefined`. */
-type Undo = { readonly key: string; readonly size: number | undefined }[];
+type UndoLog = { readonly key: string; readonly size: number | undefined }[];
 
-class Estimate {
+class GrowthEstimator {
   /** The sizes of keys after the preceding commands, in bytes; 0 means deleted. */
   private readonly sizes = new Map<string, number>();
   /** Records the changes of the branch that is being estimated. */
-  private undo: Undo | null = null;
+  private undo: UndoLog | null = null;
   /** The keys that those commands put. They are sorted only when a range delete needs them. */
-  private readonly sortedPuts = newOrderedKeys(compareTexts);
+  private readonly sortedPuts = newOrderedKeys(compareStrings);
   private readonly unsortedPuts: string[] = [];
   private storedKeysLeft = countedKeysMax;
   /** How many more keys of {@link sortedPuts} may be visited. Branches that do not count could revisit them endlessly. */
@@ -82,14 +82,14 @@ class Estimate {
   }
 
   /** Adds to the cost of the step. Returns whether the step is over. */
-  private isOver(cost: number): boolean {
+  private spendAndCheck(cost: number): boolean {
     return (this.cost += cost) >= stepCost;
   }
 
   *ofCommands(commands: Uint8Array): Steps<number> {
     let sum = 0;
     for (const command = new CommandCursor(commands); command.next();) {
-      if (this.isOver(commandCost + costOfCoding(command.keyLength))) yield this.takeCost();
+      if (this.spendAndCheck(commandCost + encodingCost(command.keyLength))) yield this.takeCost();
       sum += command.kind === "put" || command.kind === "delete" ? this.ofKey(command) : yield* this.ofCommand(command);
     }
     return sum;
@@ -118,9 +118,9 @@ class Estimate {
         return sessions.find(sessions.idOf(once)).kind === "new" ? yield* this.ofCommands(once.commands) : 0;
       }
       case "as":
-        return yield* this.ofCommand(decodeAs(command.body()).command);
+        return yield* this.ofCommand(decodeAsUser(command.body()).command);
       case "within":
-        return yield* this.ofCommand(decodeWithin(command.body()).command);
+        return yield* this.ofCommand(decodeWithRights(command.body()).command);
       default:
         return 0;
     }
@@ -129,11 +129,11 @@ class Estimate {
   /** Keeps the changes of the branch that adds more. */
   private *ofTxn(txn: Txn): Steps<number> {
     this.cost += commandCost + txn.compare.length;
-    const undoElse: Undo = (this.undo = []);
+    const undoElse: UndoLog = (this.undo = []);
     const otherwise = txn.else.length === 0 ? 0 : yield* this.ofCommands(txn.else);
-    const redoElse: Undo = (this.undo = []);
+    const redoElse: UndoLog = (this.undo = []);
     if (undoElse.length > 0) yield* this.restore(undoElse);
-    const undoThen: Undo = (this.undo = []);
+    const undoThen: UndoLog = (this.undo = []);
     const then = yield* this.ofCommands(txn.then);
     this.undo = null;
     if (then >= otherwise) return then;
@@ -142,10 +142,10 @@ class Estimate {
     return otherwise;
   }
 
-  private *restore(undo: Undo): Steps {
+  private *restore(undo: UndoLog): Steps {
     for (const { key, size } of undo.toReversed()) {
       this.resize(key, size);
-      if (this.isOver(1)) yield this.takeCost();
+      if (this.spendAndCheck(1)) yield this.takeCost();
     }
   }
 
@@ -154,7 +154,7 @@ class Estimate {
     const { sortedPuts, unsortedPuts } = this;
     for (let key = unsortedPuts.pop(); key !== undefined; key = unsortedPuts.pop()) {
       sortedPuts.add(key);
-      if (this.isOver(commandCost)) yield this.takeCost();
+      if (this.spendAndCheck(commandCost)) yield this.takeCost();
     }
     const [start, end] = [range.keyText(), range.endText()];
     let growth = 0;
@@ -163,7 +163,7 @@ class Estimate {
       if (key === undefined || (end !== null && key >= end)) break;
       sortedPuts.delete(key);
       if (this.sizes.has(key)) growth -= this.resize(key, 0) ?? 0;
-      if (this.isOver(2 * commandCost)) yield this.takeCost();
+      if (this.spendAndCheck(2 * commandCost)) yield this.takeCost();
     }
     return growth;
   }

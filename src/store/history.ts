@@ -7,7 +7,7 @@ import { RingQueue } from "../lib/ring_queue.ts";
 import { noRow, type Row, type Versions } from "./memory/mod.ts";
 
 /** Prefetch batch size, small enough that the changes are still cached when they are processed. */
-const fetchedChanges = 32;
+const prefetchBatchSize = 32;
 
 export class History {
   /**
@@ -17,7 +17,7 @@ export class History {
   private readonly changes = new RingQueue<Row>();
   /** The oldest revision that can be read. */
   private compacted = 1;
-  private readonly fetched = new Int32Array(fetchedChanges);
+  private readonly prefetched = new Int32Array(prefetchBatchSize);
   /** The size of all readable replaced versions and tombstones. */
   private heldBytes = 0;
 
@@ -80,7 +80,7 @@ export class History {
   drop(limit: number, onDropped: (change: Row) => void): number {
     const { rows } = this.versions;
     for (let dropped = 0; dropped < limit; dropped++) {
-      if (dropped % fetchedChanges === 0) this.fetch();
+      if (dropped % prefetchBatchSize === 0) this.prefetch();
       const oldest = this.changes.peek();
       if (oldest === undefined || rows.modRevision(oldest) > this.compacted) return dropped;
       this.changes.shift();
@@ -93,11 +93,11 @@ export class History {
    * Prefetches the oldest changes and the versions they replaced. These are scattered in memory, and fetching them
    * together takes little longer than fetching one.
    */
-  private fetch(): void {
+  private prefetch(): void {
     const { rows } = this.versions;
-    const count = Math.min(fetchedChanges, this.changes.length);
-    for (let i = 0; i < count; i++) this.fetched[i] = rows.previous(this.changes.at(i));
-    for (let i = 0; i < count; i++) this.fetched[i] = rows.length(this.fetched[i] ?? noRow);
+    const count = Math.min(prefetchBatchSize, this.changes.length);
+    for (let i = 0; i < count; i++) this.prefetched[i] = rows.previous(this.changes.at(i));
+    for (let i = 0; i < count; i++) this.prefetched[i] = rows.length(this.prefetched[i] ?? noRow);
   }
 
   /** Accounts for a freed version of this size. */
@@ -107,7 +107,7 @@ export class History {
   }
 
   /** The revision to compact to so that the history shrinks to `bytesMax`. */
-  revisionToHold(bytesMax: number): number {
+  revisionToFit(bytesMax: number): number {
     let bytes = this.heldBytes;
     let revision = this.compacted;
     for (let offset = 0; bytes > bytesMax && offset < this.changes.length; offset++) {

@@ -1,7 +1,7 @@
 /** Fills an empty store with the history of another MVCC store, keeping its revisions and lease IDs. */
 import type { Rules } from "../auth/rules.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { type KeyState, keyText, leaseTtlMsMin, levelOf, storedLeaseId } from "../wire/mod.ts";
+import { type KeyState, keyText, leaseTtlMsMin, featureLevels, storedLeaseId } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { type KeyNumber, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
@@ -27,7 +27,7 @@ export interface ImportedState {
   readonly rules: Rules;
 }
 
-interface Survey {
+interface SourceAnalysis {
   readonly compactedRevision: number;
   /** Leases that versions refer to, but that have ended. */
   readonly endedLeases: ReadonlySet<bigint>;
@@ -35,13 +35,13 @@ interface Survey {
   readonly orphans: ReadonlyMap<string, number>;
 }
 
-type LeaseOf = (version: ImportedVersion) => number;
+type LeaseResolver = (version: ImportedVersion) => number;
 
 /** Throws {@link CorruptError} if the source is inconsistent. */
 export function importState(state: StoreState, source: ImportedState): void {
   const { keys } = state;
-  const { compactedRevision, endedLeases, orphans } = survey(source);
-  const leaseOf: LeaseOf = ({ key, modRevision, lease }) =>
+  const { compactedRevision, endedLeases, orphans } = analyzeSource(source);
+  const leaseOf: LeaseResolver = ({ key, modRevision, lease }) =>
     lease === 0n || orphans.get(keyText(key)) === modRevision ? 0 : storedLeaseId(lease).id;
   keys.revision = compactedRevision;
   keys.history.restore({ compactedRevision, changes: [], tombstones: [] });
@@ -55,10 +55,10 @@ export function importState(state: StoreState, source: ImportedState): void {
     keys.leases.aliases.onEnded(id, keys.revision);
   }
   state.rules = source.rules;
-  state.level = levelOf.etcd;
+  state.level = featureLevels.etcd;
 }
 
-function survey(source: ImportedState): Survey {
+function analyzeSource(source: ImportedState): SourceAnalysis {
   const leases = new Set([0n, ...source.leases.map(({ id }) => id)]);
   const endedLeases = new Set<bigint>();
   const orphans = new Map<string, number>();
@@ -82,7 +82,7 @@ function survey(source: ImportedState): Survey {
 }
 
 /** Imports the keys as of the compacted revision. An unfinished compaction leaves several versions of a key. */
-function importCompacted(keys: KeySpace, source: ImportedState, leaseOf: LeaseOf): void {
+function importCompacted(keys: KeySpace, source: ImportedState, leaseOf: LeaseResolver): void {
   const compacted = (): IteratorObject<ImportedVersion> =>
     Iterator.from(source.versions()).filter(({ modRevision }) => modRevision <= keys.revision);
   const newest = new Map(compacted().map(({ key }, position) => [keyText(key), position]));
@@ -106,7 +106,7 @@ function importLeases({ leases }: KeySpace, imported: readonly ImportedLease[]):
   leases.restoreCount(imported.length);
 }
 
-function replay(keys: KeySpace, version: ImportedVersion, leaseOf: LeaseOf): void {
+function replay(keys: KeySpace, version: ImportedVersion, leaseOf: LeaseResolver): void {
   const { key, value, modRevision: revision, isDelete } = version;
   const previous = keys.find(key);
   const previousVersion = keys.show(previous)?.version ?? 0;

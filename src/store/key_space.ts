@@ -20,15 +20,15 @@ import {
   orderedKeysOf,
   type PutState,
   type Row,
-  scanBoth,
-  type Stamp,
-  type SummedKey,
+  scanUnion,
+  type VersionMetadata,
+  type ChecksummedKey,
   upperBound,
   Versions,
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
 import { recordHash, StateHash } from "./state_hash.ts";
-import { inSteps, type Pace, type Work } from "./work.ts";
+import { inSteps, type WorkBudget, type Work } from "./work.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
 const leasedKeyWeight = 7;
@@ -57,7 +57,7 @@ export class KeySpace {
   /** Covers all readable versions. */
   private readonly hash = new StateHash();
   /** The key of the next version; reused for each version. */
-  private readonly draft = { number: noKey, checksum: 0 };
+  private readonly scratchKey = { number: noKey, checksum: 0 };
   private readonly views: Views;
 
   /** `hashSeed` affects only the placement of keys in the hash table. */
@@ -110,7 +110,7 @@ export class KeySpace {
     const key = this.table.findOrAdd(bytes);
     const tombstone = this.table.newest(key);
     if (tombstone !== noRow) this.deletedKeys.delete(key);
-    const row = this.versions.put(this.summed(key), tombstone, put);
+    const row = this.versions.put(this.withChecksum(key), tombstone, put);
     this.order.add(key);
     if (put.lease !== 0) this.leases.attach(put.lease, keyText(bytes));
     this.dataBytes += bytes.length + put.value.length;
@@ -122,7 +122,7 @@ export class KeySpace {
     this.views.keep(previous);
     const { versions } = this;
     const key = versions.rows.key(previous);
-    const row = versions.put(this.summed(key), previous, put);
+    const row = versions.put(this.withChecksum(key), previous, put);
     if (put.lease !== versions.rows.lease(previous)) this.moveLease(previous, row);
     this.dataBytes += put.value.length - versions.rows.length(previous);
     this.addChange(key, row, versions.bytes(previous));
@@ -133,38 +133,38 @@ export class KeySpace {
     const key = this.versions.rows.key(previous);
     this.order.delete(key);
     this.deletedKeys.add(key);
-    this.putTombstone(previous, { revision, leaving: 0 });
+    this.putTombstone(previous, { revision, detachedLease: 0 });
   }
 
   /**
-   * Deletes live keys. `doomed` holds their newest versions, in key order. The keys are already detached from the lease
-   * `leaving`. Returns the cost, in deletions of keys without a lease.
+   * Deletes live keys. `victims` holds their newest versions, in key order. The keys are already detached from the lease
+   * `detachedLease`. Returns the cost, in deletions of keys without a lease.
    */
-  deleteAll(doomed: readonly Row[], at: { readonly revision: number; readonly leaving: number }): number {
+  deleteAll(victims: readonly Row[], at: { readonly revision: number; readonly detachedLease: number }): number {
     const { rows } = this.versions;
-    const keys = doomed.map((row) => rows.key(row));
+    const keys = victims.map((row) => rows.key(row));
     this.order.deleteAll(keys);
     this.deletedKeys.addAll(keys);
     let leased = 0;
-    for (const row of doomed) {
-      if (rows.lease(row) !== at.leaving && rows.lease(row) !== 0) leased++;
+    for (const row of victims) {
+      if (rows.lease(row) !== at.detachedLease && rows.lease(row) !== 0) leased++;
       this.putTombstone(row, at);
     }
-    return doomed.length + leased * leasedKeyWeight;
+    return victims.length + leased * leasedKeyWeight;
   }
 
   /** Replaces `previous` with a tombstone. */
   private putTombstone(
     previous: Row,
-    { revision, leaving }: { readonly revision: number; readonly leaving: number },
+    { revision, detachedLease }: { readonly revision: number; readonly detachedLease: number },
   ): void {
     this.views.keep(previous);
     const { versions } = this;
     const { rows } = versions;
     const key = rows.key(previous);
     const lease = rows.lease(previous);
-    if (lease !== leaving && lease !== 0) this.leases.detach(lease, keyText(this.table.bytes(key)));
-    const tombstone = versions.putTombstone(this.summed(key), previous, revision);
+    if (lease !== detachedLease && lease !== 0) this.leases.detach(lease, keyText(this.table.bytes(key)));
+    const tombstone = versions.putTombstone(this.withChecksum(key), previous, revision);
     this.deletedRevision = revision;
     this.dataBytes -= this.table.length(key) + rows.length(previous);
     this.addChange(key, tombstone, versions.bytes(previous) + versions.bytes(tombstone));
@@ -177,17 +177,17 @@ export class KeySpace {
     if (rows.lease(previous) !== 0) this.leases.detach(rows.lease(previous), key);
   }
 
-  private summed(key: KeyNumber): SummedKey {
-    const { draft } = this;
-    draft.number = key;
-    draft.checksum = this.table.checksum(key);
-    return draft;
+  private withChecksum(key: KeyNumber): ChecksummedKey {
+    const { scratchKey } = this;
+    scratchKey.number = key;
+    scratchKey.checksum = this.table.checksum(key);
+    return scratchKey;
   }
 
   /** `bytes` is the size of the versions that compacting the change will free. */
   private addChange(key: KeyNumber, change: Row, bytes: number): void {
     this.table.setNewest(key, change);
-    this.hash.add(this.versions.madeHash);
+    this.hash.add(this.versions.lastHash);
     this.history.add(change, bytes);
   }
 
@@ -195,14 +195,14 @@ export class KeySpace {
    * Drops everything that is visible only below `revision`, which is capped at the current revision. The compacted
    * revision never decreases.
    */
-  *compact(revision: number, pace: Pace, { retain = false } = {}): Work {
+  *compact(revision: number, budget: WorkBudget, { retain = false } = {}): Work {
     const target = Math.min(revision, this.revision);
     if (target <= this.history.compactedRevision) return;
     this.history.compactTo(target);
     this.compactedKeys = new CompactedKeys();
-    yield* inSteps((room) => this.dropChanges(room, retain), pace);
-    yield* inSteps((room) => this.leases.aliases.compact(target, room), pace);
-    this.versions.tidy();
+    yield* inSteps((keysMax) => this.dropChanges(keysMax, retain), budget);
+    yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
+    this.versions.defragment();
   }
 
   /** Drops changes that are compacted, at most `limit`. Returns how many. */
@@ -216,32 +216,32 @@ export class KeySpace {
       const previous = rows.previous(change);
       if (previous !== noRow) {
         this.views.keepReplaced(change, previous);
-        this.forget(previous);
+        this.discard(previous);
         rows.setPrevious(change, noRow);
       }
       if (versions.isTombstone(change) && table.newest(rows.key(change)) === change) tombstones.push(change);
     });
-    this.forgetKeys(tombstones);
+    this.discardKeys(tombstones);
     return dropped;
   }
 
-  private forget(row: Row): void {
-    const forgotten = this.versions.read(row);
-    this.hash.subtract(forgotten);
-    this.history.release(bytesOf(forgotten.length));
-    this.views.forget(row);
+  private discard(row: Row): void {
+    const removed = this.versions.read(row);
+    this.hash.subtract(removed);
+    this.history.release(bytesOf(removed.length));
+    this.views.discard(row);
   }
 
   /** Removes keys that have no readable version left. `tombstones` holds their compacted newest versions. */
-  private forgetKeys(tombstones: readonly Row[]): void {
+  private discardKeys(tombstones: readonly Row[]): void {
     const { rows } = this.versions;
     const keys = tombstones.map((row) => rows.key(row));
     this.deletedKeys.deleteAll(keys);
     for (const tombstone of tombstones) {
       const key = rows.key(tombstone);
-      this.forget(tombstone);
+      this.discard(tombstone);
       this.table.setNewest(key, noRow);
-      this.views.forgetKey(key);
+      this.views.discardKey(key);
     }
   }
 
@@ -269,20 +269,20 @@ export class KeySpace {
     const visitKey = (key: KeyNumber): boolean => visit(key, this.at(key, revision));
     // Without a delete since then, no deleted key existed at `revision`; and there may be millions of them.
     if (this.deletedKeys.size === 0 || revision >= this.deletedRevision) this.order.scan(bounds, visitKey);
-    else scanBoth(this.byBytes, [this.order, this.deletedKeys], bounds, visitKey);
+    else scanUnion(this.byBytes, [this.order, this.deletedKeys], bounds, visitKey);
   }
 
   /**
    * Counts the keys of `range` at a readable revision: the current count, corrected by the changes since then. Returns
    * null if there are more than `changesMax` such changes, or if a scan of the range is cheaper.
    */
-  countAt(revision: number, range: KeyRange, changesMax: number, pace: Pace): number | null {
+  countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null {
     const { history, table, versions } = this;
     const bounds = this.bounds(range);
     let count = this.order.count(bounds);
     const first = history.firstFrom(revision + 1);
     if (history.length - first > Math.min(changesMax, count + this.deletedKeys.count(bounds))) return null;
-    pace.spend(history.length - first);
+    budget.spend(history.length - first);
     for (let offset = first; offset < history.length; offset++) {
       const change = history.at(offset);
       const isDelete = versions.isTombstone(change);
@@ -320,13 +320,13 @@ export class KeySpace {
   }
 
   /** Adds a live key from an image; it must not be present yet. Call {@link restoreOrder} after the last key. */
-  restoreKey(bytes: Uint8Array, stamp: Stamp, value: Uint8Array): KeyNumber {
+  restoreKey(bytes: Uint8Array, metadata: VersionMetadata, value: Uint8Array): KeyNumber {
     const key = this.table.add(bytes);
-    const row = this.versions.restored(this.summed(key), stamp, value);
+    const row = this.versions.restored(this.withChecksum(key), metadata, value);
     this.table.setNewest(key, row);
-    if (stamp.lease !== 0) this.leases.restoreKey(stamp.lease, keyText(bytes));
+    if (metadata.lease !== 0) this.leases.restoreKey(metadata.lease, keyText(bytes));
     this.dataBytes += bytes.length + value.length;
-    this.hash.add(this.versions.madeHash);
+    this.hash.add(this.versions.lastHash);
     return key;
   }
 
@@ -348,20 +348,20 @@ export class KeySpace {
   /** Adds a tombstone as the newest version of a key that is not live in the image. */
   restoreTombstone(bytes: Uint8Array, revision: number): Row {
     const key = this.table.add(bytes);
-    const tombstone = this.versions.putTombstone(this.summed(key), noRow, revision);
+    const tombstone = this.versions.putTombstone(this.withChecksum(key), noRow, revision);
     this.deletedRevision = Math.max(this.deletedRevision, revision);
     this.table.setNewest(key, tombstone);
     this.deletedKeys.add(key);
-    this.hash.add(this.versions.madeHash);
+    this.hash.add(this.versions.lastHash);
     return tombstone;
   }
 
   /** Adds the version that `change` replaced, from an image. */
-  restoreReplaced(change: Row, stamp: Stamp, value: Uint8Array): Row {
+  restoreReplaced(change: Row, metadata: VersionMetadata, value: Uint8Array): Row {
     const { rows } = this.versions;
-    const replaced = this.versions.restored(this.summed(rows.key(change)), stamp, value);
+    const replaced = this.versions.restored(this.withChecksum(rows.key(change)), metadata, value);
     rows.setPrevious(change, replaced);
-    this.hash.add(this.versions.madeHash);
+    this.hash.add(this.versions.lastHash);
     return replaced;
   }
 

@@ -1,33 +1,41 @@
 /** Applies lease commands. None of them reads a clock: the leader logs each expiry. */
 import { unreachable } from "../lib/assert.ts";
-import { type CommandResult, type LeaseCommand, grantedBody, keyBytes, missingBody } from "../wire/mod.ts";
+import {
+  type CommandResult,
+  type LeaseCommand,
+  encodeGrantedLease,
+  keyBytes,
+  encodeMissingLease,
+} from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Lease } from "./leases.ts";
-import type { Pace, Work } from "./work.ts";
+import type { WorkBudget, Work } from "./work.ts";
 
 /** The fields of a result other than the revisions. */
 export type LeaseOutcome = Pick<CommandResult, "status" | "changed" | "body">;
 
-export function* applyLease(keys: KeySpace, command: LeaseCommand, pace: Pace): Work<LeaseOutcome> {
+export function* applyLease(keys: KeySpace, command: LeaseCommand, budget: WorkBudget): Work<LeaseOutcome> {
   const { leases } = keys;
   switch (command.kind) {
     case "grant": {
       const granted = leases.grant({ ...command, bound: false });
       if (typeof granted === "string") return { status: granted, changed: 0 };
-      return { status: "ok", changed: 0, body: grantedBody(granted) };
+      return { status: "ok", changed: 0, body: encodeGrantedLease(granted) };
     }
     case "renew": {
       const renewed = leases.renew(command.id);
-      return renewed === null ? missing(command.id) : { status: "ok", changed: 0, body: grantedBody(renewed) };
+      return renewed === null
+        ? leaseNotFoundOutcome(command.id)
+        : { status: "ok", changed: 0, body: encodeGrantedLease(renewed) };
     }
     case "revoke": {
       const lease = leases.get(command.id);
-      return lease === null ? missing(command.id) : yield* revoke(keys, lease, pace);
+      return lease === null ? leaseNotFoundOutcome(command.id) : yield* revoke(keys, lease, budget);
     }
     case "expire": {
       // A renewal earlier in the log was acknowledged, so it overrides the expiry, however late it was.
       const lease = leases.at(command);
-      return lease === null ? missing(command.id) : yield* revoke(keys, lease, pace);
+      return lease === null ? leaseNotFoundOutcome(command.id) : yield* revoke(keys, lease, budget);
     }
     case "checkpoint":
       for (const checkpoint of command.leases) leases.checkpoint(checkpoint);
@@ -38,25 +46,25 @@ export function* applyLease(keys: KeySpace, command: LeaseCommand, pace: Pace): 
 }
 
 /** Deletes a lease and its keys, in byte order and in one revision. */
-function* revoke(keys: KeySpace, { id, keys: attached }: Lease, pace: Pace): Work<LeaseOutcome> {
+function* revoke(keys: KeySpace, { id, keys: attached }: Lease, budget: WorkBudget): Work<LeaseOutcome> {
   const revision = keys.revision + 1;
   let changed = 0;
   while (attached.size > 0) {
-    const names = attached.first(pace.room);
+    const names = attached.first(budget.stepLimit);
     attached.deleteAll(names);
     keys.revision = revision;
     keys.deleteAll(
       names.map((name) => keys.find(keyBytes(name))),
-      { revision, leaving: id },
+      { revision, detachedLease: id },
     );
     changed += names.length;
-    if (pace.isOver(names.length)) yield;
+    if (budget.spendAndCheck(names.length)) yield;
   }
   keys.leases.end(id);
   keys.leases.aliases.onEnded(id, keys.revision);
   return { status: "ok", changed };
 }
 
-function missing(id: number): LeaseOutcome {
-  return { status: "leaseNotFound", changed: 0, body: missingBody(id) };
+function leaseNotFoundOutcome(id: number): LeaseOutcome {
+  return { status: "leaseNotFound", changed: 0, body: encodeMissingLease(id) };
 }

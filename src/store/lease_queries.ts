@@ -6,9 +6,9 @@ import {
   type LeasesQuery,
   keyBytes,
   keyText,
-  rangeAnswerBytesMax,
-  writeLeaseAnswer,
-  writeLeasesAnswer,
+  rangeResponseBytesMax,
+  writeLeaseResponse,
+  writeLeasesResponse,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import type { Lease } from "./leases.ts";
@@ -20,25 +20,25 @@ export interface LeaseClock {
 }
 
 /** Stops at the query's limit or the response size limit, but always includes the first key. */
-export function answerLease(keys: KeySpace, query: LeaseQuery, clock: LeaseClock, answers: ByteWriter): void {
+export function serveLease(keys: KeySpace, query: LeaseQuery, clock: LeaseClock, responses: ByteWriter): void {
   const lease = keys.leases.get(query.id);
-  const shown: Uint8Array[] = [];
+  const pageKeys: Uint8Array[] = [];
   let bytes = 0;
   let more = false;
   lease?.keys.visit(keyText(query.start), (key) => {
     bytes += 2 + key.length;
-    more = shown.length === query.limit || (shown.length > 0 && bytes > rangeAnswerBytesMax);
-    if (!more) shown.push(keyBytes(key));
+    more = pageKeys.length === query.limit || (pageKeys.length > 0 && bytes > rangeResponseBytesMax);
+    if (!more) pageKeys.push(keyBytes(key));
     return !more;
   });
   const view = lease === null ? null : viewOf(lease, clock);
-  writeLeaseAnswer(answers, { revision: keys.revision, lease: view, keys: shown, more });
+  writeLeaseResponse(responses, { revision: keys.revision, lease: view, keys: pageKeys, more });
 }
 
-export function answerLeases(keys: KeySpace, query: LeasesQuery, clock: LeaseClock, answers: ByteWriter): void {
+export function serveLeases(keys: KeySpace, query: LeasesQuery, clock: LeaseClock, responses: ByteWriter): void {
   const { leases, more } = keys.leases.page(query.after, query.limit);
   const views = leases.map((lease) => viewOf(lease, clock));
-  writeLeasesAnswer(answers, { revision: keys.revision, count: keys.leases.size, leases: views, more });
+  writeLeasesResponse(responses, { revision: keys.revision, count: keys.leases.size, leases: views, more });
 }
 
 function viewOf({ id, ttlMs, remainingMs, granted, bound, keys }: Lease, clock: LeaseClock): LeaseView {

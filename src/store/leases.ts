@@ -3,14 +3,14 @@
  * clock. Each node counts down from that value (node/lease_keeper.ts), and the leader logs the expiry.
  */
 import { assert } from "../lib/assert.ts";
-import { type EtcdGrant, type LeaseCheckpoint, type LeaseMoment, leasesMax } from "../wire/mod.ts";
+import { type EtcdGrant, type LeaseCheckpoint, type LeaseRenewalId, leasesMax } from "../wire/mod.ts";
 import { LeaseAliases } from "./lease_aliases.ts";
 import { LeaseKeys } from "./lease_keys.ts";
 import { newOrderedKeys } from "./memory/mod.ts";
 import { hashOfNumbers, StateHash } from "./state_hash.ts";
 
 /** What a node needs to track a lease's remaining time. */
-export interface LeaseTime extends LeaseMoment {
+export interface LeaseTime extends LeaseRenewalId {
   readonly ttlMs: number;
   /** The remaining time at the latest renewal or checkpoint. Milliseconds. */
   readonly remainingMs: number;
@@ -34,7 +34,7 @@ export interface Lease extends LeaseState {
 /** Notified of lease events while entries are applied. */
 export interface LeaseListener {
   /** The lease was granted or renewed, so its full TTL starts now. */
-  onBegun(lease: LeaseTime): void;
+  onStarted(lease: LeaseTime): void;
   /** A checkpoint reduced the lease's remaining time. */
   onCheckpoint(lease: LeaseTime): void;
   onEnded(id: number): void;
@@ -49,7 +49,7 @@ export interface LeaseIndex {
   readonly count: number;
 }
 
-export type Grant = Lease | "leaseExists" | "tooManyLeases";
+export type GrantResult = Lease | "leaseExists" | "tooManyLeases";
 
 export class Leases implements LeaseIndex {
   listener: LeaseListener | null = null;
@@ -62,7 +62,7 @@ export class Leases implements LeaseIndex {
   private readonly chosenIds = new Map<number, number>();
   private readonly hash = new StateHash();
   /** The number of grants and renewals so far, which is the source of their sequence numbers. */
-  private counted = 0;
+  private sequence = 0;
   /** Bound leases that lost their last key during the current command. */
   private readonly emptied: number[] = [];
   /** During a restore, the keys of leases that have not been read yet. */
@@ -76,7 +76,7 @@ export class Leases implements LeaseIndex {
   }
 
   get count(): number {
-    return this.counted;
+    return this.sequence;
   }
 
   get(id: number): Lease | null {
@@ -88,20 +88,20 @@ export class Leases implements LeaseIndex {
   }
 
   /** Grants a lease. With id 0 the store chooses the id. */
-  grant(wanted: {
+  grant(request: {
     readonly id: number;
     readonly ttlMs: number;
     readonly bound: boolean;
     readonly etcd?: EtcdGrant;
-  }): Grant {
-    const { ttlMs, bound, etcd } = wanted;
+  }): GrantResult {
+    const { ttlMs, bound, etcd } = request;
     const alias = etcd?.alias ?? 0n;
-    const retainedAlias = this.aliases.of(wanted.id);
-    if (this.byId.has(wanted.id) || (retainedAlias !== 0n && retainedAlias !== alias)) return "leaseExists";
+    const retainedAlias = this.aliases.of(request.id);
+    if (this.byId.has(request.id) || (retainedAlias !== 0n && retainedAlias !== alias)) return "leaseExists";
     if (this.byId.size >= this.max) return "tooManyLeases";
-    let number = ++this.counted;
-    while (wanted.id === 0 && this.byId.has(number)) number = ++this.counted;
-    const id = wanted.id === 0 ? number : wanted.id;
+    let number = ++this.sequence;
+    while (request.id === 0 && this.byId.has(number)) number = ++this.sequence;
+    const id = request.id === 0 ? number : request.id;
     const keys = new LeaseKeys();
     const lease = {
       id,
@@ -115,7 +115,7 @@ export class Leases implements LeaseIndex {
     };
     this.aliases.onGranted(id, alias);
     this.add(lease);
-    this.listener?.onBegun(lease);
+    this.listener?.onStarted(lease);
     return lease;
   }
 
@@ -123,9 +123,9 @@ export class Leases implements LeaseIndex {
   renew(id: number): Lease | null {
     const lease = this.byId.get(id);
     if (lease === undefined) return null;
-    const renewed = { ...lease, renewal: ++this.counted, remainingMs: lease.ttlMs };
+    const renewed = { ...lease, renewal: ++this.sequence, remainingMs: lease.ttlMs };
     this.replace(lease, renewed);
-    this.listener?.onBegun(renewed);
+    this.listener?.onStarted(renewed);
     return renewed;
   }
 
@@ -133,13 +133,13 @@ export class Leases implements LeaseIndex {
   checkpoint({ id, renewal, remainingMs }: LeaseCheckpoint): void {
     const lease = this.byId.get(id);
     if (lease?.renewal !== renewal || remainingMs >= lease.remainingMs) return;
-    const nearer = { ...lease, remainingMs };
-    this.replace(lease, nearer);
-    this.listener?.onCheckpoint(nearer);
+    const shortened = { ...lease, remainingMs };
+    this.replace(lease, shortened);
+    this.listener?.onCheckpoint(shortened);
   }
 
   /** The lease, if it was not renewed since that moment. */
-  at({ id, renewal }: LeaseMoment): Lease | null {
+  at({ id, renewal }: LeaseRenewalId): Lease | null {
     const lease = this.get(id);
     return lease?.renewal === renewal ? lease : null;
   }
@@ -215,8 +215,8 @@ export class Leases implements LeaseIndex {
   restore(state: LeaseState): boolean {
     const { id, ttlMs, remainingMs, renewal, granted, bound, restarts = false } = state;
     const keys = this.unclaimed.get(id) ?? new LeaseKeys();
-    const isPossible = id > 0 && !this.byId.has(id) && granted <= renewal && remainingMs <= ttlMs;
-    if (!isPossible || (bound && keys.size === 0)) return false;
+    const isValid = id > 0 && !this.byId.has(id) && granted <= renewal && remainingMs <= ttlMs;
+    if (!isValid || (bound && keys.size === 0)) return false;
     this.unclaimed.delete(id);
     this.add({ id, ttlMs, remainingMs, renewal, granted, bound, restarts, keys });
     return true;
@@ -224,20 +224,20 @@ export class Leases implements LeaseIndex {
 
   /** Ends the restoration. Returns whether every key has its lease. */
   restoreCount(count: number): boolean {
-    this.counted = count;
+    this.sequence = count;
     return this.unclaimed.size === 0;
   }
 
   /** The lease state's contribution to the state hash. Empty until the first grant. */
   hashNumbers(): readonly number[] {
-    return this.counted === 0 ? [] : [...this.hash.numbers(), this.counted];
+    return this.sequence === 0 ? [] : [...this.hash.numbers(), this.sequence];
   }
 
   /** Recomputes {@link hashNumbers} from scratch. Slow; for verification. */
   recomputeHashNumbers(): readonly number[] {
     const hash = new StateHash();
     for (const lease of this.byId.values()) hash.add(hashOf(lease));
-    return this.counted === 0 ? [] : [...hash.numbers(), this.counted];
+    return this.sequence === 0 ? [] : [...hash.numbers(), this.sequence];
   }
 
   private add(lease: Lease): void {

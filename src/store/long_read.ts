@@ -4,25 +4,25 @@
  */
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
-import { type ReadEnd, Reading, type ReadOptions, type ReadSource } from "./reading.ts";
-import { markOf, StoreBefore } from "./store_before.ts";
+import { type ReadStatus, QueryExecutor, type ReadOptions, type ReadSource } from "./query_executor.ts";
+import { summarizeStore, PriorStore } from "./prior_store.ts";
 import type { StoreState } from "./store_state.ts";
-import { Pace } from "./work.ts";
+import { WorkBudget } from "./work.ts";
 
 /** After this many attempts were overtaken by compactions or snapshots, the read runs to its end in one call. */
-const overtakenMax = 3;
+const restartsMax = 3;
 
 interface Attempt {
   readonly index: Index;
   readonly state: StoreState;
-  readonly before: StoreBefore;
-  readonly reading: Reading;
-  readonly answers: ByteWriter;
+  readonly before: PriorStore;
+  readonly executor: QueryExecutor;
+  readonly responses: ByteWriter;
 }
 
 export class LongRead {
   private attempt: Attempt | null = null;
-  private overtaken = 0;
+  private restarts = 0;
 
   constructor(
     private readonly queries: Uint8Array,
@@ -34,36 +34,42 @@ export class LongRead {
     return this.attempt?.index ?? this.current().appliedIndex;
   }
 
-  /** Runs one slice. Call it again while it returns `unfinished`. Only the last call appends to `answers`. */
-  step(answers: ByteWriter, options: ReadOptions): ReadEnd {
-    if (options.pace?.isSpent === true) return "unfinished";
+  /** Runs one slice. Call it again while it returns `unfinished`. Only the last call appends to `responses`. */
+  step(responses: ByteWriter, options: ReadOptions): ReadStatus {
+    if (options.budget?.isSpent === true) return "unfinished";
     const { state, isApplying } = this.current();
-    if (this.attempt !== null && this.attempt.state !== state) return this.startOver();
+    if (this.attempt !== null && this.attempt.state !== state) return this.restart();
     const isFirst = this.attempt === null;
     const attempt = (this.attempt ??= this.begin());
-    const { before, reading } = attempt;
-    const isUnpaced = this.overtaken >= overtakenMax;
-    const end = reading.run(
+    const { before, executor } = attempt;
+    const isUnlimited = this.restarts >= restartsMax;
+    const outcome = executor.run(
       { state, before, isApplying },
-      isUnpaced ? { ...options, pace: new Pace(Infinity) } : options,
+      isUnlimited ? { ...options, budget: new WorkBudget(Infinity) } : options,
     );
-    if (end === "unsettled" && !isFirst) return reading.isAtLeases ? "unfinished" : this.startOver();
+    if (outcome === "unsettled" && !isFirst) return executor.isAtLeaseQuery ? "unfinished" : this.restart();
     // Most reads end long before their revision is compacted, so only a later attempt delays compaction.
-    if (end === "unfinished" && this.overtaken > 0) options.onPage?.(before.mark.revision);
-    if (end === "answered") answers.bytes(attempt.answers.peek());
-    return end;
+    if (outcome === "unfinished" && this.restarts > 0) options.onPage?.(before.summary.revision);
+    if (outcome === "answered") responses.bytes(attempt.responses.peek());
+    return outcome;
   }
 
   private begin(): Attempt {
     const { state, before, appliedIndex: index } = this.current();
-    const answers = new ByteWriter();
-    const reading = new Reading(this.queries, answers);
-    return { index, state, before: before ?? new StoreBefore(markOf(state), state), reading, answers };
+    const responses = new ByteWriter();
+    const reading = new QueryExecutor(this.queries, responses);
+    return {
+      index,
+      state,
+      before: before ?? new PriorStore(summarizeStore(state), state),
+      executor: reading,
+      responses,
+    };
   }
 
-  private startOver(): ReadEnd {
+  private restart(): ReadStatus {
     this.attempt = null;
-    this.overtaken++;
+    this.restarts++;
     return "unfinished";
   }
 }

@@ -31,4 +31,4 @@ export { type ClusterRecord, Records, recordsBytesMax } from "./records.ts";
 export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";
-export { Pace } from "./work.ts";
+export { WorkBudget } from "./work.ts";

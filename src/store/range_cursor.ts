@@ -6,7 +6,7 @@
 import { successor } from "../lib/key_order.ts";
 import { aliasedIdMin, type KeyRange, type StoredState } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { type KeyPlace, noRow } from "./memory/mod.ts";
+import { type KeyLocation, noRow } from "./memory/mod.ts";
 import type { PinnedRows } from "./views/mod.ts";
 
 export interface CursorRange extends KeyRange {
@@ -16,7 +16,7 @@ export interface CursorRange extends KeyRange {
 }
 
 /** `alias` is the 64-bit etcd ID of the key's lease, or 0. The other arguments are valid only during the call. */
-export type VisitVersion = (key: KeyPlace, state: StoredState, alias: bigint) => void;
+export type VersionVisitor = (key: KeyLocation, state: StoredState, alias: bigint) => void;
 
 export class RangeCursor {
   private readonly pinned: PinnedRows;
@@ -36,7 +36,7 @@ export class RangeCursor {
   }
 
   /** Continues the first pass over at most `keysMax` keys. Call it again while it returns `partial`. */
-  collect(keysMax: number, visit: VisitVersion): "complete" | "partial" | "compacted" {
+  collect(keysMax: number, visit: VersionVisitor): "complete" | "partial" | "compacted" {
     const { keys, pinned, start } = this;
     const { revision, end, limit } = this.range;
     if (revision < keys.history.compactedRevision) return "compacted";
@@ -47,7 +47,7 @@ export class RangeCursor {
         if (scan.hasMore) return false;
         pinned.push(row);
         const state = keys.versions.show(row);
-        visit(keys.table.place(key), state, this.aliasOf(state.lease));
+        visit(keys.table.location(key), state, this.aliasOf(state.lease));
       }
       if (--scan.keysLeft === 0) this.start = successor(keys.table.bytes(key));
       return scan.keysLeft > 0;
@@ -57,12 +57,12 @@ export class RangeCursor {
   }
 
   /** Visits the next version of the second pass. Returns false at the end. */
-  next(visit: VisitVersion): boolean {
+  next(visit: VersionVisitor): boolean {
     const { table, versions } = this.keys;
     const row = this.pinned.take();
     if (row === noRow) return false;
     const state = versions.show(row);
-    visit(table.place(versions.rows.key(row)), state, this.aliasOf(state.lease));
+    visit(table.location(versions.rows.key(row)), state, this.aliasOf(state.lease));
     return true;
   }
 

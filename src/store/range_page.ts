@@ -5,19 +5,19 @@
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { successor } from "../lib/key_order.ts";
 import {
-  beginRangeAnswer,
-  endRangeAnswer,
-  rangeAnswerBytesMax,
+  beginRangeResponse,
+  endRangeResponse,
+  rangeResponseBytesMax,
   rangeItemBytes,
   type RangeQuery,
   writeRangeItem,
 } from "../wire/mod.ts";
 import { type KeyNumber, noRow, type Row } from "./memory/mod.ts";
 import type { ReadableKeys } from "./readable_keys.ts";
-import { costOfCopying, type Pace } from "./work.ts";
+import { copyCost, type WorkBudget } from "./work.ts";
 
 export class RangePage {
-  /** Where the response begins in `answers`. */
+  /** Where the response begins in `responses`. */
   private readonly offset: number;
   private count = 0;
   /** The size of the items in the response. */
@@ -26,14 +26,14 @@ export class RangePage {
   /** The first key that was not visited. */
   private next: Uint8Array;
 
-  /** Nothing else may be appended to `answers` until the page is complete. */
+  /** Nothing else may be appended to `responses` until the page is complete. */
   constructor(
     private readonly query: RangeQuery,
-    private readonly answers: ByteWriter,
+    private readonly responses: ByteWriter,
     storeRevision: number,
   ) {
     this.next = query.start;
-    this.offset = beginRangeAnswer(answers, storeRevision);
+    this.offset = beginRangeResponse(responses, storeRevision);
   }
 
   /** Whether other keys follow those of the page. */
@@ -42,23 +42,23 @@ export class RangePage {
   }
 
   /**
-   * Scans until the page is complete, `pace` runs out, or the items exceed `bytesMax`. Returns whether the page is
+   * Scans until the page is complete, `budget` runs out, or the items exceed `bytesMax`. Returns whether the page is
    * complete. `keys` must show the same state in each step.
    */
-  fill(keys: ReadableKeys, pace: Pace, bytesMax = Infinity): boolean {
+  fill(keys: ReadableKeys, budget: WorkBudget, bytesMax = Infinity): boolean {
     const { query, next: start } = this;
     const visit = (key: KeyNumber, row: Row): boolean => {
       const { bytes } = this;
       if (row !== noRow && !this.add(keys, key, row)) return false;
-      const cost = 1 + costOfCopying(this.bytes - bytes) + keys.versions.takeSkipped();
-      if (!pace.isOver(cost) && this.bytes <= bytesMax) return true;
+      const cost = 1 + copyCost(this.bytes - bytes) + keys.versions.takeSkipped();
+      if (!budget.spendAndCheck(cost) && this.bytes <= bytesMax) return true;
       this.next = successor(keys.table.bytes(key));
       return false;
     };
     if (query.revision === null) keys.scan({ start, end: query.end }, visit);
     else keys.scanAt(query.revision, { start, end: query.end }, visit);
     if (this.next !== start) return false;
-    endRangeAnswer(this.answers, this.offset, { count: this.count, more: this.isFull });
+    endRangeResponse(this.responses, this.offset, { count: this.count, more: this.isFull });
     return true;
   }
 
@@ -67,9 +67,9 @@ export class RangePage {
     const { count, query } = this;
     const valueLength = query.keysOnly ? 0 : versions.rows.length(row);
     this.bytes += rangeItemBytes({ keyLength: table.length(key), valueLength });
-    this.isFull = count === query.limit || (count > 0 && this.bytes > rangeAnswerBytesMax);
+    this.isFull = count === query.limit || (count > 0 && this.bytes > rangeResponseBytesMax);
     if (this.isFull) return false;
-    writeRangeItem(this.answers, table.place(key), versions.show(row), query);
+    writeRangeItem(this.responses, table.location(key), versions.show(row), query);
     this.count++;
     return true;
   }

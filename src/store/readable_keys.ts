@@ -1,10 +1,10 @@
 /** The read interface of a key space, either current or as of before the entry that is being applied. */
 import type { KeyRange } from "../wire/mod.ts";
 import type { KeyNumber, KeyTable, Row, Versions } from "./memory/mod.ts";
-import type { Pace } from "./work.ts";
+import type { WorkBudget } from "./work.ts";
 
 /** Returns whether to continue. `row` is `noRow` for a key that does not exist at the revision being read. */
-export type VisitKey = (key: KeyNumber, row: Row) => boolean;
+export type KeyVisitor = (key: KeyNumber, row: Row) => boolean;
 
 /** The changes that can be read, the oldest first. */
 export interface ReadableChanges {
@@ -35,8 +35,8 @@ export interface ReadableKeys {
   /** The newest version of the key, or its tombstone. */
   newest(bytes: Uint8Array): Row;
   /** Visits the keys of `range` in byte order until `visit` returns false. `visit` must not modify the store. */
-  scan(range: KeyRange, visit: VisitKey): void;
-  scanAt(revision: number, range: KeyRange, visit: VisitKey): void;
+  scan(range: KeyRange, visit: KeyVisitor): void;
+  scanAt(revision: number, range: KeyRange, visit: KeyVisitor): void;
   /** Counts without a scan, from at most `changesMax` changes since `revision`. Null if the range must be scanned. */
-  countAt(revision: number, range: KeyRange, changesMax: number, pace: Pace): number | null;
+  countAt(revision: number, range: KeyRange, changesMax: number, budget: WorkBudget): number | null;
 }

@@ -6,10 +6,10 @@
  */
 import { crc32 } from "../lib/checksum.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
-import { haveDifferentOwners, keyBytes, type Once, readStoredResponse, type RequestId } from "../wire/mod.ts";
+import { haveDifferentOwners, keyBytes, type OnceRequest, readStoredResponse, type RequestId } from "../wire/mod.ts";
 import { hashOfNumbers, StateHash } from "./state_hash.ts";
 
-export type Remembered =
+export type SessionLookup =
   | { readonly kind: "answered"; readonly answer: Uint8Array }
   /** The request was never applied and may be applied now. */
   | { readonly kind: "new" }
@@ -18,7 +18,7 @@ export type Remembered =
 
 export interface SessionLimits {
   /** How many responses are kept. */
-  readonly answersMax: number;
+  readonly responsesMax: number;
   /** How much memory they may take. Bytes. */
   readonly bytesMax: number;
 }
@@ -28,12 +28,12 @@ interface Session {
   readonly checksum: number;
   readonly born: number;
   /** A request up to this sequence number is expired unless its response is still stored. */
-  forgotten: number;
-  readonly answers: Map<number, Uint8Array>;
+  evictedSeq: number;
+  readonly responses: Map<number, Uint8Array>;
 }
 
 /** A response in the eviction queue. */
-interface Saved {
+interface SavedResponse {
   readonly session: Session;
   readonly seq: number;
   readonly answer: Uint8Array;
@@ -41,26 +41,26 @@ interface Saved {
 
 /** A response as stored in an image. */
 export interface SessionItem extends RequestId {
-  readonly forgotten: number;
+  readonly evictedSeq: number;
   readonly answer: Uint8Array;
 }
 
 /** The memory overhead of a stored response. */
-const answerOverheadBytes = 200;
+const responseOverheadBytes = 200;
 
 export class Sessions {
   /** The sessions that have at least one stored response. */
   private readonly sessions = new Map<string, Session>();
-  private readonly queue = new RingQueue<Saved>();
+  private readonly queue = new RingQueue<SavedResponse>();
   private readonly hash = new StateHash();
   private bytes = 0;
   /** An unknown session that began before this index is expired. */
-  private bornMin = 0;
+  private startIndexMin = 0;
   /** How many responses were ever saved. */
   private savedCount = 0;
 
   get floor(): number {
-    return this.bornMin;
+    return this.startIndexMin;
   }
 
   get saved(): number {
@@ -71,7 +71,7 @@ export class Sessions {
    * The id under which the response to `request` is stored. The first user of an id takes the id itself, so a retry
    * finds it even if authentication or the feature level changed in between. Any other user gets a private id.
    */
-  idOf({ born, session, seq, origin }: Once): RequestId {
+  idOf({ born, session, seq, origin }: OnceRequest): RequestId {
     const shared = { born, session, seq };
     if (origin === undefined || origin.owner === 0) return shared;
     const first = this.find(shared);
@@ -81,36 +81,36 @@ export class Sessions {
     return haveDifferentOwners(readStoredResponse(first.answer).origin, origin) ? own : shared;
   }
 
-  find(id: RequestId): Remembered {
+  find(id: RequestId): SessionLookup {
     const session = this.sessions.get(nameOf(id));
-    if (session === undefined) return id.born < this.bornMin ? { kind: "expired" } : { kind: "new" };
-    const answer = session.answers.get(id.seq);
+    if (session === undefined) return id.born < this.startIndexMin ? { kind: "expired" } : { kind: "new" };
+    const answer = session.responses.get(id.seq);
     if (answer !== undefined) return { kind: "answered", answer };
-    return id.seq <= session.forgotten ? { kind: "expired" } : { kind: "new" };
+    return id.seq <= session.evictedSeq ? { kind: "expired" } : { kind: "new" };
   }
 
-  /** Stores the response to a new request and takes ownership of it. Call {@link forgetBeyond} afterwards. */
+  /** Stores the response to a new request and takes ownership of it. Call {@link evictExcess} afterwards. */
   save(id: RequestId, answer: Uint8Array): void {
-    this.add({ ...id, answer, forgotten: 0 });
+    this.add({ ...id, answer, evictedSeq: 0 });
   }
 
   /** Evicts up to `count` of the oldest responses that exceed the limits. Returns whether more must be evicted. */
-  forgetBeyond({ answersMax, bytesMax }: SessionLimits, count: number): boolean {
+  evictExcess({ responsesMax, bytesMax }: SessionLimits, count: number): boolean {
     const { queue } = this;
-    const isBeyond = (): boolean => queue.length > answersMax || (this.bytes > bytesMax && queue.length > 1);
-    for (let left = count; left > 0 && isBeyond(); left--) this.forget();
-    return isBeyond();
+    const exceedsLimits = (): boolean => queue.length > responsesMax || (this.bytes > bytesMax && queue.length > 1);
+    for (let left = count; left > 0 && exceedsLimits(); left--) this.forget();
+    return exceedsLimits();
   }
 
-  private add({ answer, forgotten, ...id }: SessionItem): void {
+  private add({ answer, evictedSeq, ...id }: SessionItem): void {
     const name = nameOf(id);
     let session = this.sessions.get(name);
     if (session === undefined) {
-      session = { name, checksum: crc32(keyBytes(name)), born: id.born, forgotten, answers: new Map() };
+      session = { name, checksum: crc32(keyBytes(name)), born: id.born, evictedSeq, responses: new Map() };
       this.sessions.set(name, session);
-      this.hash.add(hashOfNumbers([session.checksum, forgotten]));
+      this.hash.add(hashOfNumbers([session.checksum, evictedSeq]));
     }
-    session.answers.set(id.seq, answer);
+    session.responses.set(id.seq, answer);
     const saved = { session, seq: id.seq, answer };
     this.hash.add(hashOf(saved));
     this.bytes += bytesOf(saved);
@@ -122,25 +122,25 @@ export class Sessions {
     const saved = this.queue.shift();
     if (saved === undefined) return;
     const { session, seq } = saved;
-    session.answers.delete(seq);
+    session.responses.delete(seq);
     this.hash.subtract(hashOf(saved));
     this.bytes -= bytesOf(saved);
-    this.hash.subtract(hashOfNumbers([session.checksum, session.forgotten]));
-    session.forgotten = Math.max(session.forgotten, seq);
-    if (session.answers.size > 0) {
-      this.hash.add(hashOfNumbers([session.checksum, session.forgotten]));
+    this.hash.subtract(hashOfNumbers([session.checksum, session.evictedSeq]));
+    session.evictedSeq = Math.max(session.evictedSeq, seq);
+    if (session.responses.size > 0) {
+      this.hash.add(hashOfNumbers([session.checksum, session.evictedSeq]));
       return;
     }
     this.sessions.delete(session.name);
-    this.bornMin = Math.max(this.bornMin, session.born + 1);
+    this.startIndexMin = Math.max(this.startIndexMin, session.born + 1);
   }
 
   /** A point-in-time list of all responses, in order. */
   items(): readonly SessionItem[] {
     return Array.from({ length: this.queue.length }, (_, at) => {
       const { session, seq, answer } = this.queue.at(at);
-      const { born, forgotten, name } = session;
-      return { born, session: name.slice(name.indexOf("-") + 1), seq, forgotten, answer };
+      const { born, evictedSeq, name } = session;
+      return { born, session: name.slice(name.indexOf("-") + 1), seq, evictedSeq, answer };
     });
   }
 
@@ -150,13 +150,13 @@ export class Sessions {
   }
 
   restoreCounts(counts: { readonly floor: number; readonly saved: number }): void {
-    this.bornMin = counts.floor;
+    this.startIndexMin = counts.floor;
     this.savedCount = counts.saved;
   }
 
   /** The contribution to the state hash: everything that determines future responses and evictions. */
   hashNumbers(): readonly number[] {
-    return [...this.hash.numbers(), this.bornMin, this.savedCount];
+    return [...this.hash.numbers(), this.startIndexMin, this.savedCount];
   }
 }
 
@@ -164,10 +164,10 @@ function nameOf({ born, session }: RequestId): string {
   return `${born}-${session}`;
 }
 
-function hashOf({ session, seq, answer }: Saved): ReturnType<typeof hashOfNumbers> {
+function hashOf({ session, seq, answer }: SavedResponse): ReturnType<typeof hashOfNumbers> {
   return hashOfNumbers([session.checksum, seq, crc32(answer)]);
 }
 
-function bytesOf({ session, answer }: Saved): number {
-  return answerOverheadBytes + session.name.length + answer.length;
+function bytesOf({ session, answer }: SavedResponse): number {
+  return responseOverheadBytes + session.name.length + answer.length;
 }

@@ -9,7 +9,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
-import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceProblem, writeSpace } from "../wire/mod.ts";
+import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceRejection, writeSpace } from "../wire/mod.ts";
 
 /**
  * Each space costs its hosts memory, a log and a store. The limit decides which changes take effect, so it must be the
@@ -62,7 +62,7 @@ export class Spaces {
   }
 
   /** The directory after `change`, or the reason why the change is rejected. */
-  after(change: SpaceChange): Spaces | SpaceProblem {
+  after(change: SpaceChange): Spaces | SpaceRejection {
     const { nextId, ids, names } = this;
     const revision = this.revision + 1;
     if (change.kind === "create") {
@@ -88,7 +88,7 @@ export class Spaces {
   }
 
   /** The directory for a new cluster of `founders`: the spaces that `isKept` selects, each hosted by all nodes. */
-  refounded(founders: readonly NodeId[], isKept: (space: Space) => boolean): Spaces {
+  forNewCluster(founders: readonly NodeId[], isKept: (space: Space) => boolean): Spaces {
     if (this.list.length === 0) return this;
     const list = this.list.filter(isKept).map((space) => ({ ...space, founders, voters: null }));
     return Spaces.of(this.revision + 1, this.nextId, list);

@@ -53,18 +53,18 @@ export class StateHash {
 export function recordHash(keyChecksum: number, state: KeyState): RecordHash {
   const { createRevision, modRevision, version, lease } = state;
   const hashed = { createRevision, modRevision, version, lease, hashHigh: 0, hashLow: 0 };
-  stampHash(hashed, keyChecksum, crc32(state.value));
+  setRecordHash(hashed, keyChecksum, crc32(state.value));
   return hashed;
 }
 
 /** The metadata of a record, and its hash. */
-interface Stamped extends Omit<KeyState, "value"> {
+interface HashedMetadata extends Omit<KeyState, "value"> {
   hashHigh: number;
   hashLow: number;
 }
 
 /** Writes the hash of a record, given the CRC-32 of its key and value, into the record. */
-export function stampHash(record: Stamped, keyChecksum: number, valueChecksum: number): void {
+export function setRecordHash(record: HashedMetadata, keyChecksum: number, valueChecksum: number): void {
   record.hashHigh = mixState(mix(mix(highSeed, keyChecksum), valueChecksum), record);
   record.hashLow = mixState(mix(mix(lowSeed, keyChecksum), valueChecksum), record);
 }
@@ -75,8 +75,8 @@ export function hashOfNumbers(numbers: readonly number[]): RecordHash {
 }
 
 function mixState(hash: number, state: Omit<KeyState, "value">): number {
-  const stamped = mixNumber(mixNumber(hash, state.createRevision), state.modRevision);
-  return mixNumber(mixNumber(stamped, state.version), state.lease);
+  const mixed = mixNumber(mixNumber(hash, state.createRevision), state.modRevision);
+  return mixNumber(mixNumber(mixed, state.version), state.lease);
 }
 
 /** Mixes in all 53 bits of `value`. */

@@ -7,11 +7,11 @@ import type { ImageSink, ImageSource } from "../driver/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
-import type { ReadEnd, ReadOptions } from "./reading.ts";
+import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 
-export type { ImageSink, ImageSource, ReadEnd, ReadOptions };
+export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
 
 /** Bytes. */
 export interface StoreMemory {
@@ -59,10 +59,10 @@ export interface StateMachine {
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /**
-   * Serves the concatenated `queries`, appends their responses to `answers`, and reports whether all were served.
+   * Serves the concatenated `queries`, appends their responses to `responses`, and reports whether all were served.
    * Changes no state. Throws {@link CorruptError} if the queries are malformed.
    */
-  read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd;
+  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus;
   /** Prepares to serve queries in slices, after {@link read} has returned `unfinished`. */
   longRead(queries: Uint8Array): LongRead;
   /** Opens a cursor, which the caller closes. Null if the revision has not been applied yet. */
@@ -74,10 +74,10 @@ export interface StateMachine {
   /** The revision up to which the leader should propose to compact; null: nothing to do. */
   readonly compactionDue: number | null;
   /**
-   * Like {@link compactionDue}, while clients are reading at `held` and later revisions. Those revisions are retained
+   * Like {@link compactionDue}, while clients are reading at `heldRevision` and later revisions. Those revisions are retained
    * until the history reaches four times its configured memory limit.
    */
-  compactionDueBefore(held: number): number | null;
+  compactionDueBefore(heldRevision: number): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */

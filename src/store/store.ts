@@ -9,21 +9,21 @@ import { CorruptError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import type { CommandCursor } from "../wire/mod.ts";
-import { areOfSingleKeys, payloadCursor, payloadStamp } from "../wire/mod.ts";
-import { Application, applyToKeys, newResult, skipAll } from "./application.ts";
-import { Restoration, StoreImage } from "./images/mod.ts";
+import { areSingleKeyCommands, payloadCursor, payloadStamp } from "../wire/mod.ts";
+import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
+import { ImageRestorer, StoreImage } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
-import type { ImageSink, ImageSource, ReadEnd, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
-import { StoreBefore, markOf } from "./store_before.ts";
+import type { ImageSink, ImageSource, ReadStatus, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
+import { PriorStore, summarizeStore } from "./prior_store.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
-import { Reading, type ReadSource } from "./reading.ts";
+import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
-import { commandCost, Pace } from "./work.ts";
+import { commandCost, WorkBudget } from "./work.ts";
 
 /** The factor by which the history may exceed its memory limit while clients are paginating. */
 const heldBytesFactor = 4;
@@ -32,18 +32,18 @@ const heldBytesFactor = 4;
  * The history may exceed a limit by this share, capped at the maximums below. Requests wait for a compaction, so a
  * compaction must stay small.
  */
-const excessShare = 1 / 10;
-const excessRevisionsMax = 1000;
-const excessBytesMax = 4 * 1024 * 1024;
+const slackFraction = 1 / 10;
+const slackRevisionsMax = 1000;
+const slackBytesMax = 4 * 1024 * 1024;
 
 export class Store implements StateMachine {
   private state: StoreState;
   private readonly result = newResult();
-  private readonly pace = new Pace();
+  private readonly budget = new WorkBudget();
   private lastApplied: Index = 0;
   private leaseListener: LeaseListener | null = null;
   /** The partly applied entry and the state that is visible until it finishes; null between entries. */
-  private underWay: { readonly application: Application; readonly before: StoreBefore } | null = null;
+  private inFlight: { readonly applier: EntryApplier; readonly before: PriorStore } | null = null;
 
   /** `hashSeed` affects only the placement of keys in the hash table. A secret seed prevents hash flooding. */
   constructor(private readonly hashSeed = 0) {
@@ -64,39 +64,39 @@ export class Store implements StateMachine {
 
   /** 1 for the empty store; increases by one with each command that changes a key. */
   get revision(): number {
-    return this.underWay === null ? this.state.keys.revision : this.underWay.before.mark.revision;
+    return this.inFlight === null ? this.state.keys.revision : this.inFlight.before.summary.revision;
   }
 
   get keyCount(): number {
-    return this.underWay === null ? this.state.keys.size : this.underWay.before.mark.keyCount;
+    return this.inFlight === null ? this.state.keys.size : this.inFlight.before.summary.keyCount;
   }
 
   get level(): number {
-    return (this.underWay?.before.mark ?? this.state).level;
+    return (this.inFlight?.before.summary ?? this.state).level;
   }
 
   get settings(): StoreState["settings"] {
-    return (this.underWay?.before.mark ?? this.state).settings;
+    return (this.inFlight?.before.summary ?? this.state).settings;
   }
 
   get rules(): Rules {
-    return this.underWay === null ? this.state.rules : this.underWay.before.mark.rules;
+    return this.inFlight === null ? this.state.rules : this.inFlight.before.summary.rules;
   }
 
   get spaces(): Spaces {
-    return this.underWay === null ? this.state.spaces : this.underWay.before.mark.spaces;
+    return this.inFlight === null ? this.state.spaces : this.inFlight.before.summary.spaces;
   }
 
   get records(): Records {
-    return this.underWay === null ? this.state.records : this.underWay.before.mark.records;
+    return this.inFlight === null ? this.state.records : this.inFlight.before.summary.records;
   }
 
   get isApplying(): boolean {
-    return this.underWay !== null;
+    return this.inFlight !== null;
   }
 
   get applyCost(): number {
-    return this.pace.total;
+    return this.budget.total;
   }
 
   get memory(): StoreMemory {
@@ -126,29 +126,29 @@ export class Store implements StateMachine {
   }
 
   private applyCommands(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
-    const { state, result, pace } = this;
-    pace.begin(keysMax);
-    if (this.underWay === null) {
+    const { state, result, budget } = this;
+    budget.begin(keysMax);
+    if (this.inFlight === null) {
       const commands = checkedCursor(entry);
       const stamp = payloadStamp(entry.payload);
-      if (areOfSingleKeys(commands.commands, Math.ceil(keysMax / commandCost))) {
-        if (state.rules.isOutdated(stamp)) skipAll(state, commands, { result, results });
-        else applyToKeys(state, commands, { result, results }, pace);
+      if (areSingleKeyCommands(commands.commands, Math.ceil(keysMax / commandCost))) {
+        if (state.rules.isOutdated(stamp)) rejectAllAsOutdated(state, commands, { result, results });
+        else applyToKeys(state, commands, { result, results }, budget);
         return true;
       }
-      const application = new Application(state, { index: entry.index, stamp, commands }, results, pace);
-      const mark = markOf(state);
-      if (application.run()) return true;
-      this.underWay = { application, before: new StoreBefore(mark, state) };
+      const applier = new EntryApplier(state, { index: entry.index, stamp, commands }, results, budget);
+      const summary = summarizeStore(state);
+      if (applier.run()) return true;
+      this.inFlight = { applier, before: new PriorStore(summary, state) };
       return false;
     }
-    if (!this.underWay.application.run()) return false;
-    this.underWay = null;
+    if (!this.inFlight.applier.run()) return false;
+    this.inFlight = null;
     return true;
   }
 
-  read(queries: Uint8Array, answers: ByteWriter, options: ReadOptions): ReadEnd {
-    return new Reading(queries, answers).run(this.readSource(), options);
+  read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus {
+    return new QueryExecutor(queries, responses).run(this.readSource(), options);
   }
 
   longRead(queries: Uint8Array): LongRead {
@@ -157,7 +157,7 @@ export class Store implements StateMachine {
 
   /** If an entry is partly applied, reads see the state before that entry. */
   private readSource(): ReadSource & { readonly appliedIndex: Index } {
-    const before = this.underWay?.before ?? null;
+    const before = this.inFlight?.before ?? null;
     return { state: this.state, before, isApplying: this.isApplying, appliedIndex: this.lastApplied };
   }
 
@@ -175,24 +175,25 @@ export class Store implements StateMachine {
 
   /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */
   get compactionDue(): number | null {
-    if (this.underWay !== null) return null;
+    if (this.inFlight !== null) return null;
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
-    const kept = settings.history_revisions;
-    const byCount = keys.revision - compactedRevision > withExcess(kept, excessRevisionsMax) ? keys.revision - kept : 0;
+    const retained = settings.history_revisions;
+    const byCount =
+      keys.revision - compactedRevision > withSlack(retained, slackRevisionsMax) ? keys.revision - retained : 0;
     const bytesMax = settings.history_bytes;
-    const byBytes = bytes > withExcess(bytesMax, excessBytesMax) ? keys.history.revisionToHold(bytesMax) : 0;
+    const byBytes = bytes > withSlack(bytesMax, slackBytesMax) ? keys.history.revisionToFit(bytesMax) : 0;
     const due = Math.max(byCount, byBytes);
     return due > compactedRevision ? due : null;
   }
 
-  compactionDueBefore(held: number): number | null {
+  compactionDueBefore(heldRevision: number): number | null {
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
     const isHeld = bytes <= heldBytesFactor * settings.history_bytes;
-    if (isHeld && held <= compactedRevision) return null; // skips the costly computation of the due revision
+    if (isHeld && heldRevision <= compactedRevision) return null; // skips the costly computation of the due revision
     const due = this.compactionDue;
-    return due === null || !isHeld ? due : Math.min(due, held);
+    return due === null || !isHeld ? due : Math.min(due, heldRevision);
   }
 
   get leaseIndex(): LeaseIndex {
@@ -209,7 +210,7 @@ export class Store implements StateMachine {
   }
 
   stateHash(): string {
-    return this.underWay === null ? this.state.hash() : this.underWay.before.mark.stateHash();
+    return this.inFlight === null ? this.state.hash() : this.inFlight.before.summary.stateHash();
   }
 
   /** Recomputes {@link stateHash} from all keys and values. Slow; for verification. */
@@ -218,9 +219,9 @@ export class Store implements StateMachine {
   }
 
   /** Disables authentication, to recover from lost passwords. Only for a store that has no log yet. */
-  liftRules(): void {
-    const lifted = this.state.rules.after([{ kind: "disable" }]);
-    if (lifted instanceof Rules) this.state.rules = lifted; // otherwise auth is already off
+  disableAuth(): void {
+    const disabled = this.state.rules.after([{ kind: "disable" }]);
+    if (disabled instanceof Rules) this.state.rules = disabled; // otherwise auth is already off
   }
 
   /** Replaces the space directory. Only for a store that has no log yet. */
@@ -240,23 +241,23 @@ export class Store implements StateMachine {
 
   /** Drops the whole history. Only for a store that is being restored and has no log yet. */
   compactAll(): void {
-    Array.from(this.state.keys.compact(this.revision, new Pace(Infinity)));
+    Array.from(this.state.keys.compact(this.revision, new WorkBudget(Infinity)));
   }
 
   image(): ImageSource {
-    assert(this.underWay === null, "image opened while an entry is applied in part");
+    assert(this.inFlight === null, "image opened while an entry is applied in part");
     return new StoreImage(this.state, this.lastApplied);
   }
 
   restore(appliedIndex: Index): ImageSink {
-    const restoration = new Restoration(appliedIndex, new StoreState(this.hashSeed));
+    const restorer = new ImageRestorer(appliedIndex, new StoreState(this.hashSeed));
     return {
-      push: (slice) => restoration.push(slice),
+      push: (slice) => restorer.push(slice),
       finish: () => {
-        const state = restoration.finish();
+        const state = restorer.finish();
         assert(appliedIndex >= this.lastApplied, "image older than the store");
         this.state = state; // atomically with its index (rule P14)
-        this.underWay = null; // the image includes the partly applied entry
+        this.inFlight = null; // the image includes the partly applied entry
         state.keys.leases.listener = this.leaseListener;
         this.lastApplied = appliedIndex;
         this.leaseListener?.onReplaced();
@@ -265,9 +266,9 @@ export class Store implements StateMachine {
   }
 }
 
-/** `limit` plus its margin, which is at most `excessMax`. */
-function withExcess(limit: number, excessMax: number): number {
-  return limit + Math.min(limit * excessShare, excessMax);
+/** `limit` plus its margin, which is at most `slackMax`. */
+function withSlack(limit: number, slackMax: number): number {
+  return limit + Math.min(limit * slackFraction, slackMax);
 }
 
 function checkedCursor(entry: Entry): CommandCursor {

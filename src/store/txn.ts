@@ -9,17 +9,17 @@ import {
   decodeQuery,
   decodeTxn,
   type KeyRange,
-  missingBody,
+  encodeMissingLease,
   type Query,
   writeTxnOperationResult,
   writeTxnCount,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { answerGet } from "./queries.ts";
+import { serveGet } from "./queries.ts";
 import { deleteRange } from "./range_delete.ts";
 import { RangePage } from "./range_page.ts";
 import { noRow, type Row } from "./memory/mod.ts";
-import { commandCost, costOfCoding, costOfCopying, type Pace, type Work } from "./work.ts";
+import { commandCost, encodingCost, copyCost, type WorkBudget, type Work } from "./work.ts";
 
 /** The cost of finding the start of a range. */
 const seekCost = 2;
@@ -29,23 +29,23 @@ export type TxnOutcome = Pick<CommandResult, "status" | "changed" | "body">;
 
 /**
  * Changes nothing if the chosen branch refers to a missing lease. The results of gets and ranges take at most
- * `answerBytesMax`; results that do not fit are omitted.
+ * `responseBytesMax`; results that do not fit are omitted.
  */
 export function* applyTxn(
   keys: KeySpace,
   bytes: Uint8Array,
-  { answerBytesMax, pace }: { readonly answerBytesMax: number; readonly pace: Pace },
+  { responseBytesMax, budget }: { readonly responseBytesMax: number; readonly budget: WorkBudget },
 ): Work<TxnOutcome> {
   const txn = decodeTxn(bytes);
-  const succeeded = yield* allHold(keys, txn.compare, pace);
+  const succeeded = yield* evaluateComparisons(keys, txn.compare, budget);
   const chosen = succeeded ? txn.then : txn.else;
   const lease = missingLease(keys, chosen);
-  if (lease !== null) return { status: "leaseNotFound", changed: 0, body: missingBody(lease) };
-  const branch = new Branch(keys, pace, answerBytesMax);
+  if (lease !== null) return { status: "leaseNotFound", changed: 0, body: encodeMissingLease(lease) };
+  const branch = new Branch(keys, budget, responseBytesMax);
   const operations = new CommandCursor(chosen);
   let count = 0;
   for (; operations.next(); count++) {
-    if (pace.isOver(commandCost)) yield;
+    if (budget.spendAndCheck(commandCost)) yield;
     yield* branch.run(operations);
   }
   const head = new ByteWriter();
@@ -64,46 +64,51 @@ function missingLease({ leases }: KeySpace, branch: Uint8Array): number | null {
   return null;
 }
 
-function* allHold(keys: KeySpace, compare: readonly Comparison[], pace: Pace): Work<boolean> {
+function* evaluateComparisons(keys: KeySpace, compare: readonly Comparison[], budget: WorkBudget): Work<boolean> {
   for (const comparison of compare) {
     const { key, end } = comparison;
-    if (pace.isOver(end === undefined ? 1 : seekCost)) yield;
+    if (budget.spendAndCheck(end === undefined ? 1 : seekCost)) yield;
     const holds =
       end === undefined
-        ? holdsFor(keys, keys.find(key), comparison)
-        : yield* holdsInRange(keys, { start: key, end }, comparison, pace);
+        ? evaluateComparison(keys, keys.find(key), comparison)
+        : yield* evaluateRangeComparison(keys, { start: key, end }, comparison, budget);
     if (!holds) return false;
   }
   return true;
 }
 
 /** Whether a comparison holds for every key of `range`. An empty range is compared as a missing key. */
-function* holdsInRange(keys: KeySpace, range: KeyRange, comparison: Comparison, pace: Pace): Work<boolean> {
+function* evaluateRangeComparison(
+  keys: KeySpace,
+  range: KeyRange,
+  comparison: Comparison,
+  budget: WorkBudget,
+): Work<boolean> {
   const { target, operand } = comparison;
-  const effort = typeof operand === "number" ? 1 : 1 + costOfCoding(operand.length);
+  const costPerKey = typeof operand === "number" ? 1 : 1 + encodingCost(operand.length);
   // These fields are positive for every live key, so the first key decides. This makes an emptiness test cheap.
   const isDecidedByFirst = operand === 0 && target !== "lease";
   for (let { start } = range; ;) {
-    const room = isDecidedByFirst ? 1 : Math.ceil(pace.room / effort);
-    const rows = keys.firstRows({ start, end: range.end }, room);
-    if (rows.length === 0 && start === range.start) return holdsFor(keys, noRow, comparison);
-    const holds = rows.every((row) => holdsFor(keys, row, comparison));
+    const keysMax = isDecidedByFirst ? 1 : Math.ceil(budget.stepLimit / costPerKey);
+    const rows = keys.firstRows({ start, end: range.end }, keysMax);
+    if (rows.length === 0 && start === range.start) return evaluateComparison(keys, noRow, comparison);
+    const holds = rows.every((row) => evaluateComparison(keys, row, comparison));
     const last = rows.at(-1);
-    const isLast = last === undefined || rows.length < room || isDecidedByFirst;
+    const isLast = last === undefined || rows.length < keysMax || isDecidedByFirst;
     if (!isLast) start = successor(keys.table.bytes(keys.versions.rows.key(last)));
-    if (pace.isOver(rows.length * effort)) yield;
+    if (budget.spendAndCheck(rows.length * costPerKey)) yield;
     if (!holds || isLast) return holds;
   }
 }
 
 /** Whether a comparison holds for a version. For a missing key, value comparisons fail and numbers are 0. */
-function holdsFor(keys: KeySpace, row: Row, { target, relation, operand }: Comparison): boolean {
+function evaluateComparison(keys: KeySpace, row: Row, { target, relation, operand }: Comparison): boolean {
   if (typeof operand !== "number")
-    return row !== noRow && isRelated(compareBytes(keys.versions.value(row), operand), relation);
-  return isRelated(numberOf(keys, row, target) - operand, relation);
+    return row !== noRow && satisfiesRelation(compareBytes(keys.versions.value(row), operand), relation);
+  return satisfiesRelation(targetValueOf(keys, row, target) - operand, relation);
 }
 
-function numberOf({ versions: { rows } }: KeySpace, row: Row, target: Comparison["target"]): number {
+function targetValueOf({ versions: { rows } }: KeySpace, row: Row, target: Comparison["target"]): number {
   switch (target) {
     case "version":
       return rows.version(row);
@@ -118,7 +123,7 @@ function numberOf({ versions: { rows } }: KeySpace, row: Row, target: Comparison
   }
 }
 
-function isRelated(difference: number, relation: Comparison["relation"]): boolean {
+function satisfiesRelation(difference: number, relation: Comparison["relation"]): boolean {
   switch (relation) {
     case "=":
       return difference === 0;
@@ -136,15 +141,15 @@ class Branch {
   changed = 0;
   readonly results = new ByteWriter();
   private readonly revisionBefore: number;
-  private answerBytesLeft: number;
+  private responseBytesLeft: number;
 
   constructor(
     private readonly keys: KeySpace,
-    private readonly pace: Pace,
-    answerBytesMax: number,
+    private readonly budget: WorkBudget,
+    responseBytesMax: number,
   ) {
     this.revisionBefore = keys.revision;
-    this.answerBytesLeft = answerBytesMax;
+    this.responseBytesLeft = responseBytesMax;
   }
 
   *run(operation: CommandCursor): Work {
@@ -159,10 +164,10 @@ class Branch {
         return;
       }
       case "deleteRange":
-        this.onDeleted(yield* deleteRange(this.keys, operation.rangeView(), () => this.begin(), this.pace));
+        this.onDeleted(yield* deleteRange(this.keys, operation.rangeView(), () => this.begin(), this.budget));
         return;
       case "query":
-        yield* this.answer(decodeQuery(operation.body()));
+        yield* this.serve(decodeQuery(operation.body()));
         return;
       default:
         assert(false, "command of a kind that no transaction holds");
@@ -185,20 +190,20 @@ class Branch {
     writeTxnOperationResult(this.results, { kind: "delete", deleted });
   }
 
-  private *answer(query: Query): Work {
-    const { keys, results, pace, answerBytesLeft: bytesMax } = this;
+  private *serve(query: Query): Work {
+    const { keys, results, budget, responseBytesLeft: bytesMax } = this;
     const before = results.length;
     writeTxnOperationResult(results, { kind: "query" });
     const start = results.length;
     if (bytesMax > 0 && query.kind === "get") {
-      answerGet(keys, query, results);
-      pace.spend(costOfCopying(results.length - start));
+      serveGet(keys, query, results);
+      budget.spend(copyCost(results.length - start));
     } else if (bytesMax > 0 && query.kind === "range") {
       const page = new RangePage(query, results, keys.revision);
-      while (!page.fill(keys, pace, bytesMax) && results.length - start <= bytesMax) yield;
+      while (!page.fill(keys, budget, bytesMax) && results.length - start <= bytesMax) yield;
     }
     const bytes = results.length - start;
-    if (bytes > 0 && bytes <= bytesMax) this.answerBytesLeft -= bytes;
+    if (bytes > 0 && bytes <= bytesMax) this.responseBytesLeft -= bytes;
     else {
       results.truncate(before);
       writeTxnOperationResult(results, { kind: "omitted" });

@@ -14,17 +14,17 @@ const stepKeysMax = 4096;
 export const commandCost = 2;
 
 /** The cost of decoding or encoding structured data. */
-export function costOfCoding(bytes: number): number {
+export function encodingCost(bytes: number): number {
   return bytes >>> 6;
 }
 
 /** The cost of copying or comparing a value. */
-export function costOfCopying(bytes: number): number {
+export function copyCost(bytes: number): number {
   return bytes >>> 10;
 }
 
 /** Counts the keys that a slice has touched. */
-export class Pace {
+export class WorkBudget {
   /** The cost of all slices so far. */
   total = 0;
   private left = 0;
@@ -39,7 +39,7 @@ export class Pace {
   }
 
   /** How many keys the next step may touch: at least one, so that every slice makes progress. */
-  get room(): number {
+  get stepLimit(): number {
     return Math.max(1, Math.min(this.left, stepKeysMax));
   }
 
@@ -55,27 +55,27 @@ export class Pace {
   }
 
   /** Counts `keys` more. Returns whether the slice is over. */
-  isOver(keys: number): boolean {
+  spendAndCheck(keys: number): boolean {
     this.spend(keys);
     return this.isSpent;
   }
 }
 
 /** Runs steps that yield their cost, and pauses at the end of each slice. */
-export function* paced<Result>(steps: Steps<Result>, pace: Pace): Work<Result> {
+export function* runWithinBudget<Result>(steps: Steps<Result>, budget: WorkBudget): Work<Result> {
   for (let step = steps.next(); ; step = steps.next()) {
     if (step.done === true) return step.value;
-    if (pace.isOver(step.value)) yield;
+    if (budget.spendAndCheck(step.value)) yield;
   }
 }
 
 /** Repeats `step` until it handles fewer keys than it was given room for. */
-export function* inSteps(step: (room: number) => number, pace: Pace): Work {
+export function* inSteps(step: (stepLimit: number) => number, budget: WorkBudget): Work {
   for (;;) {
-    const { room } = pace;
-    const handled = step(room);
-    pace.spend(handled);
-    if (handled < room) return;
-    if (pace.isSpent) yield;
+    const { stepLimit } = budget;
+    const handled = step(stepLimit);
+    budget.spend(handled);
+    if (handled < stepLimit) return;
+    if (budget.isSpent) yield;
   }
 }

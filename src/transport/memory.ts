@@ -61,11 +61,11 @@ export class MemoryNetwork {
 
   /** Drops all messages from `from` to `to`, including those in flight, until {@link unblock} or {@link heal}. */
   block(from: NodeId, to: NodeId): void {
-    this.blocked.add(way(from, to));
+    this.blocked.add(linkKey(from, to));
   }
 
   unblock(from: NodeId, to: NodeId): void {
-    this.blocked.delete(way(from, to));
+    this.blocked.delete(linkKey(from, to));
   }
 
   /** Ends all blocks. */
@@ -87,12 +87,12 @@ export class MemoryNetwork {
   deliverOne(): boolean {
     const { random } = this.options;
     if (this.packets.length === 0) return false;
-    const position = this.happens(this.faults.reorder) ? random.integer(0, this.packets.length - 1) : 0;
+    const position = this.shouldInject(this.faults.reorder) ? random.integer(0, this.packets.length - 1) : 0;
     const [packet] = this.packets.splice(position, 1);
     assert(packet !== undefined, "a position outside of the queue");
-    if (this.happens(this.faults.drop)) return true;
-    if (this.happens(this.faults.duplicate)) this.packets.push(packet);
-    if (!this.blocked.has(way(packet.from, packet.to))) this.transports.get(packet.to)?.receive(packet.content);
+    if (this.shouldInject(this.faults.drop)) return true;
+    if (this.shouldInject(this.faults.duplicate)) this.packets.push(packet);
+    if (!this.blocked.has(linkKey(packet.from, packet.to))) this.transports.get(packet.to)?.receive(packet.content);
     return true;
   }
 
@@ -102,7 +102,7 @@ export class MemoryNetwork {
   }
 
   private post(packet: Packet): boolean {
-    if (!this.transports.has(packet.to) || this.blocked.has(way(packet.from, packet.to))) return false;
+    if (!this.transports.has(packet.to) || this.blocked.has(linkKey(packet.from, packet.to))) return false;
     this.packets.push(packet);
     return true;
   }
@@ -110,7 +110,7 @@ export class MemoryNetwork {
   /**
    * Consumes a random number only if `probability` is positive, so a healthy network leaves the generator unchanged.
    */
-  private happens(probability: number): boolean {
+  private shouldInject(probability: number): boolean {
     return probability > 0 && this.options.random.next() < probability;
   }
 }
@@ -156,7 +156,7 @@ class MemoryTransport implements Transport {
   private sendOne(message: Message): void {
     const { self, encode, clusterId, post } = this.link;
     assert(message.from === self, "a node sends in its own name only");
-    const content = encode ? encoded(message, clusterId) : message;
+    const content = encode ? encodeFrame(message, clusterId) : message;
     if (this.closed || !post({ from: self, to: message.to, content })) {
       this.counters.messagesDropped++;
       return;
@@ -181,12 +181,12 @@ class MemoryTransport implements Transport {
   }
 }
 
-function encoded(message: Message, clusterId: Uint8Array): Uint8Array {
+function encodeFrame(message: Message, clusterId: Uint8Array): Uint8Array {
   const writer = new ByteWriter();
   writeFrame(writer, message, clusterId);
   return writer.take();
 }
 
-function way(from: NodeId, to: NodeId): string {
+function linkKey(from: NodeId, to: NodeId): string {
   return `${from}→${to}`;
 }

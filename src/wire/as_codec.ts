@@ -12,7 +12,7 @@ import { CommandCursor, writeBodyCommand } from "./command_codec.ts";
 import { readName, readRight, type Right, writeName, writeRight } from "./rules_codec.ts";
 
 /** Appends an encoded command, to be run as `user`. */
-export function writeAs(writer: ByteWriter, user: string, command: Uint8Array): void {
+export function writeAsUser(writer: ByteWriter, user: string, command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
   writeName(body, user);
   body.bytes(command);
@@ -20,7 +20,7 @@ export function writeAs(writer: ByteWriter, user: string, command: Uint8Array): 
 }
 
 /** The user, and a cursor positioned on the command. Throws {@link CorruptError}. */
-export function decodeAs(body: Uint8Array): { readonly user: string; readonly command: CommandCursor } {
+export function decodeAsUser(body: Uint8Array): { readonly user: string; readonly command: CommandCursor } {
   const reader = new ByteReader(body);
   const user = readName(reader);
   const command = new CommandCursor(reader.bytes(reader.remaining));
@@ -29,7 +29,7 @@ export function decodeAs(body: Uint8Array): { readonly user: string; readonly co
 }
 
 /** Appends an encoded command, restricted to the permissions in `rights`. */
-export function writeWithin(writer: ByteWriter, rights: readonly Right[], command: Uint8Array): void {
+export function writeWithRights(writer: ByteWriter, rights: readonly Right[], command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
   body.u16(rights.length);
   for (const right of rights) writeRight(body, right);
@@ -38,7 +38,10 @@ export function writeWithin(writer: ByteWriter, rights: readonly Right[], comman
 }
 
 /** The permissions, and a cursor positioned on the command. Throws {@link CorruptError}. */
-export function decodeWithin(body: Uint8Array): { readonly rights: readonly Right[]; readonly command: CommandCursor } {
+export function decodeWithRights(body: Uint8Array): {
+  readonly rights: readonly Right[];
+  readonly command: CommandCursor;
+} {
   const reader = new ByteReader(body);
   const rights = Array.from({ length: reader.u16() }, () => readRight(reader));
   const command = new CommandCursor(reader.bytes(reader.remaining));

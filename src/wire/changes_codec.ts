@@ -11,14 +11,14 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { KeyState } from "./answer_codec.ts";
+import type { KeyState } from "./response_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
-import { boundProblem, refuse } from "./limits.ts";
-import type { Refused } from "./limits.ts";
+import { validateBoundLength, throwIfInvalid } from "./limits.ts";
+import type { ValidationFailure } from "./limits.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
 /** A reader's position in the change stream. All earlier changes have been read. */
-export interface ChangesPlace {
+export interface ChangesPosition {
   readonly revision: number;
   /** How many changes of `revision` were already read. A revision too large for one response is split. */
   readonly skip: number;
@@ -26,7 +26,7 @@ export interface ChangesPlace {
 
 export interface ChangesQuery extends KeyRange {
   readonly kind: "changes";
-  readonly from: ChangesPlace;
+  readonly from: ChangesPosition;
   /** Only puts, or only deletes; null: both. */
   readonly only: "put" | "delete" | null;
   /** Whether each change includes the version that it replaced. */
@@ -46,17 +46,17 @@ export interface Change {
   readonly aliases?: readonly [bigint, bigint];
 }
 
-export interface ChangesAnswer {
+export interface ChangesResponse {
   /** The revision of the responding store. */
   readonly revision: number;
   /** The position to resume from. If it is past `revision`, the reader is caught up. */
-  readonly next: ChangesPlace;
+  readonly next: ChangesPosition;
   /** In revision order. */
   readonly changes: readonly Change[];
 }
 
 /** A response ends once it reaches this size, even in the middle of a revision. Bytes. */
-export const changesAnswerBytesMax = 1024 * 1024;
+export const changesResponseBytesMax = 1024 * 1024;
 /** The maximum number of changes scanned per response. Bounds the cost of a query with few matches. */
 export const changesScanMax = 10_000;
 
@@ -71,7 +71,7 @@ const statusCompacted = 2;
 /** Appends the body of the query. Throws a {@link ProaError} when a bound is too long. */
 export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "kind">): void {
   const { from, only, previous, start, end } = query;
-  refuse(changesProblem(query));
+  throwIfInvalid(validateChangesQuery(query));
   writer.u8(
     (query.extended === true ? flagExtended : 0) |
       (previous ? flagPrevious : 0) |
@@ -99,19 +99,19 @@ export function decodeChangesBody(reader: ByteReader): ChangesQuery {
     kind: "changes",
     from,
     ...extended,
-    only: onlyOf(flags),
+    only: kindFilterOf(flags),
     previous,
     start,
     end: end.length === 0 ? null : end,
   };
 }
 
-function onlyOf(flags: number): ChangesQuery["only"] {
+function kindFilterOf(flags: number): ChangesQuery["only"] {
   return (flags & flagPuts) !== 0 ? "put" : (flags & flagDeletes) !== 0 ? "delete" : null;
 }
 
-export function changesProblem({ start, end }: KeyRange): Refused | null {
-  return boundProblem("watch", "start", start.length) ?? boundProblem("watch", "end", end?.length ?? 0);
+export function validateChangesQuery({ start, end }: KeyRange): ValidationFailure | null {
+  return validateBoundLength("watch", "start", start.length) ?? validateBoundLength("watch", "end", end?.length ?? 0);
 }
 
 /** The approximate encoded size of a change. Bytes. */
@@ -119,15 +119,15 @@ export function changeBytes({ key, state, previous }: Change): number {
   return 40 + key.length + state.value.length + (previous === null ? 0 : 36 + previous.value.length);
 }
 
-export function writeChangesAnswer(writer: ByteWriter, answer: ChangesAnswer): void {
+export function writeChangesResponse(writer: ByteWriter, response: ChangesResponse): void {
   const start = writer.length;
   writer.u32(0); // patched when the length is known
   writer.u8(statusOk);
-  writer.u53(answer.revision);
-  writer.u53(answer.next.revision);
-  writer.u32(answer.next.skip);
-  writer.u32(answer.changes.length);
-  for (const { key, state, previous, aliases } of answer.changes) {
+  writer.u53(response.revision);
+  writer.u53(response.next.revision);
+  writer.u32(response.next.skip);
+  writer.u32(response.changes.length);
+  for (const { key, state, previous, aliases } of response.changes) {
     writer.u8((previous === null ? 0 : flagPrevious) | (aliases === undefined ? 0 : flagAliases));
     writer.u16(key.length);
     writer.bytes(key);
@@ -150,18 +150,18 @@ function writeVersion(writer: ByteWriter, { createRevision, modRevision, version
 /** The header of a response. */
 export interface ChangesSummary {
   readonly revision: number;
-  readonly next: ChangesPlace;
+  readonly next: ChangesPosition;
   readonly count: number;
 }
 
 /** Reads the header of a response. Throws {@link CorruptError}, or COMPACTED if changes are no longer available. */
-export function readChangesSummary(answer: Uint8Array): ChangesSummary {
-  return summaryOf(answerBody(answer));
+export function readChangesSummary(response: Uint8Array): ChangesSummary {
+  return summaryOf(responseBody(response));
 }
 
 /** Reads a response; keys and values are views. Throws as {@link readChangesSummary}. */
-export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
-  const body = answerBody(answer);
+export function readChangesResponse(response: Uint8Array): ChangesResponse {
+  const body = responseBody(response);
   const { revision, next, count } = summaryOf(body);
   const changes: Change[] = [];
   for (let i = 0; i < count; i++) {
@@ -176,8 +176,8 @@ export function readChangesAnswer(answer: Uint8Array): ChangesAnswer {
   return { revision, next, changes };
 }
 
-function answerBody(answer: Uint8Array): ByteReader {
-  const reader = new ByteReader(answer);
+function responseBody(response: Uint8Array): ByteReader {
+  const reader = new ByteReader(response);
   if (reader.u32() !== reader.remaining) throw new CorruptError("a response shorter than its declared length");
   return reader;
 }
@@ -185,7 +185,7 @@ function answerBody(answer: Uint8Array): ByteReader {
 function summaryOf(body: ByteReader): ChangesSummary {
   const status = body.u8();
   const revision = body.u53();
-  if (status === statusCompacted) throw compacted({ asked: body.u53(), compactedRevision: body.u53() });
+  if (status === statusCompacted) throw compactedError({ requested: body.u53(), compactedRevision: body.u53() });
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for changes`);
   return { revision, next: { revision: body.u53(), skip: body.u32() }, count: body.u32() };
 }
@@ -198,9 +198,9 @@ function readVersion(body: ByteReader): KeyState {
   return { createRevision, modRevision, version, lease, value: body.bytes(body.u32()) };
 }
 
-function compacted({ asked, compactedRevision }: { asked: number; compactedRevision: number }): ProaError {
+function compactedError({ requested, compactedRevision }: { requested: number; compactedRevision: number }): ProaError {
   const reason = `the changes up to revision ${compactedRevision} are compacted`;
-  return new ProaError("COMPACTED", `Cannot watch from revision ${asked}: ${reason}`, {
+  return new ProaError("COMPACTED", `Cannot watch from revision ${requested}: ${reason}`, {
     hint: `read the current keys, then watch from the next revision; the oldest available is ${compactedRevision + 1}`,
     revision: compactedRevision,
   });

@@ -17,7 +17,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
 import { keyText, keyTextAt } from "./key_text.ts";
-import { boundProblem, keyProblem, refuse } from "./limits.ts";
+import { validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
 
 export interface PutCommand {
   readonly key: Uint8Array;
@@ -100,16 +100,16 @@ const flagTtl = 16;
 
 /** Throws a {@link ProaError} when the key is empty or too long. The server checks the size of the value. */
 export function writePut(writer: ByteWriter, command: PutCommand): void {
-  refuse(keyProblem("put", command.key.length));
+  throwIfInvalid(validateKeyLength("put", command.key.length));
   const { key, value, ifRevision, lease = 0, ttlMs = 0 } = command;
   assert(lease === 0 || ttlMs === 0, "a key hangs on one lease");
   const condition = ifRevision === null ? 0 : ifRevision === 0 ? flagIfAbsent : flagIfRevision;
-  const hanging = lease > 0 ? flagLease : ttlMs > 0 ? flagTtl : 0;
-  const numberBytes = (condition === flagIfRevision ? 8 : 0) + (hanging === 0 ? 0 : 8);
+  const leaseFlags = lease > 0 ? flagLease : ttlMs > 0 ? flagTtl : 0;
+  const numberBytes = (condition === flagIfRevision ? 8 : 0) + (leaseFlags === 0 ? 0 : 8);
   const bodyLength = numberBytes + 2 + key.length + value.length;
-  writeHeader(writer, { kind: kindPut, flags: condition | hanging, bodyLength });
+  writeHeader(writer, { kind: kindPut, flags: condition | leaseFlags, bodyLength });
   if (condition === flagIfRevision && ifRevision !== null) writer.u53(ifRevision);
-  if (hanging !== 0) writer.u53(lease + ttlMs);
+  if (leaseFlags !== 0) writer.u53(lease + ttlMs);
   writer.u16(key.length);
   writer.bytes(key);
   writer.bytes(value);
@@ -117,7 +117,7 @@ export function writePut(writer: ByteWriter, command: PutCommand): void {
 
 /** Throws a {@link ProaError} when the key is empty or too long. */
 export function writeDelete(writer: ByteWriter, command: DeleteCommand): void {
-  refuse(keyProblem("delete", command.key.length));
+  throwIfInvalid(validateKeyLength("delete", command.key.length));
   const { key, ifRevision } = command;
   const flags = ifRevision === null ? 0 : flagIfRevision;
   const revisionBytes = ifRevision === null ? 0 : 8;
@@ -131,8 +131,8 @@ export function writeDelete(writer: ByteWriter, command: DeleteCommand): void {
 export function writeDeleteRange(writer: ByteWriter, range: KeyRange): void {
   const { start, end } = range;
   const endLength = end?.length ?? 0;
-  refuse(boundProblem("delete", "start", start.length));
-  refuse(boundProblem("delete", "end", endLength));
+  throwIfInvalid(validateBoundLength("delete", "start", start.length));
+  throwIfInvalid(validateBoundLength("delete", "end", endLength));
   writeHeader(writer, { kind: kindDelete, flags: flagRange, bodyLength: 2 + start.length + 2 + endLength });
   writer.u16(start.length);
   writer.bytes(start);
@@ -164,7 +164,7 @@ function writeHeader(writer: ByteWriter, header: { kind: number; flags: number; 
 }
 
 /** Whether there are at most `countMax` commands, and each puts or deletes a single key. Reads only the headers. */
-export function areOfSingleKeys(commands: Uint8Array, countMax = Infinity): boolean {
+export function areSingleKeyCommands(commands: Uint8Array, countMax = Infinity): boolean {
   for (let at = 0, count = 1; at < commands.length; count++) {
     if (count > countMax) return false;
     if ((commands[at] ?? 0) > kindDelete || ((commands[at + 1] ?? 0) & flagRange) !== 0) return false;
@@ -310,15 +310,15 @@ export class CommandCursor {
 
   private readPutFlags(flags: number): void {
     const condition = flags & (flagIfAbsent | flagIfRevision);
-    const hanging = flags & (flagLease | flagTtl);
-    const isKnown = condition !== (flagIfAbsent | flagIfRevision) && hanging !== (flagLease | flagTtl);
-    if (!isKnown || flags !== (condition | hanging)) throw new CorruptError(`unknown flags ${flags} for a put`);
+    const leaseFlags = flags & (flagLease | flagTtl);
+    const isKnown = condition !== (flagIfAbsent | flagIfRevision) && leaseFlags !== (flagLease | flagTtl);
+    if (!isKnown || flags !== (condition | leaseFlags)) throw new CorruptError(`unknown flags ${flags} for a put`);
     if (condition === flagIfAbsent) this.ifRevision = 0;
     else if (condition === flagIfRevision) this.ifRevision = this.reader.u53();
-    if (hanging === 0) return;
+    if (leaseFlags === 0) return;
     const number = this.reader.u53();
     if (number === 0) throw new CorruptError("a put attached to lease 0");
-    if (hanging === flagLease) this.lease = number;
+    if (leaseFlags === flagLease) this.lease = number;
     else this.ttlMs = number;
   }
 }

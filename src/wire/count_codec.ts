@@ -8,9 +8,9 @@
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { answerBody } from "./answer_codec.ts";
+import { readResponseEnvelope } from "./response_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
-import { boundProblem, type Refused, refuse } from "./limits.ts";
+import { validateBoundLength, type ValidationFailure, throwIfInvalid } from "./limits.ts";
 
 export interface CountQuery extends KeyRange {
   readonly kind: "count";
@@ -18,7 +18,7 @@ export interface CountQuery extends KeyRange {
   readonly revision: number | null;
 }
 
-export interface CountAnswer {
+export interface CountResponse {
   /** The store's revision. */
   readonly revision: number;
   readonly count: number;
@@ -34,7 +34,7 @@ const statusOk = 0;
 /** Appends the body of the query. Throws a {@link ProaError} when a bound is too long. */
 export function writeCountBody(writer: ByteWriter, query: Omit<CountQuery, "kind">): void {
   const { start, end, revision } = query;
-  refuse(countProblem(query));
+  throwIfInvalid(validateCountQuery(query));
   writer.u53(revision ?? 0);
   writer.u16(start.length);
   writer.bytes(start);
@@ -51,11 +51,11 @@ export function decodeCountBody(reader: ByteReader): CountQuery {
   return { kind: "count", revision, start, end: end.length === 0 ? null : end };
 }
 
-export function countProblem({ start, end }: KeyRange): Refused | null {
-  return boundProblem("count", "start", start.length) ?? boundProblem("count", "end", end?.length ?? 0);
+export function validateCountQuery({ start, end }: KeyRange): ValidationFailure | null {
+  return validateBoundLength("count", "start", start.length) ?? validateBoundLength("count", "end", end?.length ?? 0);
 }
 
-export function writeCountAnswer(writer: ByteWriter, { revision, count, next }: CountAnswer): void {
+export function writeCountResponse(writer: ByteWriter, { revision, count, next }: CountResponse): void {
   writer.u32(1 + 8 + 4 + 1 + (next?.length ?? 0));
   writer.u8(statusOk);
   writer.u53(revision);
@@ -65,8 +65,8 @@ export function writeCountAnswer(writer: ByteWriter, { revision, count, next }: 
 }
 
 /** Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. The next start is a view. */
-export function readCountAnswer(reader: ByteReader): CountAnswer {
-  const { status, revision, body } = answerBody(reader);
+export function readCountResponse(reader: ByteReader): CountResponse {
+  const { status, revision, body } = readResponseEnvelope(reader);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a count`);
   const count = body.u32();
   const more = body.u8() === 1;

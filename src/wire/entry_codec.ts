@@ -43,7 +43,7 @@ export function writeEntryTable(writer: ByteWriter, entries: readonly Entry[], b
 }
 
 /** A batch, cut before the first entry that only a newer version can interpret (rule X4). */
-export interface ReadEntries {
+export interface DecodedEntries {
   readonly entries: readonly Entry[];
   /** Why the next entry is unreadable; null if the batch is complete. */
   readonly unreadable: string | null;
@@ -54,7 +54,7 @@ export interface ReadEntries {
  * `bytes.payloads`. Throws {@link CorruptError} if the batch violates `bounds`, a payload fails its checksum (rule
  * P12), or a configuration is invalid.
  */
-export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries {
+export function readEntries(bytes: EntryBytes, bounds: EntryBounds): DecodedEntries {
   const rows = new ByteReader(bytes.table);
   const payloads = new ByteReader(bytes.payloads);
   const entries: Entry[] = [];
@@ -76,7 +76,7 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries
     }
     const entry = { index, term, kind, payload, checksum: row.checksum };
     if (entryChecksum(entry) !== entry.checksum) throw new CorruptError(`entry ${index} does not match its checksum`);
-    unreadable = kind === "membership" ? newerMembership(payload) : null;
+    unreadable = kind === "membership" ? membershipVersionError(payload) : null;
     if (unreadable === null) entries.push(entry);
   }
   if (payloads.remaining > 0) throw new CorruptError("more payload than the entries have");
@@ -87,7 +87,7 @@ export function readEntries(bytes: EntryBytes, bounds: EntryBounds): ReadEntries
  * Validates a configuration before the core sees it, because it takes effect immediately. Returns the reason if it
  * needs a newer version, otherwise null.
  */
-function newerMembership(payload: Uint8Array): string | null {
+function membershipVersionError(payload: Uint8Array): string | null {
   try {
     decodeMembership(payload);
     return null;

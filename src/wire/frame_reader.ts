@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { release } from "../lib/release.ts";
 import { decodeFrame, frameHeaderBytes, readFrameStart, type DecodedFrame, type FrameReceiver } from "./frame.ts";
 
-const none = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
 /**
  * Push a chunk, then call {@link next} until it returns null. After a foreign frame or a `CorruptError`, the next frame
@@ -14,8 +14,8 @@ const none = new Uint8Array(0);
  */
 export class FrameReader {
   /** The latest chunk, and its unread remainder. */
-  private whole: Uint8Array = none;
-  private chunk: Uint8Array = none;
+  private fullChunk: Uint8Array = emptyBytes;
+  private chunk: Uint8Array = emptyBytes;
   /** Whether a frame was handed out as a view of the newest chunk. */
   private isViewed = false;
   /** A partially received frame header. Invariant: empty while `frame` is set. */
@@ -39,15 +39,15 @@ export class FrameReader {
   push(chunk: Uint8Array): void {
     assert(this.chunk.length === 0, "the last chunk is not used up");
     // Sockets return `Buffer`s, whose slice() does not copy. Payloads must behave as plain `Uint8Array`s.
-    this.whole = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
-    this.chunk = this.whole;
+    this.fullChunk = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
+    this.chunk = this.fullChunk;
     this.isViewed = false;
   }
 
   /** The next frame, or null until more bytes arrive. Throws {@link CorruptError}. */
   next(): DecodedFrame | null {
     const frame = this.read();
-    if (frame === null) this.forgetChunk();
+    if (frame === null) this.releaseChunk();
     return frame;
   }
 
@@ -66,9 +66,9 @@ export class FrameReader {
   }
 
   private continueHeader(): DecodedFrame | null {
-    const piece = this.take(frameHeaderBytes - this.headerFilled);
-    this.header.set(piece, this.headerFilled);
-    this.headerFilled += piece.length;
+    const part = this.take(frameHeaderBytes - this.headerFilled);
+    this.header.set(part, this.headerFilled);
+    this.headerFilled += part.length;
     if (this.headerFilled < frameHeaderBytes) return null;
     const start = readFrameStart(this.header, this.receiver, this.frameBytesMax);
     if (start.kind === "foreign") return start;
@@ -85,9 +85,9 @@ export class FrameReader {
   }
 
   private continueFrame(frame: Uint8Array): DecodedFrame | null {
-    const piece = this.take(frame.length - this.frameFilled);
-    frame.set(piece, this.frameFilled);
-    this.frameFilled += piece.length;
+    const part = this.take(frame.length - this.frameFilled);
+    frame.set(part, this.frameFilled);
+    this.frameFilled += part.length;
     if (this.frameFilled < frame.length) return null;
     this.frame = null;
     this.frameFilled = 0;
@@ -95,17 +95,17 @@ export class FrameReader {
   }
 
   /** Releases the consumed chunk's memory for reuse, unless a frame is a view of it. */
-  private forgetChunk(): void {
+  private releaseChunk(): void {
     assert(this.chunk.length === 0, "the chunk is not used up");
-    if (!this.isViewed) release(this.whole);
-    this.whole = none;
+    if (!this.isViewed) release(this.fullChunk);
+    this.fullChunk = emptyBytes;
   }
 
   /** At most `bytesMax` bytes from the front of the chunk. */
   private take(bytesMax: number): Uint8Array {
     const taken = this.chunk.subarray(0, bytesMax);
     // Even an empty view would keep the buffer of a used-up chunk alive until the next one.
-    this.chunk = taken.length === this.chunk.length ? none : this.chunk.subarray(taken.length);
+    this.chunk = taken.length === this.chunk.length ? emptyBytes : this.chunk.subarray(taken.length);
     return taken;
   }
 }

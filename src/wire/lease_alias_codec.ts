@@ -42,11 +42,11 @@ export function decodeAliasesBody(reader: ByteReader): AliasesQuery {
   return { kind: "aliases", ids };
 }
 
-export function writeAliasesAnswer(writer: ByteWriter, aliases: readonly bigint[]): void {
+export function writeAliasesResponse(writer: ByteWriter, aliases: readonly bigint[]): void {
   writer.u32(aliases.length * aliasBytes);
   for (const alias of aliases) writeAlias(writer, alias);
 }
 
-export function readAliasesAnswer(reader: ByteReader): readonly bigint[] {
+export function readAliasesResponse(reader: ByteReader): readonly bigint[] {
   return Array.from({ length: reader.u32() / aliasBytes }, () => readAlias(reader));
 }

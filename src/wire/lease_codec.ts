@@ -17,19 +17,19 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
-import { type Refused, refuse, refused } from "./limits.ts";
+import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
 import type { CommandResult } from "./result_codec.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
 /** The lease and the renewal that a leader's decision is based on. A later renewal voids the decision. */
-export interface LeaseMoment {
+export interface LeaseRenewalId {
   readonly id: number;
   /** The number of its grant or latest renewal. */
   readonly renewal: number;
 }
 
 /** The remaining time of a lease. */
-export interface LeaseCheckpoint extends LeaseMoment {
+export interface LeaseCheckpoint extends LeaseRenewalId {
   readonly remainingMs: number;
 }
 
@@ -47,7 +47,7 @@ export type LeaseCommand =
   /** Ends the lease and deletes its keys in one revision. */
   | { readonly kind: "revoke"; readonly id: number }
   /** Like `revoke`, unless the lease has been renewed since. */
-  | ({ readonly kind: "expire" } & LeaseMoment)
+  | ({ readonly kind: "expire" } & LeaseRenewalId)
   /** Records the remaining times, from which the next leader counts. */
   | { readonly kind: "checkpoint"; readonly leases: readonly LeaseCheckpoint[] };
 
@@ -74,7 +74,7 @@ const operations = { grant: 1, renew: 2, revoke: 3, expire: 4, checkpoint: 5, et
 
 /** Throws a {@link ProaError} when the id or the time is out of bounds. */
 export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
-  refuse(leaseCommandProblem(command));
+  throwIfInvalid(validateLeaseCommand(command));
   const body = new ByteWriter(32);
   body.u8(command.kind === "grant" && command.etcd !== undefined ? operations.etcdGrant : operations[command.kind]);
   switch (command.kind) {
@@ -88,11 +88,11 @@ export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
       body.u53(command.id);
       break;
     case "expire":
-      writeMoment(body, command);
+      writeRenewalId(body, command);
       break;
     case "checkpoint":
       for (const lease of command.leases) {
-        writeMoment(body, lease);
+        writeRenewalId(body, lease);
         body.u53(lease.remainingMs);
       }
       break;
@@ -102,7 +102,7 @@ export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
   writeBodyCommand(writer, "lease", body.copied());
 }
 
-function writeMoment(writer: ByteWriter, { id, renewal }: LeaseMoment): void {
+function writeRenewalId(writer: ByteWriter, { id, renewal }: LeaseRenewalId): void {
   writer.u53(id);
   writer.u53(renewal);
 }
@@ -127,10 +127,10 @@ function readCommand(reader: ByteReader): LeaseCommand {
     case operations.revoke:
       return { kind: "revoke", id: reader.u53() };
     case operations.expire:
-      return { kind: "expire", ...readMoment(reader) };
+      return { kind: "expire", ...readRenewalId(reader) };
     case operations.checkpoint: {
       const leases: LeaseCheckpoint[] = [];
-      while (reader.remaining > 0) leases.push({ ...readMoment(reader), remainingMs: reader.u53() });
+      while (reader.remaining > 0) leases.push({ ...readRenewalId(reader), remainingMs: reader.u53() });
       return { kind: "checkpoint", leases };
     }
     default:
@@ -138,38 +138,41 @@ function readCommand(reader: ByteReader): LeaseCommand {
   }
 }
 
-function readMoment(reader: ByteReader): LeaseMoment {
+function readRenewalId(reader: ByteReader): LeaseRenewalId {
   return { id: reader.u53(), renewal: reader.u53() };
 }
 
 /** Validates a lease command. Returns null if it is valid. */
-function leaseCommandProblem(command: LeaseCommand): Refused | null {
-  return command.kind === "grant" ? ttlProblem("grant a lease", command.ttlMs) : null;
+function validateLeaseCommand(command: LeaseCommand): ValidationFailure | null {
+  return command.kind === "grant" ? validateTtl("grant a lease", command.ttlMs) : null;
 }
 
 /** Validates a client's lease command, which must not be one of the leader-only operations. */
-export function leaseProblem(command: LeaseCommand): Refused | null {
-  if (command.kind !== "expire" && command.kind !== "checkpoint") return leaseCommandProblem(command);
-  return refused("INVALID_REQUEST", `Cannot ${command.kind} a lease: only the leader may issue this command`);
+export function validateClientLeaseCommand(command: LeaseCommand): ValidationFailure | null {
+  if (command.kind !== "expire" && command.kind !== "checkpoint") return validateLeaseCommand(command);
+  return validationFailure("INVALID_REQUEST", `Cannot ${command.kind} a lease: only the leader may issue this command`);
 }
 
 /** Validates a TTL. Returns null if it is valid. */
-export function ttlProblem(action: string, ttlMs: number): Refused | null {
+export function validateTtl(action: string, ttlMs: number): ValidationFailure | null {
   if (Number.isSafeInteger(ttlMs) && ttlMs >= leaseTtlMsMin && ttlMs <= leaseTtlMsMax) return null;
   const bounds = "from 1 second to 10 years (315360000 seconds)";
-  return refused("INVALID_REQUEST", `Cannot ${action}: the time to live is ${ttlMs} ms, not a whole number ${bounds}`);
+  return validationFailure(
+    "INVALID_REQUEST",
+    `Cannot ${action}: the time to live is ${ttlMs} ms, not a whole number ${bounds}`,
+  );
 }
 
 /** The body of the result of a grant or renewal. */
-export function grantedBody({ id, ttlMs }: GrantedLease): Uint8Array {
+export function encodeGrantedLease({ id, ttlMs }: GrantedLease): Uint8Array {
   const writer = new ByteWriter(16);
   writer.u53(id);
   writer.u53(ttlMs);
   return writer.copied();
 }
 
-/** The inverse of {@link grantedBody}. Throws {@link CorruptError}. */
-export function readGranted({ body }: CommandResult): GrantedLease {
+/** The inverse of {@link encodeGrantedLease}. Throws {@link CorruptError}. */
+export function readGrantedLease({ body }: CommandResult): GrantedLease {
   const reader = new ByteReader(body ?? new Uint8Array(0));
   const granted = { id: reader.u53(), ttlMs: reader.u53() };
   if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
@@ -177,7 +180,7 @@ export function readGranted({ body }: CommandResult): GrantedLease {
 }
 
 /** The body of a result that identifies a missing lease. */
-export function missingBody(id: number): Uint8Array {
+export function encodeMissingLease(id: number): Uint8Array {
   const writer = new ByteWriter(8);
   writer.u53(id);
   return writer.copied();

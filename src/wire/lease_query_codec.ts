@@ -12,7 +12,7 @@ import { assert } from "../lib/assert.ts";
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { boundProblem, refuse } from "./limits.ts";
+import { validateBoundLength, throwIfInvalid } from "./limits.ts";
 
 export interface LeaseQuery {
   readonly kind: "lease";
@@ -45,7 +45,7 @@ export interface LeaseView {
   readonly keyCount: number;
 }
 
-export interface LeaseAnswer {
+export interface LeaseResponse {
   /** The store's revision. */
   readonly revision: number;
   /** Null if the lease does not exist. */
@@ -55,7 +55,7 @@ export interface LeaseAnswer {
   readonly more: boolean;
 }
 
-export interface LeasesAnswer {
+export interface LeasesResponse {
   readonly revision: number;
   /** The total number of leases. */
   readonly count: number;
@@ -72,7 +72,7 @@ const statusNotFound = 1;
 
 /** Appends the body of the query. Throws a {@link ProaError} when the bound is too long. */
 export function writeLeaseBody(writer: ByteWriter, { id, limit, start }: Omit<LeaseQuery, "kind">): void {
-  refuse(boundProblem("list the keys of a lease", "start", start.length));
+  throwIfInvalid(validateBoundLength("list the keys of a lease", "start", start.length));
   writer.u53(id);
   writer.u32(limit);
   writer.bytes(start);
@@ -98,15 +98,15 @@ function readLimit(reader: ByteReader): number {
   return Math.min(reader.u32(), leasesPageMax);
 }
 
-export function writeLeaseAnswer(writer: ByteWriter, answer: LeaseAnswer): void {
-  const { lease, keys } = answer;
+export function writeLeaseResponse(writer: ByteWriter, response: LeaseResponse): void {
+  const { lease, keys } = response;
   const start = writer.length;
   writer.u32(0); // patched when the length is known
   writer.u8(lease === null ? statusNotFound : statusOk);
-  writer.u53(answer.revision);
+  writer.u53(response.revision);
   if (lease !== null) {
     writeView(writer, lease);
-    writer.u8(answer.more ? 1 : 0);
+    writer.u8(response.more ? 1 : 0);
     writer.u32(keys.length);
     for (const key of keys) {
       writer.u16(key.length);
@@ -116,15 +116,15 @@ export function writeLeaseAnswer(writer: ByteWriter, answer: LeaseAnswer): void 
   writer.patchU32(start, writer.length - start - 4);
 }
 
-export function writeLeasesAnswer(writer: ByteWriter, answer: LeasesAnswer): void {
+export function writeLeasesResponse(writer: ByteWriter, response: LeasesResponse): void {
   const start = writer.length;
   writer.u32(0); // patched when the length is known
   writer.u8(statusOk);
-  writer.u53(answer.revision);
-  writer.u53(answer.count);
-  writer.u8(answer.more ? 1 : 0);
-  writer.u32(answer.leases.length);
-  for (const lease of answer.leases) writeView(writer, lease);
+  writer.u53(response.revision);
+  writer.u53(response.count);
+  writer.u8(response.more ? 1 : 0);
+  writer.u32(response.leases.length);
+  for (const lease of response.leases) writeView(writer, lease);
   writer.patchU32(start, writer.length - start - 4);
 }
 
@@ -138,30 +138,30 @@ function writeView(writer: ByteWriter, lease: LeaseView): void {
 }
 
 /** Keys are views. Throws {@link CorruptError}. */
-export function readLeaseAnswer(reader: ByteReader): LeaseAnswer {
-  const end = endOf(reader);
+export function readLeaseResponse(reader: ByteReader): LeaseResponse {
+  const end = readEndOffset(reader);
   const status = reader.u8();
   const revision = reader.u53();
-  if (status === statusNotFound) return ended({ revision, lease: null, keys: [], more: false }, reader, end);
+  if (status === statusNotFound) return expectEnd({ revision, lease: null, keys: [], more: false }, reader, end);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a lease`);
   const lease = readView(reader);
   const more = readFlag(reader);
   const count = reader.u32();
   const keys: Uint8Array[] = [];
   for (let i = 0; i < count; i++) keys.push(reader.bytes(reader.u16()));
-  return ended({ revision, lease, keys, more }, reader, end);
+  return expectEnd({ revision, lease, keys, more }, reader, end);
 }
 
 /** Throws {@link CorruptError}. */
-export function readLeasesAnswer(reader: ByteReader): LeasesAnswer {
-  const end = endOf(reader);
+export function readLeasesResponse(reader: ByteReader): LeasesResponse {
+  const end = readEndOffset(reader);
   const status = reader.u8();
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for leases`);
   const head = { revision: reader.u53(), count: reader.u53(), more: readFlag(reader) };
   const length = reader.u32();
   const leases: LeaseView[] = [];
   for (let i = 0; i < length; i++) leases.push(readView(reader));
-  return ended({ ...head, leases }, reader, end);
+  return expectEnd({ ...head, leases }, reader, end);
 }
 
 function readView(reader: ByteReader): LeaseView {
@@ -181,12 +181,12 @@ function readFlag(reader: ByteReader): boolean {
   return flag === 1;
 }
 
-function endOf(reader: ByteReader): number {
+function readEndOffset(reader: ByteReader): number {
   const length = reader.u32();
   return reader.position + length;
 }
 
-function ended<Answer>(answer: Answer, reader: ByteReader, end: number): Answer {
+function expectEnd<Result>(response: Result, reader: ByteReader, end: number): Result {
   if (reader.position !== end) throw new CorruptError("a response shorter than its declared length");
-  return answer;
+  return response;
 }

@@ -12,7 +12,7 @@ import { CorruptError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 
 /** The level that each feature requires before it may be written to the log. f3a0b72 and 157292b read level 0. */
-export const levelOf = {
+export const featureLevels = {
   /** Users, roles, and entries stamped with the access policy revision that authorized them. */
   users: 1,
   /** The directory of spaces besides `default`. */
@@ -28,7 +28,7 @@ export const levelOf = {
 } as const;
 
 /** The level of this build. */
-export const levelKnown = Math.max(...Object.values(levelOf));
+export const supportedLevel = Math.max(...Object.values(featureLevels));
 
 /** Appends the command by which a cluster agrees on a level. */
 export function writeLevel(writer: ByteWriter, level: number): void {
@@ -42,6 +42,6 @@ export function decodeLevel(body: Uint8Array): number {
   const reader = new ByteReader(body);
   const level = reader.u53();
   if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  if (level > levelKnown) throw new CorruptError(`level ${level}, but this proa supports only ${levelKnown}`);
+  if (level > supportedLevel) throw new CorruptError(`level ${level}, but this proa supports only ${supportedLevel}`);
   return level;
 }

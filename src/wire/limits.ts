@@ -15,12 +15,12 @@ export interface CommandLimits {
   readonly valueBytesMax: number;
   /** The feature level that the cluster has agreed on; default 0. */
   readonly level?: number;
-  /** Whether transactions may compare ranges, which members of older builds cannot read: see `levelOf` in level.ts. */
+  /** Whether transactions may compare ranges, which members of older builds cannot read: see `featureLevels` in level.ts. */
   readonly comparesRanges?: boolean;
   /** Whether requests with an id may carry an origin. */
   readonly origins?: boolean;
   /** Checks the body of a command that changes users and roles. */
-  readonly checkRules?: (body: Uint8Array) => Refused | null;
+  readonly checkRules?: (body: Uint8Array) => ValidationFailure | null;
   /** Whether commands of the feature level `etcd` are accepted. */
   readonly etcdCommands?: boolean;
   /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
@@ -33,10 +33,10 @@ export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 
  * The upper bounds for commands from the etcd API, which checks requests against its own settings first. A log entry
  * must fit into one frame between nodes, which has at most 8 MiB.
  */
-export const commandCeilings = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
+export const commandHardLimits = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
 
 /** Why a batch was rejected before it had any effect, with the error code to report. */
-export interface Refused {
+export interface ValidationFailure {
   readonly ok: false;
   readonly code: "TOO_LARGE" | "INVALID_REQUEST" | "UPGRADE_NEEDED";
   /** "Cannot <do>: <reason>", naming the limit where one is exceeded. */
@@ -44,37 +44,37 @@ export interface Refused {
 }
 
 /** The result of validating a batch: its number of commands or queries, or the reason for rejection. */
-export type BatchCheck = { readonly ok: true; readonly count: number } | Refused;
+export type BatchCheck = { readonly ok: true; readonly count: number } | ValidationFailure;
 
-export function refused(code: Refused["code"], message: string): Refused {
+export function validationFailure(code: ValidationFailure["code"], message: string): ValidationFailure {
   return { ok: false, code, message };
 }
 
 /** Validates a key of `length` bytes for `action` ("put", "get"). Returns null if it is valid. */
-export function keyProblem(action: string, length: number): Refused | null {
-  if (length === 0) return refused("INVALID_REQUEST", `Cannot ${action}: the key is empty`);
+export function validateKeyLength(action: string, length: number): ValidationFailure | null {
+  if (length === 0) return validationFailure("INVALID_REQUEST", `Cannot ${action}: the key is empty`);
   return length <= keyBytesMax ? null : tooLarge(`Cannot ${action}: the key`, length, { bytesMax: keyBytesMax });
 }
 
 /** Validates the length of a range's `bound` ("start" or "end"). Returns null if it is valid. Empty means unbounded. */
-export function boundProblem(action: string, bound: "start" | "end", length: number): Refused | null {
+export function validateBoundLength(action: string, bound: "start" | "end", length: number): ValidationFailure | null {
   if (length <= rangeBoundBytesMax) return null;
   return tooLarge(`Cannot ${action}: the ${bound} of the range`, length, { bytesMax: rangeBoundBytesMax });
 }
 
 /** Validates a value of `length` bytes. Returns null if it is valid. */
-export function valueProblem(action: string, length: number, limits: CommandLimits): Refused | null {
+export function validateValueLength(action: string, length: number, limits: CommandLimits): ValidationFailure | null {
   if (length <= limits.valueBytesMax) return null;
   return tooLarge(`Cannot ${action}: the value`, length, { bytesMax: limits.valueBytesMax });
 }
 
 /** Throws a validation failure as a {@link ProaError}. For encoders, which must not write what decoders reject. */
-export function refuse(problem: Refused | null): void {
-  if (problem !== null) throw new ProaError(problem.code, problem.message);
+export function throwIfInvalid(failure: ValidationFailure | null): void {
+  if (failure !== null) throw new ProaError(failure.code, failure.message);
 }
 
-function tooLarge(subject: string, length: number, limit: { readonly bytesMax: number }): Refused {
-  return refused("TOO_LARGE", `${subject} has ${length} bytes, the limit is ${limit.bytesMax}`);
+function tooLarge(subject: string, length: number, limit: { readonly bytesMax: number }): ValidationFailure {
+  return validationFailure("TOO_LARGE", `${subject} has ${length} bytes, the limit is ${limit.bytesMax}`);
 }
 
 /** A frame between nodes has at most 8 MiB, including its headers. */
@@ -82,5 +82,6 @@ const entryBytesMax = 8 * 1024 * 1024 - 64 * 1024;
 
 /** Throws TOO_LARGE if commands of this length could not be replicated. */
 export function checkEntrySize(length: number): void {
-  if (length > entryBytesMax) refuse(tooLarge("Cannot write: the log entry", length, { bytesMax: entryBytesMax }));
+  if (length > entryBytesMax)
+    throwIfInvalid(tooLarge("Cannot write: the log entry", length, { bytesMax: entryBytesMax }));
 }

@@ -30,8 +30,8 @@ export const membershipCodec: MembershipCodec = { encode: encodeMembership, deco
 
 /** Encodes a valid configuration into a new buffer. */
 export function encodeMembership(membership: Membership): Uint8Array {
-  const problem = membershipProblem(membership);
-  assert(problem === null, `cannot encode a configuration: ${problem ?? ""}`);
+  const violation = membershipViolation(membership);
+  assert(violation === null, `cannot encode a configuration: ${violation ?? ""}`);
   const writer = new ByteWriter();
   writer.u8(version);
   for (const ids of listsOf(membership)) {
@@ -74,8 +74,8 @@ export function decodeMembership(payload: Uint8Array): Membership {
     directories: found === 1 ? [] : readBindings(reader),
   };
   if (reader.remaining > 0) throw new CorruptError("more bytes than a configuration has");
-  const problem = membershipProblem(membership);
-  if (problem !== null) throw new CorruptError(`not a configuration: ${problem}`);
+  const violation = membershipViolation(membership);
+  if (violation !== null) throw new CorruptError(`not a configuration: ${violation}`);
   return membership;
 }
 
@@ -84,17 +84,17 @@ function listsOf({ voters, outgoing, learners, learnersNext, retired }: Membersh
 }
 
 /** Why a configuration is invalid; null if it is valid. */
-function membershipProblem(membership: Membership): string | null {
+function membershipViolation(membership: Membership): string | null {
   const { voters, outgoing, learners, learnersNext, retired, servers, directories } = membership;
   const serverIds = servers.map((server) => server.id);
   const boundIds = directories.map((binding) => binding.id);
   if (![...listsOf(membership), serverIds, boundIds].every(isAscending)) return "its ids do not ascend from 1";
   if (voters.length === 0) return "there are no voters";
-  const deciding = new Set([...voters, ...outgoing]);
-  const members = new Set([...deciding, ...learners]);
+  const allVoters = new Set([...voters, ...outgoing]);
+  const members = new Set([...allVoters, ...learners]);
   if (members.size > membersMax) return `more than ${membersMax} members`;
   if (retired.length > retiredMax) return `more than ${retiredMax} retired ids`;
-  if (learners.some((id) => deciding.has(id))) return "a learner votes";
+  if (learners.some((id) => allVoters.has(id))) return "a learner votes";
   const incoming = new Set(voters);
   const leaving = new Set(outgoing);
   if (learnersNext.some((id) => incoming.has(id) || !leaving.has(id)))

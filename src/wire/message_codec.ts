@@ -28,7 +28,7 @@ export interface Route {
   readonly to: NodeId;
 }
 
-const numbers: Readonly<Record<MessageKind, number>> = {
+const kindNumbers: Readonly<Record<MessageKind, number>> = {
   RequestPreVote: 1,
   RequestPreVoteResponse: 2,
   RequestVote: 3,
@@ -49,11 +49,11 @@ const numbers: Readonly<Record<MessageKind, number>> = {
   Propose: 18,
 };
 
-const lastKind = Math.max(...Object.values(numbers));
+const lastKind = Math.max(...Object.values(kindNumbers));
 
 /** The number of a kind on the wire. Numbers are never reused. */
 export function kindNumber(kind: MessageKind): number {
-  return numbers[kind];
+  return kindNumbers[kind];
 }
 
 /**
@@ -83,9 +83,9 @@ function ownFieldsOf(message: Message): readonly Field[] {
     case "InstallSnapshotResponse":
       return [message.session, message.boot, message.index, ...fieldsOfReceived(message.received)];
     case "Heartbeat":
-      return [message.commitIndex, message.round, packSession(message), ...fieldsOfRest(message)];
+      return [message.commitIndex, message.round, packSession(message), ...quiesceFields(message)];
     case "HeartbeatResponse":
-      return [message.round, message.session, message.boot, ...fieldsOfRest(message)];
+      return [message.round, message.session, message.boot, ...quiesceFields(message)];
     case "ReadIndex":
       return [message.request, message.boot, message.lease];
     case "ReadIndexResponse":
@@ -112,13 +112,13 @@ function ownFieldsOf(message: Message): readonly Field[] {
  */
 export function messageOf(kind: number, route: Route, fields: FieldReader, entries: EntryBytes): Message {
   if (kind > lastKind) throw new UnknownVersionError("a message type that requires a newer proa");
-  const isAppend = kind === numbers.AppendEntries;
+  const isAppend = kind === kindNumbers.AppendEntries;
   if (!isAppend && entries.table.length > 0) throw new CorruptError("entries in a message that has none");
   if (
     !isAppend &&
-    kind !== numbers.InstallSnapshot &&
-    kind !== numbers.HealthReport &&
-    kind !== numbers.Propose &&
+    kind !== kindNumbers.InstallSnapshot &&
+    kind !== kindNumbers.HealthReport &&
+    kind !== kindNumbers.Propose &&
     entries.payloads.length > 0
   ) {
     throw new CorruptError("payloads in a message that has none");
@@ -133,37 +133,37 @@ type Envelope = Route & { readonly term: Term; readonly directory: DirectoryNumb
 /** The literals below are evaluated top to bottom, so their properties must be in the order of {@link fieldsOf}. */
 function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entries: EntryBytes): Message {
   switch (kind) {
-    case numbers.RequestPreVote:
+    case kindNumbers.RequestPreVote:
       return { kind: "RequestPreVote", ...envelope, lastLog: readEntryId(fields) };
-    case numbers.RequestPreVoteResponse:
+    case kindNumbers.RequestPreVoteResponse:
       return { kind: "RequestPreVoteResponse", ...envelope, granted: fields.flag(), campaignTerm: fields.integer() };
-    case numbers.RequestVote:
+    case kindNumbers.RequestVote:
       return { kind: "RequestVote", ...envelope, lastLog: readEntryId(fields), transfer: fields.flag() };
-    case numbers.RequestVoteResponse:
+    case kindNumbers.RequestVoteResponse:
       return { kind: "RequestVoteResponse", ...envelope, granted: fields.flag() };
-    case numbers.AppendEntries:
+    case kindNumbers.AppendEntries:
       return readAppendEntries(envelope, fields, entries);
-    case numbers.AppendEntriesResponse:
+    case kindNumbers.AppendEntriesResponse:
       return readAppendEntriesResponse(envelope, fields);
-    case numbers.Heartbeat:
+    case kindNumbers.Heartbeat:
       return {
         kind: "Heartbeat",
         ...envelope,
         commitIndex: fields.integer(),
         round: fields.integer(),
         ...unpackSession(fields.integer()),
-        ...readRest(fields),
+        ...readQuiesceFlag(fields),
       };
-    case numbers.HeartbeatResponse:
+    case kindNumbers.HeartbeatResponse:
       return {
         kind: "HeartbeatResponse",
         ...envelope,
         round: fields.integer(),
         session: fields.integer() % sessionRange,
         boot: fields.integer(),
-        ...readRest(fields),
+        ...readQuiesceFlag(fields),
       };
-    case numbers.ReadIndex:
+    case kindNumbers.ReadIndex:
       return {
         kind: "ReadIndex",
         ...envelope,
@@ -171,7 +171,7 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
         boot: fields.integer(),
         lease: fields.flag(),
       };
-    case numbers.ReadIndexResponse:
+    case kindNumbers.ReadIndexResponse:
       return {
         kind: "ReadIndexResponse",
         ...envelope,
@@ -180,11 +180,11 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
         index: fields.integer(),
         lease: fields.flag(),
       };
-    case numbers.TimeoutNow:
+    case kindNumbers.TimeoutNow:
       return { kind: "TimeoutNow", ...envelope };
-    case numbers.InstallSnapshot:
+    case kindNumbers.InstallSnapshot:
       return { kind: "InstallSnapshot", ...envelope, ...readChunk(fields, entries.payloads) };
-    case numbers.InstallSnapshotResponse:
+    case kindNumbers.InstallSnapshotResponse:
       return {
         kind: "InstallSnapshotResponse",
         ...envelope,
@@ -193,15 +193,19 @@ function readMessage(kind: number, envelope: Envelope, fields: FieldReader, entr
         index: fields.integer(),
         received: fields.flag() ? fields.integer() : null,
       };
-    case numbers.Removed:
+    case kindNumbers.Removed:
       return { kind: "Removed", ...envelope };
-    case numbers.DirectoryRefused:
+    case kindNumbers.DirectoryRefused:
       return { kind: "DirectoryRefused", ...envelope, refused: fields.integer() };
-    case numbers.Propose:
-    case numbers.HealthReport:
+    case kindNumbers.Propose:
+    case kindNumbers.HealthReport:
       if (fields.integer() !== crc32(entries.payloads)) throw new CorruptError("a payload does not match its checksum");
-      return { kind: kind === numbers.Propose ? "Propose" : "HealthReport", ...envelope, payload: entries.payloads };
-    case numbers.Pulse:
+      return {
+        kind: kind === kindNumbers.Propose ? "Propose" : "HealthReport",
+        ...envelope,
+        payload: entries.payloads,
+      };
+    case kindNumbers.Pulse:
       return { kind: "Pulse", ...envelope, boot: fields.integer() };
     default:
       throw new CorruptError("unknown kind of message");
@@ -224,14 +228,14 @@ function unpackSession(field: number): Pick<Heartbeat, "session" | "leaseMs"> {
 }
 
 /** This field is sent only in groups that can quiesce, because builds from before such groups do not know it. */
-function fieldsOfRest({ rests = false }: { readonly rests?: boolean }): readonly Field[] {
-  return rests ? [true] : [];
+function quiesceFields({ quiescent = false }: { readonly quiescent?: boolean }): readonly Field[] {
+  return quiescent ? [true] : [];
 }
 
-function readRest(fields: FieldReader): { readonly rests?: true } {
+function readQuiesceFlag(fields: FieldReader): { readonly quiescent?: true } {
   if (!fields.hasMore) return {};
   if (!fields.flag()) throw new CorruptError("a flag that must be omitted when false");
-  return { rests: true };
+  return { quiescent: true };
 }
 
 function readAppendEntries(envelope: Envelope, fields: FieldReader, bytes: EntryBytes): AppendEntries {

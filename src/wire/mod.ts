@@ -1,4 +1,4 @@
-export * from "./answer_codec.ts";
+export * from "./response_codec.ts";
 export * from "./as_codec.ts";
 export * from "./changes_codec.ts";
 export * from "./count_codec.ts";
@@ -14,7 +14,7 @@ export * from "./limits.ts";
 export * from "./membership_codec.ts";
 export * from "./once_codec.ts";
 export * from "./payload.ts";
-export * from "./payload_mark.ts";
+export * from "./legacy_fingerprint.ts";
 export * from "./query_codec.ts";
 export * from "./query_cursor.ts";
 export * from "./receipt.ts";

@@ -31,7 +31,7 @@ export interface RequestOrigin {
   readonly owner: number;
 }
 
-export interface Once extends RequestId {
+export interface OnceRequest extends RequestId {
   readonly origin?: RequestOrigin | undefined;
   /** A view. */
   readonly commands: Uint8Array;
@@ -43,14 +43,14 @@ const ascii = new TextDecoder("latin1");
 const sessionPattern = /^[A-Za-z0-9_]{1,64}$/;
 
 /** Appends one command that wraps all of `commands`. */
-export function writeOnce(writer: ByteWriter, { commands, ...id }: Once): void {
+export function writeOnce(writer: ByteWriter, { commands, ...id }: OnceRequest): void {
   const start = beginOnce(writer, id);
   writer.bytes(commands);
   endOnce(writer, start);
 }
 
 /** Starts such a command. Append the commands, then pass the return value to {@link endOnce}. */
-export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Omit<Once, "commands">): number {
+export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Omit<OnceRequest, "commands">): number {
   const start = beginBodyCommand(writer, "once");
   const name = utf8.encode(session);
   if (name.length >= flagOrigin) throw invalidRequest("encode the request id", "its name is too long");
@@ -68,7 +68,7 @@ export function beginOnce(writer: ByteWriter, { born, session, seq, origin }: Om
 export const endOnce = endBodyCommand;
 
 /** Throws {@link CorruptError}. The commands are not validated. */
-export function decodeOnce(body: Uint8Array): Once {
+export function decodeOnce(body: Uint8Array): OnceRequest {
   const reader = new ByteReader(body);
   const first = reader.u8();
   const session = ascii.decode(reader.bytes(first & ~flagOrigin));
@@ -93,7 +93,7 @@ export function parseRequestId(text: string): RequestId | null {
 }
 
 /** The error for a request whose result has this status; null if the request was executed. */
-export function onceProblem(status: string): ProaError | null {
+export function onceStatusError(status: string): ProaError | null {
   switch (status) {
     case "requestExpired":
       return new ProaError("REQUEST_EXPIRED", "The outcome of earlier attempts is unknown: the request id is too old", {

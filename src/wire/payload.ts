@@ -3,25 +3,25 @@ import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { decodeAs, decodeWithin } from "./as_codec.ts";
-import { CommandCursor, areOfSingleKeys } from "./command_codec.ts";
-import type { BatchCheck, CommandLimits, Refused } from "./limits.ts";
-import { boundProblem, keyProblem, refused, valueProblem } from "./limits.ts";
-import { decodeLease, leaseProblem, ttlProblem } from "./lease_codec.ts";
-import { decodeLevel, levelOf } from "./level.ts";
+import { decodeAsUser, decodeWithRights } from "./as_codec.ts";
+import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
+import type { BatchCheck, CommandLimits, ValidationFailure } from "./limits.ts";
+import { validateBoundLength, validateKeyLength, validationFailure, validateValueLength } from "./limits.ts";
+import { decodeLease, validateClientLeaseCommand, validateTtl } from "./lease_codec.ts";
+import { decodeLevel, featureLevels } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
-import { decodeQuery, queryProblem } from "./query_codec.ts";
+import { decodeQuery, validateQuery } from "./query_codec.ts";
 import { checkRulesFormat, isStorableName } from "./rules_codec.ts";
-import { decodeCompact, decodeSettings, settingsProblem } from "./settings_codec.ts";
+import { decodeCompact, decodeSettings, validateSettings } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
-import { comparesRanges, decodeTxn, txnProblem } from "./txn_codec.ts";
+import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";
 import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
 export const payloadVersion = 1;
 /**
  * The first byte if a stamp follows: the access policy revision that authorized the commands. Requires the feature
- * level `users` ({@link levelOf}).
+ * level `users` ({@link featureLevels}).
  */
 export const stampedPayloadVersion = 16;
 const stampBytes = 8;
@@ -49,10 +49,10 @@ export function payloadStamp(payload: Uint8Array): number {
  * Commands that pass will be applied.
  */
 export function validateCommands(commands: Uint8Array, limits: CommandLimits): BatchCheck {
-  return validateWithin(topLevel, commands, limits);
+  return validateNested(topLevel, commands, limits);
 }
 
-function validateWithin(enclosing: Enclosing, commands: Uint8Array, limits: CommandLimits): BatchCheck {
+function validateNested(enclosing: NestingContext, commands: Uint8Array, limits: CommandLimits): BatchCheck {
   const cursor = new CommandCursor(commands);
   let count = 0;
   try {
@@ -60,91 +60,109 @@ function validateWithin(enclosing: Enclosing, commands: Uint8Array, limits: Comm
       // commandProblem decodes these two kinds completely.
       const isDecoded = cursor.kind === "txn" || (cursor.kind === "once" && !enclosing.hasRequestId);
       if (!isDecoded) checkBody(cursor, enclosing);
-      const problem = commandProblem(cursor, limits);
-      if (problem !== null) return problem;
+      const failure = validateCommand(cursor, limits);
+      if (failure !== null) return failure;
     }
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    return refused("INVALID_REQUEST", `Cannot read command ${count + 1} of the request: ${error.message}`);
+    return validationFailure("INVALID_REQUEST", `Cannot read command ${count + 1} of the request: ${error.message}`);
   }
-  if (count === 0) return refused("INVALID_REQUEST", "Cannot write: the request holds no command");
+  if (count === 0) return validationFailure("INVALID_REQUEST", "Cannot write: the request holds no command");
   return { ok: true, count };
 }
 
-const levelMissing = refused("UPGRADE_NEEDED", "Cannot write: the cluster has not agreed on feature level 4");
+const upgradeNeeded = validationFailure(
+  "UPGRADE_NEEDED",
+  "Cannot write: the cluster has not agreed on feature level 4",
+);
 
-function commandProblem(cursor: CommandCursor, limits: CommandLimits): Refused | null {
+function validateCommand(cursor: CommandCursor, limits: CommandLimits): ValidationFailure | null {
   switch (cursor.kind) {
     case "put":
       return (
-        keyProblem("put", cursor.keyLength) ??
-        valueProblem("put", cursor.restLength, limits) ??
-        (cursor.ttlMs === 0 ? null : ttlProblem("put", cursor.ttlMs))
+        validateKeyLength("put", cursor.keyLength) ??
+        validateValueLength("put", cursor.restLength, limits) ??
+        (cursor.ttlMs === 0 ? null : validateTtl("put", cursor.ttlMs))
       );
     case "delete":
-      return keyProblem("delete", cursor.keyLength);
+      return validateKeyLength("delete", cursor.keyLength);
     case "deleteRange":
-      return boundProblem("delete", "start", cursor.keyLength) ?? boundProblem("delete", "end", cursor.restLength);
+      return (
+        validateBoundLength("delete", "start", cursor.keyLength) ??
+        validateBoundLength("delete", "end", cursor.restLength)
+      );
     case "set":
-      return settingsProblem(decodeSettings(cursor.body()));
+      return validateSettings(decodeSettings(cursor.body()));
     case "txn":
-      return txnBodyProblem(cursor.body(), limits);
+      return validateTxnBody(cursor.body(), limits);
     case "once": {
       const { origin, commands } = decodeOnce(cursor.body());
-      return origin !== undefined && limits.origins !== true ? levelMissing : onceBatchProblem(commands, limits);
+      return origin !== undefined && limits.origins !== true ? upgradeNeeded : validateOnceBatch(commands, limits);
     }
     case "query":
-      return queryProblem(decodeQuery(cursor.body()));
+      return validateQuery(decodeQuery(cursor.body()));
     case "lease": {
       const command = decodeLease(cursor.body());
       const needsLevel = command.kind === "grant" && command.etcd !== undefined && limits.etcdCommands !== true;
-      return needsLevel ? levelMissing : leaseProblem(command);
+      return needsLevel ? upgradeNeeded : validateClientLeaseCommand(command);
     }
     case "compact":
-      return refused("INVALID_REQUEST", "Cannot compact: only the leader may issue this command");
+      return validationFailure("INVALID_REQUEST", "Cannot compact: only the leader may issue this command");
     case "rules":
-      if ((limits.level ?? 0) >= levelOf.users) return limits.checkRules?.(cursor.body()) ?? null;
-      return refused(
+      if ((limits.level ?? 0) >= featureLevels.users) return limits.checkRules?.(cursor.body()) ?? null;
+      return validationFailure(
         "INVALID_REQUEST",
         "Cannot change users and roles: raise the feature level first with POST /v1/level",
       );
     case "space":
-      if ((limits.level ?? 0) >= levelOf.spaces) return spaceChangeProblem(cursor.body());
-      return refused(
+      if ((limits.level ?? 0) >= featureLevels.spaces) return validateSpaceChange(cursor.body());
+      return validationFailure(
         "INVALID_REQUEST",
         "Cannot change spaces: raise the default space's feature level first with POST /v1/level",
       );
     case "records":
-      if ((limits.level ?? 0) >= levelOf.records) return null;
-      return refused("INVALID_REQUEST", "Cannot change cluster records: the cluster has not agreed on feature level 4");
+      if ((limits.level ?? 0) >= featureLevels.records) return null;
+      return validationFailure(
+        "INVALID_REQUEST",
+        "Cannot change cluster records: the cluster has not agreed on feature level 4",
+      );
     case "as":
     case "within":
-      return refused("INVALID_REQUEST", "Cannot act as a user: only the leader may attach a user to a command");
+      return validationFailure(
+        "INVALID_REQUEST",
+        "Cannot act as a user: only the leader may attach a user to a command",
+      );
     case "level":
-      return refused("INVALID_REQUEST", "Cannot set the feature level: only the leader may issue this command");
+      return validationFailure(
+        "INVALID_REQUEST",
+        "Cannot set the feature level: only the leader may issue this command",
+      );
     default:
       return unreachable(cursor.kind);
   }
 }
 
-function spaceChangeProblem(body: Uint8Array): Refused | null {
+function validateSpaceChange(body: Uint8Array): ValidationFailure | null {
   const change = decodeSpaceChange(body);
   if (change.kind !== "create" || isStorableName(change.name)) return null;
-  return refused("INVALID_REQUEST", "Cannot create the space: its name is invalid");
+  return validationFailure("INVALID_REQUEST", "Cannot create the space: its name is invalid");
 }
 
-function txnBodyProblem(body: Uint8Array, limits: CommandLimits): Refused | null {
+function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
   const txn = decodeTxn(body);
   if (limits.comparesRanges !== true && comparesRanges(txn))
-    return refused("UPGRADE_NEEDED", "Cannot compare ranges: the cluster has not agreed on the required feature level");
-  const problem = txnProblem(txn, (operation) => commandProblem(operation, limits), limits.txnOperationsMax);
-  if (problem !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return problem;
-  return txnProblem(txn, () => null) === null ? null : levelMissing; // Older builds know only the default limit.
+    return validationFailure(
+      "UPGRADE_NEEDED",
+      "Cannot compare ranges: the cluster has not agreed on the required feature level",
+    );
+  const failure = validateTxn(txn, (operation) => validateCommand(operation, limits), limits.txnOperationsMax);
+  if (failure !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return failure;
+  return validateTxn(txn, () => null) === null ? null : upgradeNeeded; // Older builds know only the default limit.
 }
 
 /** Validates the commands of a request with an id. */
-function onceBatchProblem(commands: Uint8Array, limits: CommandLimits): Refused | null {
-  const check = validateWithin({ ...topLevel, hasRequestId: true }, commands, limits);
+function validateOnceBatch(commands: Uint8Array, limits: CommandLimits): ValidationFailure | null {
+  const check = validateNested({ ...topLevel, hasRequestId: true }, commands, limits);
   return check.ok ? null : check;
 }
 
@@ -166,7 +184,7 @@ export function payloadCursor(payload: Uint8Array): CommandCursor {
 /** The highest revision that a valid payload compacts to, or 0 if the payload holds no compaction. */
 export function compactionIn(payload: Uint8Array): number {
   const commands = payload.subarray(payloadHeaderBytes(payloadStamp(payload)));
-  if (areOfSingleKeys(commands)) return 0;
+  if (areSingleKeyCommands(commands)) return 0;
   let revision = 0;
   for (const cursor = new CommandCursor(commands); cursor.next();)
     if (cursor.kind === "compact") revision = Math.max(revision, decodeCompact(cursor.body()));
@@ -174,7 +192,7 @@ export function compactionIn(payload: Uint8Array): number {
 }
 
 /** Why this build cannot apply a payload that a newer build wrote (rule X4); null if it can. */
-export function payloadProblem(payload: Uint8Array): string | null {
+export function unsupportedPayloadReason(payload: Uint8Array): string | null {
   try {
     payloadCursor(payload);
     return null;
@@ -185,12 +203,12 @@ export function payloadProblem(payload: Uint8Array): string | null {
 }
 
 /** The commands that enclose a command. Each kind may occur once, which bounds the depth of every walk over commands. */
-interface Enclosing {
+interface NestingContext {
   readonly hasRequestId: boolean;
   readonly hasUser: boolean;
 }
 
-const topLevel: Enclosing = { hasRequestId: false, hasUser: false };
+const topLevel: NestingContext = { hasRequestId: false, hasUser: false };
 
 /** Throws {@link CorruptError} if the command's body is malformed. */
 function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
@@ -233,7 +251,7 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
     case "as":
     case "within": {
       if (enclosing.hasUser) throw new CorruptError("a user that acts as another");
-      const { command } = cursor.kind === "as" ? decodeAs(cursor.body()) : decodeWithin(cursor.body());
+      const { command } = cursor.kind === "as" ? decodeAsUser(cursor.body()) : decodeWithRights(cursor.body());
       checkBody(command, { ...enclosing, hasUser: true });
       return;
     }

@@ -16,15 +16,15 @@ import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { changesProblem, decodeChangesBody, writeChangesBody } from "./changes_codec.ts";
+import { validateChangesQuery, decodeChangesBody, writeChangesBody } from "./changes_codec.ts";
 import type { ChangesQuery } from "./changes_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
-import { countProblem, decodeCountBody, writeCountBody } from "./count_codec.ts";
+import { validateCountQuery, decodeCountBody, writeCountBody } from "./count_codec.ts";
 import type { CountQuery } from "./count_codec.ts";
 import { decodeLeaseBody, decodeLeasesBody, writeLeaseBody, writeLeasesBody } from "./lease_query_codec.ts";
 import type { LeaseQuery, LeasesQuery } from "./lease_query_codec.ts";
-import type { Refused } from "./limits.ts";
-import { boundProblem, keyProblem, refuse } from "./limits.ts";
+import type { ValidationFailure } from "./limits.ts";
+import { validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
 import { type AliasesQuery, decodeAliasesBody } from "./lease_alias_codec.ts";
 
 export type Query =
@@ -88,7 +88,7 @@ const u32Max = 0xffff_ffff;
 
 /** Throws a {@link ProaError} when the key is empty or too long. */
 export function writeGet(writer: ByteWriter, key: Uint8Array): void {
-  refuse(keyProblem("get", key.length));
+  throwIfInvalid(validateKeyLength("get", key.length));
   writer.u8(kindGet);
   writer.u32(key.length);
   writer.bytes(key);
@@ -98,7 +98,7 @@ export function writeGet(writer: ByteWriter, key: Uint8Array): void {
 export function writeGetAt(writer: ByteWriter, query: Omit<GetQuery, "kind">): void {
   const { key, revision } = query;
   if (revision === null) return writeGet(writer, key);
-  refuse(keyProblem("get", key.length));
+  throwIfInvalid(validateKeyLength("get", key.length));
   writer.u8(kindGetAt);
   writer.u32(8 + key.length);
   writer.u53(revision);
@@ -113,8 +113,8 @@ export function writeRange(writer: ByteWriter, query: RangeRequest): void {
   const { start, end, limit, keysOnly, revision = null } = query;
   assert(limit === null || limit > 0, "the limit of a range is positive or null");
   const endLength = end?.length ?? 0;
-  refuse(boundProblem("list", "start", start.length));
-  refuse(boundProblem("list", "end", endLength));
+  throwIfInvalid(validateBoundLength("list", "start", start.length));
+  throwIfInvalid(validateBoundLength("list", "end", endLength));
   writer.u8(kindRange);
   writer.u32(1 + (revision === null ? 0 : 8) + 4 + 2 + start.length + 2 + endLength);
   writer.u8((keysOnly ? flagKeysOnly : 0) | (revision === null ? 0 : flagRevision));
@@ -130,7 +130,7 @@ export function writeRange(writer: ByteWriter, query: RangeRequest): void {
 export function writeHistory(writer: ByteWriter, query: Omit<HistoryQuery, "kind">): void {
   const { key, below, limit } = query;
   assert(limit === null || limit > 0, "the limit of a history is positive or null");
-  refuse(keyProblem("read the history", key.length));
+  throwIfInvalid(validateKeyLength("read the history", key.length));
   writer.u8(kindHistory);
   writer.u32(8 + 4 + key.length);
   writer.u53(below ?? 0);
@@ -162,7 +162,7 @@ export function isPlainGet(queries: Uint8Array, start: number): boolean {
 }
 
 /** Whether the query at `start` needs the remaining time of leases, which only the leader knows. */
-export function asksForTime(queries: Uint8Array, start: number): boolean {
+export function needsLeaseClock(queries: Uint8Array, start: number): boolean {
   return queries[start] === kindLease || queries[start] === kindLeases;
 }
 
@@ -256,23 +256,26 @@ export function queryEnd(queries: Uint8Array, start: number): number {
 }
 
 /** Validates a query. Returns null if it is valid. */
-export function queryProblem(query: Query): Refused | null {
+export function validateQuery(query: Query): ValidationFailure | null {
   switch (query.kind) {
     case "get":
-      return keyProblem("get", query.key.length);
+      return validateKeyLength("get", query.key.length);
     case "range":
-      return boundProblem("list", "start", query.start.length) ?? boundProblem("list", "end", query.end?.length ?? 0);
+      return (
+        validateBoundLength("list", "start", query.start.length) ??
+        validateBoundLength("list", "end", query.end?.length ?? 0)
+      );
     case "history":
-      return keyProblem("read the history", query.key.length);
+      return validateKeyLength("read the history", query.key.length);
     case "lease":
-      return boundProblem("list the keys of a lease", "start", query.start.length);
+      return validateBoundLength("list the keys of a lease", "start", query.start.length);
     case "settings":
     case "leases":
     case "aliases":
       return null;
     case "changes":
-      return changesProblem(query);
+      return validateChangesQuery(query);
     case "count":
-      return countProblem(query);
+      return validateCountQuery(query);
   }
 }

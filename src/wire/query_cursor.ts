@@ -1,8 +1,8 @@
 /** Iterates over a batch of queries, and validates a batch on receipt. */
 import { CorruptError } from "../lib/errors.ts";
 import type { BatchCheck } from "./limits.ts";
-import { keyProblem, refused } from "./limits.ts";
-import { asksForTime, decodeQuery, isPlainGet, queryEnd, queryHeaderBytes, queryProblem } from "./query_codec.ts";
+import { validateKeyLength, validationFailure } from "./limits.ts";
+import { needsLeaseClock, decodeQuery, isPlainGet, queryEnd, queryHeaderBytes, validateQuery } from "./query_codec.ts";
 import type { Query } from "./query_codec.ts";
 
 /** Iterates over queries. Identifies a get and its key without allocating an object or a view. */
@@ -37,8 +37,8 @@ export class QueryCursor {
   }
 
   /** Whether the query needs the remaining time of leases, which only the leader knows. */
-  get asksForTime(): boolean {
-    return asksForTime(this.queries, this.start);
+  get needsLeaseClock(): boolean {
+    return needsLeaseClock(this.queries, this.start);
   }
 
   /** Decodes the current query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
@@ -52,13 +52,15 @@ export function validateQueries(queries: Uint8Array): BatchCheck {
   let count = 0;
   try {
     for (const cursor = new QueryCursor(queries); cursor.next(); count++) {
-      const problem = cursor.isGet ? keyProblem("get", cursor.keyEnd - cursor.keyStart) : queryProblem(cursor.decode());
-      if (problem !== null) return problem;
+      const failure = cursor.isGet
+        ? validateKeyLength("get", cursor.keyEnd - cursor.keyStart)
+        : validateQuery(cursor.decode());
+      if (failure !== null) return failure;
     }
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
-    return refused("INVALID_REQUEST", `Cannot read query ${count + 1} of the request: ${error.message}`);
+    return validationFailure("INVALID_REQUEST", `Cannot read query ${count + 1} of the request: ${error.message}`);
   }
-  if (count === 0) return refused("INVALID_REQUEST", "Cannot read: the request holds no query");
+  if (count === 0) return validationFailure("INVALID_REQUEST", "Cannot read: the request holds no query");
   return { ok: true, count };
 }

@@ -7,7 +7,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
 import type { RequestOrigin } from "./once_codec.ts";
-import { markIn } from "./payload_mark.ts";
+import { readLegacyFingerprint } from "./legacy_fingerprint.ts";
 import { readResult, resultsEnd, writeResult } from "./result_codec.ts";
 
 export interface StoredResponse {
@@ -35,7 +35,7 @@ export function readStoredResponse(stored: Uint8Array): StoredResponse {
     const reader = new ByteReader(result.body);
     return { results: stored.subarray(0, last), origin: { fingerprint: reader.u53(), owner: reader.u53() } };
   }
-  const fingerprint = markIn(result);
+  const fingerprint = readLegacyFingerprint(result);
   if (fingerprint === null) return { results: stored, origin: null };
   return { results: stored.subarray(0, last), origin: { fingerprint, owner: 0 } };
 }

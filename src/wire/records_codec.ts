@@ -9,7 +9,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, invalidRequest } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
-import { readShort, writeName } from "./rules_codec.ts";
+import { readShortBytes, writeName } from "./rules_codec.ts";
 
 export interface RecordChange {
   /** By convention `<feature>/<item>`. */
@@ -58,7 +58,7 @@ export function decodeRecordChanges(body: Uint8Array): readonly RecordChange[] {
 
 /** Rejects bytes that would change in length when the store encodes the text again for a snapshot. */
 function readText(reader: ByteReader): string {
-  const bytes = readShort(reader);
+  const bytes = readShortBytes(reader);
   const text = new TextDecoder().decode(bytes);
   if (new TextEncoder().encode(text).length !== bytes.length) throw new CorruptError("a record is not valid UTF-8");
   return text;

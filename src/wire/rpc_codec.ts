@@ -69,7 +69,7 @@ export interface RpcResponse extends RpcResponseHeader {
   readonly body: Uint8Array;
 }
 
-const flagProof = 0x80;
+const flagDelegationToken = 0x80;
 const utf8 = new TextEncoder();
 /** The kinds of requests, by their number on the wire. */
 export const requestKinds = ["", "write", "read", "watch", "status"] as const;
@@ -87,7 +87,7 @@ export function writeRequestHeader(
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
   const { proof } = header;
-  writer.u8(requestKinds.indexOf(header.kind) | (proof === undefined ? 0 : flagProof));
+  writer.u8(requestKinds.indexOf(header.kind) | (proof === undefined ? 0 : flagDelegationToken));
   writer.u8(consistencies.indexOf(header.consistency));
   writer.u8(header.hops);
   writer.u32(requestId);
@@ -105,7 +105,7 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const reader = new ByteReader(frame);
   readVersion(reader);
   const first = reader.u8();
-  const kind = requestKinds[first & ~flagProof];
+  const kind = requestKinds[first & ~flagDelegationToken];
   if (kind === undefined || kind === "") throw new CorruptError("a kind of request that is not known");
   const consistency = consistencies[reader.u8()];
   if (consistency === undefined) throw new CorruptError("a consistency that is not known");
@@ -115,7 +115,7 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const group = reader.u32();
   const timeoutMs = reader.u32();
   const count = reader.u32();
-  const proof = (first & flagProof) === 0 ? null : new TextDecoder().decode(reader.bytes(reader.u16()));
+  const proof = (first & flagDelegationToken) === 0 ? null : new TextDecoder().decode(reader.bytes(reader.u16()));
   const body = reader.bytes(reader.remaining);
   const request = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
   return proof === null ? request : { ...request, proof };

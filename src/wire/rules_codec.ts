@@ -64,20 +64,20 @@ const operations: Readonly<Record<RulesChange["kind"], number>> = {
 const accesses: readonly (Access | null)[] = [null, "read", "write", "readwrite"];
 const noBytes = new Uint8Array(0);
 const utf8 = new TextEncoder();
-const text = new TextDecoder();
+const textDecoder = new TextDecoder();
 
 /** Appends one command that applies all of `changes` atomically. */
 export function writeRules(writer: ByteWriter, changes: readonly RulesChange[]): void {
   const body = new ByteWriter();
-  for (const change of changes) writeChangeOfRules(body, change);
+  for (const change of changes) writeRulesChange(body, change);
   writeBodyCommand(writer, "rules", body.peek());
 }
 
-function writeChangeOfRules(writer: ByteWriter, change: RulesChange): void {
+function writeRulesChange(writer: ByteWriter, change: RulesChange): void {
   writer.u8(operations[change.kind]);
   writeName(writer, "name" in change ? change.name : "");
   writeName(writer, "role" in change ? change.role : "");
-  writeShort(writer, "secret" in change ? change.secret : noBytes);
+  writeShortBytes(writer, "secret" in change ? change.secret : noBytes);
   if ("right" in change) writeRight(writer, change.right);
 }
 
@@ -88,7 +88,7 @@ export function decodeRules(body: Uint8Array): readonly RulesChange[] {
 
 /** Like {@link decodeRules}, but decodes each change on demand. */
 export function* rulesChangesIn(body: Uint8Array): Generator<RulesChange, void, undefined> {
-  for (const reader = new ByteReader(body); reader.remaining > 0;) yield readChangeOfRules(reader);
+  for (const reader = new ByteReader(body); reader.remaining > 0;) yield readRulesChange(reader);
 }
 
 /** Throws {@link CorruptError} exactly if {@link decodeRules} does, but allocates nothing. */
@@ -108,11 +108,11 @@ function skipThreeFields(reader: ByteReader): void {
   for (let field = 0; field < 3; field++) reader.skip(reader.u16());
 }
 
-function readChangeOfRules(reader: ByteReader): RulesChange {
+function readRulesChange(reader: ByteReader): RulesChange {
   const operation = reader.u8();
   const name = readName(reader);
   const role = readName(reader);
-  const secret = readShort(reader);
+  const secret = readShortBytes(reader);
   switch (operation) {
     case operations.enable:
       return { kind: "enable", secret };
@@ -141,16 +141,16 @@ function readChangeOfRules(reader: ByteReader): RulesChange {
 export function writeRight(writer: ByteWriter, { access, space, start, end }: Right): void {
   writer.u8(accesses.indexOf(access));
   writeName(writer, space);
-  writeShort(writer, start);
-  writeShort(writer, end ?? noBytes);
+  writeShortBytes(writer, start);
+  writeShortBytes(writer, end ?? noBytes);
 }
 
 /** Throws {@link CorruptError}. */
 export function readRight(reader: ByteReader): Right {
   const access = readAccess(reader);
   const space = readName(reader);
-  const start = readShort(reader);
-  const end = readShort(reader);
+  const start = readShortBytes(reader);
+  const end = readShortBytes(reader);
   return { access, space, start, end: end.length === 0 ? null : end };
 }
 
@@ -161,7 +161,7 @@ function readAccess(reader: ByteReader): Access {
 }
 
 export function writeName(writer: ByteWriter, name: string): void {
-  if (!isAscii(name)) return writeShort(writer, utf8.encode(name));
+  if (!isAscii(name)) return writeShortBytes(writer, utf8.encode(name));
   writer.u16(name.length);
   writer.latin1(name);
 }
@@ -173,7 +173,7 @@ function isAscii(name: string): boolean {
 
 export function readName(reader: ByteReader): string {
   const length = reader.u16();
-  return length === 0 ? "" : text.decode(reader.bytes(length));
+  return length === 0 ? "" : textDecoder.decode(reader.bytes(length));
 }
 
 /** Whether a snapshot can hold the name. Decoding drops a leading byte order mark and expands invalid UTF-8. */
@@ -182,19 +182,19 @@ export function isStorableName(name: string): boolean {
 }
 
 /** Appends at most 65,535 bytes with their length. */
-export function writeShort(writer: ByteWriter, bytes: Uint8Array): void {
+export function writeShortBytes(writer: ByteWriter, bytes: Uint8Array): void {
   writer.u16(bytes.length);
   writer.bytes(bytes);
 }
 
-/** Reads what {@link writeShort} wrote. Returns a copy, which may be retained. */
-export function readShort(reader: ByteReader): Uint8Array {
+/** Reads what {@link writeShortBytes} wrote. Returns a copy, which may be retained. */
+export function readShortBytes(reader: ByteReader): Uint8Array {
   const length = reader.u16();
   return length === 0 ? noBytes : reader.bytes(length).slice();
 }
 
 /** Why an access policy change was rejected, and the name that the reason refers to. */
-export interface RulesProblem {
+export interface RulesRejection {
   readonly reason:
     | "userExists"
     | "noUser"
@@ -214,15 +214,15 @@ export interface RulesProblem {
 }
 
 /** The result body of a rejected change. */
-export function rulesProblemBody({ reason, name }: RulesProblem): Uint8Array {
+export function encodeRulesRejection({ reason, name }: RulesRejection): Uint8Array {
   const writer = new ByteWriter(64);
   writeName(writer, reason);
   writeName(writer, name);
   return writer.take();
 }
 
-/** The inverse of {@link rulesProblemBody}. */
-export function readRulesProblem(body: Uint8Array): RulesProblem {
+/** The inverse of {@link encodeRulesRejection}. */
+export function readRulesRejection(body: Uint8Array): RulesRejection {
   const reader = new ByteReader(body);
-  return { reason: readName(reader) as RulesProblem["reason"], name: readName(reader) };
+  return { reason: readName(reader) as RulesRejection["reason"], name: readName(reader) };
 }

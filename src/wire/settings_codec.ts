@@ -9,7 +9,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
-import { type Refused, refuse, refused } from "./limits.ts";
+import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
 
 /** All settings, under their user-facing names. */
 export interface Settings {
@@ -50,7 +50,7 @@ export const settingBounds: Readonly<Record<SettingName, { readonly min: number;
 
 /** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */
 export function writeSet(writer: ByteWriter, settings: Partial<Settings>): void {
-  refuse(settingsProblem(settings));
+  throwIfInvalid(validateSettings(settings));
   const body = new ByteWriter();
   writeSettings(body, settings);
   writeBodyCommand(writer, "set", body.peek());
@@ -81,14 +81,17 @@ export function decodeSettings(bytes: Uint8Array): Partial<Settings> {
 }
 
 /** Validates `settings`. Returns null if they are valid. */
-export function settingsProblem(settings: Partial<Settings>): Refused | null {
+export function validateSettings(settings: Partial<Settings>): ValidationFailure | null {
   const given = settingNames.filter((name) => settings[name] !== undefined);
-  if (given.length === 0) return refused("INVALID_REQUEST", "Cannot change settings: none is given");
+  if (given.length === 0) return validationFailure("INVALID_REQUEST", "Cannot change settings: none is given");
   for (const name of given) {
     const value = settings[name] ?? 0;
     const { min, max } = settingBounds[name];
     if (value < min || value > max || !Number.isSafeInteger(value))
-      return refused("INVALID_REQUEST", `Cannot set ${name}: ${value} is not an integer from ${min} to ${max}`);
+      return validationFailure(
+        "INVALID_REQUEST",
+        `Cannot set ${name}: ${value} is not an integer from ${min} to ${max}`,
+      );
   }
   return null;
 }

@@ -42,8 +42,8 @@ export type SpaceChange =
   | { readonly kind: "remove"; readonly id: GroupId };
 
 const operations: Readonly<Record<SpaceChange["kind"], number>> = { create: 1, change: 2, remove: 3 };
-const partVoters = 1;
-const partQuota = 2;
+const flagVoters = 1;
+const flagQuota = 2;
 
 /** Appends one command that creates, changes or removes a space. */
 export function writeSpaceChange(writer: ByteWriter, change: SpaceChange): void {
@@ -53,7 +53,7 @@ export function writeSpaceChange(writer: ByteWriter, change: SpaceChange): void 
   else body.u32(change.id);
   if (change.kind === "change") {
     const { voters, quotaBytes } = change;
-    body.u8((voters === undefined ? 0 : partVoters) | (quotaBytes === undefined ? 0 : partQuota));
+    body.u8((voters === undefined ? 0 : flagVoters) | (quotaBytes === undefined ? 0 : flagQuota));
     if (voters !== undefined) writeVoters(body, voters);
     if (quotaBytes !== undefined) body.u53(quotaBytes);
   }
@@ -75,13 +75,13 @@ function readSpaceChange(reader: ByteReader): SpaceChange {
       return { kind: "create", ...readSpace(reader) };
     case operations.change: {
       const id = reader.u32();
-      const parts = reader.u8();
-      if (parts > (partVoters | partQuota)) throw new CorruptError(`unknown space fields ${parts}`);
+      const flags = reader.u8();
+      if (flags > (flagVoters | flagQuota)) throw new CorruptError(`unknown space fields ${flags}`);
       return {
         kind: "change",
         id,
-        ...((parts & partVoters) !== 0 && { voters: readVoters(reader) }),
-        ...((parts & partQuota) !== 0 && { quotaBytes: reader.u53() }),
+        ...((flags & flagVoters) !== 0 && { voters: readVoters(reader) }),
+        ...((flags & flagQuota) !== 0 && { quotaBytes: reader.u53() }),
       };
     }
     case operations.remove:
@@ -137,7 +137,7 @@ function readIds(reader: ByteReader): readonly NodeId[] {
 }
 
 /** Why a change to the directory was rejected, and the name that the reason refers to. */
-export interface SpaceProblem {
+export interface SpaceRejection {
   readonly reason:
     | "exists"
     /** No space with this id exists, or it was removed. */
@@ -159,15 +159,15 @@ export function readSpaceId(body: Uint8Array): GroupId {
 }
 
 /** The result body of a rejected change. */
-export function spaceProblemBody({ reason, name }: SpaceProblem): Uint8Array {
+export function encodeSpaceRejection({ reason, name }: SpaceRejection): Uint8Array {
   const writer = new ByteWriter(64);
   writeName(writer, reason);
   writeName(writer, name);
   return writer.take();
 }
 
-/** The inverse of {@link spaceProblemBody}. */
-export function readSpaceProblem(body: Uint8Array): SpaceProblem {
+/** The inverse of {@link encodeSpaceRejection}. */
+export function readSpaceRejection(body: Uint8Array): SpaceRejection {
   const reader = new ByteReader(body);
-  return { reason: readName(reader) as SpaceProblem["reason"], name: readName(reader) };
+  return { reason: readName(reader) as SpaceRejection["reason"], name: readName(reader) };
 }

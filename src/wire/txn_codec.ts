@@ -4,7 +4,7 @@
  *     body of "txn"    u8 compareCount, comparisons, u32 thenLength, operations, operations to the end: the else branch
  *     comparison       u8 target, u8 relation, u16 keyLength, key, u32 operandLength, operand: a value, else u53
  *                      of a range: the target with flagRange, and after the key u16 endLength, end.
- *                      Requires the feature level `ranges` ({@link levelOf})
+ *                      Requires the feature level `ranges` ({@link featureLevels})
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
  *                      put: u53 modRevision   delete: u32 deleted   query: answer (answer_codec)   omitted: nothing
@@ -15,7 +15,13 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } from "./command_codec.ts";
-import { type Refused, boundProblem, keyProblem, refuse, refused } from "./limits.ts";
+import {
+  type ValidationFailure,
+  validateBoundLength,
+  validateKeyLength,
+  throwIfInvalid,
+  validationFailure,
+} from "./limits.ts";
 import { decodeQuery } from "./query_codec.ts";
 
 /** The field to compare. For a missing key, every value comparison fails and the numbers are 0. */
@@ -79,8 +85,8 @@ export function writeTxn(
   { compare, then, else: otherwise }: Txn,
   countMax = txnOperationsMax,
 ): void {
-  refuse(countProblem("comparisons", compare.length, countMax));
-  for (const comparison of compare) refuse(comparisonProblem(comparison)); // before anything is appended
+  throwIfInvalid(validateCount("comparisons", compare.length, countMax));
+  for (const comparison of compare) throwIfInvalid(validateComparison(comparison)); // before anything is appended
   const start = beginBodyCommand(writer, "txn");
   writeTxnCount(writer, compare.length);
   for (const comparison of compare) writeComparison(writer, comparison);
@@ -155,9 +161,9 @@ function endOf(bytes: Uint8Array): Uint8Array | null {
   return bytes.length === 0 ? null : bytes;
 }
 
-function comparisonProblem({ key, end }: Comparison): Refused | null {
-  if (end === undefined) return keyProblem("compare", key.length);
-  return boundProblem("compare", "start", key.length) ?? boundProblem("compare", "end", end?.length ?? 0);
+function validateComparison({ key, end }: Comparison): ValidationFailure | null {
+  if (end === undefined) return validateKeyLength("compare", key.length);
+  return validateBoundLength("compare", "start", key.length) ?? validateBoundLength("compare", "end", end?.length ?? 0);
 }
 
 function checkOperation(operation: CommandCursor): void {
@@ -173,41 +179,41 @@ function checkOperation(operation: CommandCursor): void {
   if (operation.ttlMs > 0) throw new CorruptError("a lease that is granted inside a transaction");
 }
 
-/** Whether the transaction compares ranges, which all members must support first. See `levelOf` in level.ts. */
+/** Whether the transaction compares ranges, which all members must support first. See `featureLevels` in level.ts. */
 export function comparesRanges({ compare }: Pick<Txn, "compare">): boolean {
   return compare.some(({ end }) => end !== undefined);
 }
 
-/** Validates a whole transaction, with `operationProblem` for each operation. Returns null if it is valid. */
-export function txnProblem(
+/** Validates a whole transaction, with `validateOperation` for each operation. Returns null if it is valid. */
+export function validateTxn(
   txn: Txn,
-  operationProblem: (operation: CommandCursor) => Refused | null,
+  validateOperation: (operation: CommandCursor) => ValidationFailure | null,
   countMax = txnOperationsMax,
-): Refused | null {
+): ValidationFailure | null {
   const { compare } = txn;
-  const problem =
-    countProblem("comparisons", compare.length, countMax) ??
-    compare.map(comparisonProblem).find((found) => found !== null);
+  const failure =
+    validateCount("comparisons", compare.length, countMax) ??
+    compare.map(validateComparison).find((found) => found !== null);
   return (
-    problem ??
-    branchProblem(txn.then, operationProblem, countMax) ??
-    branchProblem(txn.else, operationProblem, countMax)
+    failure ??
+    validateBranch(txn.then, validateOperation, countMax) ??
+    validateBranch(txn.else, validateOperation, countMax)
   );
 }
 
-function branchProblem(
+function validateBranch(
   branch: Uint8Array,
-  operationProblem: (operation: CommandCursor) => Refused | null,
+  validateOperation: (operation: CommandCursor) => ValidationFailure | null,
   countMax: number,
-): Refused | null {
+): ValidationFailure | null {
   let count = 0;
   for (const operation = new CommandCursor(branch); operation.next();) count++;
-  if (count > countMax) return countProblem("operations in a branch", count, countMax);
+  if (count > countMax) return validateCount("operations in a branch", count, countMax);
   for (const operation = new CommandCursor(branch); operation.next();) {
-    const problem = operationProblem(operation);
-    if (problem !== null) return problem;
+    const failure = validateOperation(operation);
+    if (failure !== null) return failure;
   }
-  return count < 2 || putsDistinctKeys(branch, count) ? null : repeatedKeyProblem(branch);
+  return count < 2 || putsDistinctKeys(branch, count) ? null : validateNoDuplicateKeys(branch);
 }
 
 /** The hashes of the keys of one branch. */
@@ -228,21 +234,21 @@ function putsDistinctKeys(branch: Uint8Array, count: number): boolean {
 }
 
 /** A branch must not write a key twice, because it is one revision, which has one version of each key. */
-function repeatedKeyProblem(branch: Uint8Array): Refused | null {
+function validateNoDuplicateKeys(branch: Uint8Array): ValidationFailure | null {
   const puts = new Set<string>();
   const deleted: { readonly start: string; readonly end: string | null }[] = [];
   for (const operation = new CommandCursor(branch); operation.next();) {
     if (operation.kind === "query") continue;
     const key = operation.keyText();
     if (operation.kind === "put") {
-      if (puts.has(key)) return refused("INVALID_REQUEST", "Cannot run the transaction: it puts a key twice");
+      if (puts.has(key)) return validationFailure("INVALID_REQUEST", "Cannot run the transaction: it puts a key twice");
       puts.add(key);
     } else {
       deleted.push({ start: key, end: operation.kind === "delete" ? `${key}\0` : operation.endText() });
     }
   }
   if (!overlaps(puts, deleted)) return null;
-  return refused("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
+  return validationFailure("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
 }
 
 /** Whether a key lies in one of the ranges. Sorts both, because a forwarded transaction may have 65,535 operations. */
@@ -261,9 +267,12 @@ function overlaps(
   });
 }
 
-function countProblem(what: string, count: number, countMax: number): Refused | null {
+function validateCount(what: string, count: number, countMax: number): ValidationFailure | null {
   if (count <= countMax) return null;
-  return refused("TOO_LARGE", `Cannot run the transaction: it has ${count} ${what}, the limit is ${countMax}`);
+  return validationFailure(
+    "TOO_LARGE",
+    `Cannot run the transaction: it has ${count} ${what}, the limit is ${countMax}`,
+  );
 }
 
 /** Appends the result of one operation. If `kind` is "query", the query's response must follow. */
@@ -294,11 +303,11 @@ function readOperationResult(reader: ByteReader): TxnOperationResult {
     case resultKinds.delete:
       return { kind: "delete", deleted: reader.u32() };
     case resultKinds.query: {
-      const answer = new ByteWriter();
+      const response = new ByteWriter();
       const length = reader.u32();
-      answer.u32(length);
-      answer.bytes(reader.bytes(length));
-      return { kind: "query", answer: answer.take() };
+      response.u32(length);
+      response.bytes(reader.bytes(length));
+      return { kind: "query", answer: response.take() };
     }
     case resultKinds.omitted:
       return { kind: "omitted" };

@@ -49,7 +49,8 @@ test("each line records time, node and event, and the file is reopened after rot
 test("requests without valid credentials are aggregated into one line per source", async () => {
   await inDirectory(async (path) => {
     const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
-    for (let i = 0; i < 500; i++) log.countStranger(i % 2 === 0 ? "10.0.0.1" : "10.0.0.2", { request: "GET /v1/kv" });
+    for (let i = 0; i < 500; i++)
+      log.countUnauthenticated(i % 2 === 0 ? "10.0.0.1" : "10.0.0.2", { request: "GET /v1/kv" });
     await log.close();
     expect(linesOf(path)).toMatchObject([
       { event: "refused", from: "10.0.0.1", count: 250, request: "GET /v1/kv" },
@@ -61,7 +62,7 @@ test("requests without valid credentials are aggregated into one line per source
 test("sources beyond the limit are aggregated into a single line", async () => {
   await inDirectory(async (path) => {
     const log = new AuditLog({ path, node: 1, writes: false, logger: silentLogger });
-    for (let i = 0; i < 1500; i++) log.countStranger(`10.0.${i >> 8}.${i & 255}`, {});
+    for (let i = 0; i < 1500; i++) log.countUnauthenticated(`10.0.${i >> 8}.${i & 255}`, {});
     await log.close();
     const lines = linesOf(path);
     expect([lines.length, lines.at(-1)]).toMatchObject([1001, { from: "others", count: 500 }]);

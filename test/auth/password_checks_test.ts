@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { PasswordChecks } from "../../src/auth/password_checks.ts";
 import { digestOf, isPassword } from "../../src/auth/passwords.ts";
-import { barred } from "../../src/service/access/access_errors.ts";
+import { throttledError } from "../../src/service/access/access_errors.ts";
 
 const digest = await digestOf("right", { log2N: 1, r: 8, p: 1 });
 
@@ -85,7 +85,7 @@ test("a retrying client signs in while continuous guesses against its user name 
   });
   expect(login.kind).toBe("right");
   expect(proxy.count("wrong")).toBeLessThanOrEqual(3);
-  expect(barred("proxy").code).toBe("OVERLOADED");
+  expect(throttledError("proxy").code).toBe("OVERLOADED");
 });
 
 test("a cached password sent among many guesses is throttled too, for one or many user names", async () => {

@@ -1,6 +1,6 @@
 /** `proa bench` without a cluster: option combinations, generated requests and the consistency check. */
 import { expect, test } from "bun:test";
-import { FrameMaker } from "../../cli/commands/bench/frames.ts";
+import { FrameBuilder } from "../../cli/commands/bench/frames.ts";
 import { KeyHistory } from "../../cli/commands/bench/history.ts";
 import { type BenchRequest, planOf } from "../../cli/commands/bench/plan.ts";
 import { optionsOf, rowsText } from "../../cli/commands/bench/transports.ts";
@@ -8,7 +8,7 @@ import { benchJson, benchText, progressText } from "../../cli/commands/bench/rep
 import { Tally } from "../../cli/commands/bench/tally.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { defaultCommandLimits, validateCommands, validateQueries, writeGetAnswer } from "../../src/wire/mod.ts";
+import { defaultCommandLimits, validateCommands, validateQueries, writeGetResponse } from "../../src/wire/mod.ts";
 import { stored } from "../store/driver.ts";
 
 const request: BenchRequest = {
@@ -81,7 +81,7 @@ test("builds the child process options and one table row per transport and loss 
 });
 
 test("generated frames are valid and use the requested number of keys", () => {
-  const frames = new FrameMaker({ keyCount: 3, valueBytes: 10 }, null);
+  const frames = new FrameBuilder({ keyCount: 3, valueBytes: 10 }, null);
   const puts = frames.frame("put", 50);
   expect(validateCommands(puts.body, defaultCommandLimits)).toEqual({ ok: true, count: 50 });
   const keys = new Set(new TextDecoder("latin1").decode(puts.body).match(/bench\/\d{10}/g));
@@ -96,18 +96,18 @@ function answerTo(found: number): Uint8Array {
   const value = new Uint8Array(8);
   new DataView(value.buffer).setFloat64(0, found);
   const stamps = { createRevision: 1, modRevision: 1, version: 1, lease: 0 };
-  writeGetAnswer(writer, 1, found === 0 ? null : stored({ ...stamps, value }));
+  writeGetResponse(writer, 1, found === 0 ? null : stored({ ...stamps, value }));
   return writer.take();
 }
 
 /** Puts to one key, then asks for it: the number that is found decides whether that can be. */
 function historyOf(found: (put: number) => number) {
   const history = new KeyHistory({ keyCount: 1, run: "x" });
-  const frames = new FrameMaker({ keyCount: 1, valueBytes: 8 }, history);
+  const frames = new FrameBuilder({ keyCount: 1, valueBytes: 8 }, history);
   const put = frames.frame("put", 1);
-  put.recorded[0]?.answered(null);
+  put.recorded[0]?.succeeded(null);
   const number = put.recorded[0]?.value ?? 0;
-  frames.readAnswers(frames.frame("get", 1), answerTo(found(number)));
+  frames.readResponses(frames.frame("get", 1), answerTo(found(number)));
   return history.finish();
 }
 
@@ -119,19 +119,19 @@ test("the check accepts a written value and detects a lost write", () => {
 
 test("the check does not assume that a rejected or unacknowledged put was applied", () => {
   const history = new KeyHistory({ keyCount: 1, run: "x" });
-  const frames = new FrameMaker({ keyCount: 1, valueBytes: 8 }, history);
-  frames.frame("put", 1).recorded[0]?.refused();
-  frames.readAnswers(frames.frame("get", 1), answerTo(0));
+  const frames = new FrameBuilder({ keyCount: 1, valueBytes: 8 }, history);
+  frames.frame("put", 1).recorded[0]?.rejected();
+  frames.readResponses(frames.frame("get", 1), answerTo(0));
   const lost = frames.frame("put", 1).recorded[0];
   lost?.lost();
-  frames.readAnswers(frames.frame("get", 1), answerTo(0));
-  frames.readAnswers(frames.frame("get", 1), answerTo(lost?.value ?? 0));
+  frames.readResponses(frames.frame("get", 1), answerTo(0));
+  frames.readResponses(frames.frame("get", 1), answerTo(lost?.value ?? 0));
   expect(history.finish()).toEqual({ operations: 4, keys: 1, undecided: 0, violations: [] });
 });
 
 test("keys are rotated, checked and released during the run", () => {
   const history = new KeyHistory({ keyCount: 2, run: "x" });
-  for (let i = 0; i < 1000; i++) history.begin("put").answered(null);
+  for (let i = 0; i < 1000; i++) history.begin("put").succeeded(null);
   const { operations, keys } = history.finish();
   expect(operations).toBe(1000);
   expect(keys).toBeGreaterThanOrEqual(1000 / 64);

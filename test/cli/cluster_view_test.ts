@@ -1,7 +1,7 @@
 /** The cluster view: how the nodes' reports are merged and displayed. */
 import { describe, expect, test } from "bun:test";
 import type { ClusterView, NodeRow } from "../../cli/client/cluster_view.ts";
-import { clusterView, isAgreed, leaderOf } from "../../cli/client/cluster_view.ts";
+import { clusterView, hasQuorumSupport, leaderOf } from "../../cli/client/cluster_view.ts";
 import { statusText } from "../../cli/commands/cluster/status.ts";
 import type { NodeReport } from "../../src/client/node_status.ts";
 import { peer, report } from "./reports.ts";
@@ -148,10 +148,10 @@ describe("the reported leader", () => {
   });
 
   test("is confirmed when a majority, including the leader itself, reports it", () => {
-    expect(isAgreed(leader(), [leader(), follower(2)])).toBe(true);
-    expect(isAgreed(leader(), [leader()])).toBe(false);
-    expect(isAgreed(leader(), [leader(), follower(1, { leader: null })])).toBe(false);
-    expect(isAgreed(leader(), [leader(), follower(1, { term: 7 })])).toBe(false);
+    expect(hasQuorumSupport(leader(), [leader(), follower(2)])).toBe(true);
+    expect(hasQuorumSupport(leader(), [leader()])).toBe(false);
+    expect(hasQuorumSupport(leader(), [leader(), follower(1, { leader: null })])).toBe(false);
+    expect(hasQuorumSupport(leader(), [leader(), follower(1, { term: 7 })])).toBe(false);
   });
 });
 

@@ -2,19 +2,22 @@
 import { expect, test } from "bun:test";
 import { spawnSync } from "node:child_process";
 import { bashCompletions, readBashLine } from "../../cli/commands/completion/bash_line.ts";
-import { suggest, type AskCluster } from "../../cli/commands/completion/suggestions.ts";
+import { suggest, type ClusterLookup } from "../../cli/commands/completion/suggestions.ts";
 import { commands } from "../../cli/commands/index.ts";
 
 /** A cluster with something of each kind. */
-const ask: AskCluster = async (what) => ({
+const ask: ClusterLookup = async (what) => ({
   kind: "words",
-  words: [`a ${what}`, `b ${what}`].map((text) => ({ text, about: "" })),
-  isPart: false,
+  words: [`a ${what}`, `b ${what}`].map((text) => ({ text, description: "" })),
+  isPartial: false,
 });
 
 async function offered(line: string): Promise<string> {
   const words = line.split(" ");
-  const { kind, words: found } = await suggest(words.slice(0, -1), words.at(-1) ?? "", { table: commands, ask });
+  const { kind, words: found } = await suggest(words.slice(0, -1), words.at(-1) ?? "", {
+    table: commands,
+    lookup: ask,
+  });
   return kind === "words" ? found.map(({ text }) => text).join(",") : kind;
 }
 

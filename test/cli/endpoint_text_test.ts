@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { endpointList } from "../../cli/parser/values.ts";
-import { explainedByPorts } from "../../cli/client/replicate_ports.ts";
+import { withPortDiagnosis } from "../../cli/client/replicate_ports.ts";
 import { readEndpoint } from "../../src/client/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ErrorCode } from "../../src/lib/errors.ts";
@@ -69,16 +69,16 @@ test("a replicate port is detected by probing the corresponding service port", a
     new ProaError(code, `Cannot get a: ${reason}`, {
       tried: [`127.0.0.1:${asked}: connection lost`],
     });
-  const explained = await explainedByPorts(failure(port - 1000));
+  const explained = await withPortDiagnosis(failure(port - 1000));
   expect(explained).toMatchObject({
     code: "UNREACHABLE",
     message: `Cannot get a: 127.0.0.1:${port - 1000} is the replicate port of node 2, which is for peer traffic only`,
     hint: `use the service port: --endpoints 127.0.0.1:${port}`,
   });
-  const late = await explainedByPorts(failure(port - 1000, "READ_TIMEOUT", "timed out"));
+  const late = await withPortDiagnosis(failure(port - 1000, "READ_TIMEOUT", "timed out"));
   expect(late).toMatchObject({ message: (explained as ProaError).message });
   server.closeAllConnections();
   await new Promise((resolve) => server.close(resolve));
   const other = failure(port - 1000);
-  expect(await explainedByPorts(other)).toBe(other);
+  expect(await withPortDiagnosis(other)).toBe(other);
 });

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
-import { exportDirectory, exportText, type Exported } from "../../cli/export/formats.ts";
+import { exportDirectory, exportText, type ExportItem } from "../../cli/export/formats.ts";
 import { directorySource } from "../../cli/import/directory.ts";
 import { sourceOf } from "../../cli/import/source.ts";
 import { readTextChunks } from "../../cli/input/text_chunks.ts";
@@ -167,11 +167,11 @@ for (const format of ["json", "yaml", "env", "dir"] as const) {
     }));
 }
 
-function shown(items: readonly Pick<Exported, "key" | "value">[]): readonly string[] {
+function shown(items: readonly Pick<ExportItem, "key" | "value">[]): readonly string[] {
   return items.map(({ key, value }) => `${escapeBytes(key)}\t${escapeBytes(value)}`).sort();
 }
 
-function randomItems(seed: number): readonly Exported[] {
+function randomItems(seed: number): readonly ExportItem[] {
   const random = seededRandom(seed);
   const text = (length: number, oddShare: number): string =>
     Array.from({ length }, () => {

@@ -1,7 +1,7 @@
 /** The keys and values that each import format yields, and the errors for invalid input. */
 import { describe, expect, test } from "bun:test";
 import { sourceOf } from "../../cli/import/source.ts";
-import type { Form } from "../../cli/import/source.ts";
+import type { ImportFormat } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 const utf8 = new TextEncoder();
@@ -16,7 +16,11 @@ async function* pieces(content: string, size: number): AsyncGenerator<Uint8Array
 }
 
 /** The keys and values as text, and the form that was recognised. */
-async function read(content: string, from: Form | null = null, size = content.length + 1): Promise<readonly string[]> {
+async function read(
+  content: string,
+  from: ImportFormat | null = null,
+  size = content.length + 1,
+): Promise<readonly string[]> {
   const source = await sourceOf(pieces(content, size), from);
   const found: string[] = [];
   for await (const pairs of source.pairs()) {
@@ -29,7 +33,7 @@ function textOf(list: string): string {
   return list === "" ? "" : new TextDecoder().decode(Uint8Array.from(list.split(","), Number));
 }
 
-async function refusal(content: string, from: Form | null = null): Promise<string> {
+async function refusal(content: string, from: ImportFormat | null = null): Promise<string> {
   try {
     return (await read(content, from)).join(" ");
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Importing the output of other tools: the resulting keys, or a rejection with a hint. */
 import { describe, expect, test } from "bun:test";
 import { pairOf } from "../../cli/import/pair.ts";
-import { partsWithoutRepeats, RepeatedKeys } from "../../cli/import/repeated_keys.ts";
+import { splitAtDuplicates, RepeatedKeys } from "../../cli/import/repeated_keys.ts";
 import { importedFrom } from "./imported.ts";
 
 const configMap = {
@@ -91,7 +91,7 @@ test("etcdctl output without any values is rejected unless the format is given e
 
 test("a duplicate key starts a new batch and is reported", () => {
   const pairs = ["a", "b", "a", "c", "a"].map((key, at) => pairOf({ key, value: "1" }, at + 1));
-  expect(partsWithoutRepeats(pairs).map((part) => part.map(({ line }) => line))).toEqual([[1, 2], [3, 4], [5]]);
+  expect(splitAtDuplicates(pairs).map((part) => part.map(({ line }) => line))).toEqual([[1, 2], [3, 4], [5]]);
   const repeated = new RepeatedKeys();
   repeated.add(pairs.slice(0, 2));
   expect(repeated.note).toBe(null);

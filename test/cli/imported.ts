@@ -1,12 +1,12 @@
 /** Reads a text as an import does, without a cluster. */
 import { sourceOf } from "../../cli/import/source.ts";
-import type { Form, SourceOptions } from "../../cli/import/source.ts";
+import type { ImportFormat, SourceOptions } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** The form that was recognised and each `key=value`; the message and hint where the text is refused. */
 export async function importedFrom(
   content: string,
-  from: Form | null = null,
+  from: ImportFormat | null = null,
   options: SourceOptions = {},
 ): Promise<readonly string[] | string> {
   const text = new TextDecoder();

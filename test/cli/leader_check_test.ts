@@ -1,6 +1,6 @@
 /** `proa leader show --check`: whether the local or the given node is the leader. */
 import { expect, test } from "bun:test";
-import { endpointsHere } from "../../cli/commands/leader/check.ts";
+import { localEndpoints } from "../../cli/commands/leader/check.ts";
 import { withCluster } from "../service/service_cluster.ts";
 import { enoughTime } from "../helpers/enough_time.ts";
 import { jsonObject, proa } from "./proa.ts";
@@ -30,5 +30,5 @@ test("the exit status reports whether this machine is the leader, as confirmed b
 
 test("an endpoint is local if it resolves to an address of this machine", async () => {
   const endpoints = ["127.0.0.1:5001", "127.8.9.1:5001", "localhost:5002", "192.0.2.7:5001", "[2001:db8::1]:5001"];
-  expect(await endpointsHere(endpoints)).toEqual(endpoints.slice(0, 3));
+  expect(await localEndpoints(endpoints)).toEqual(endpoints.slice(0, 3));
 });

@@ -1,6 +1,6 @@
 /** Parsing of the groups, links, percentages and delays of `proa demo`, and the errors for invalid input. */
 import { expect, test } from "bun:test";
-import { delayText, groupsText, linksText, shareText } from "../../cli/commands/demo/link_text.ts";
+import { parseDelay, parseGroups, parseLinks, parseLossRate } from "../../cli/commands/demo/link_arguments.ts";
 import { InvalidValueError, type Parse } from "../../cli/parser/command.ts";
 
 /** The value of each text, or why it is none. */
@@ -16,7 +16,7 @@ function readings(parse: Parse<unknown>, ...texts: readonly string[]): readonly 
 }
 
 test("parses node groups", () => {
-  expect(readings(groupsText, "1/2,3", "2,3/1", " 1 / 2, 3 ", "1/2/3", "leader", "leader/2")).toEqual([
+  expect(readings(parseGroups, "1/2,3", "2,3/1", " 1 / 2, 3 ", "1/2/3", "leader", "leader/2")).toEqual([
     [[1], [2, 3]],
     [[2, 3], [1]],
     [[1], [2, 3]],
@@ -24,15 +24,15 @@ test("parses node groups", () => {
     [["leader"]],
     [["leader"], [2]],
   ]);
-  for (const wrong of readings(groupsText, "1-2", "1 2,3", "1|2", "1:2", "1;2,3", "1/", "/2", "1,,2/3", ""))
+  for (const wrong of readings(parseGroups, "1-2", "1 2,3", "1|2", "1:2", "1;2,3", "1/", "/2", "1,,2/3", ""))
     expect(wrong).toContain("1/2,3");
-  expect(readings(groupsText, "1/x", "0/1", "1/10")).toEqual(
+  expect(readings(parseGroups, "1/x", "0/1", "1/10")).toEqual(
     Array(3).fill("expected a node id from 1 to 9, or leader"),
   );
 });
 
 test("parses links", () => {
-  expect(readings(linksText, "1-2", "2 - 1", "1–2", "1-2,1-3", "1-2,3", "leader-2", "all")).toEqual([
+  expect(readings(parseLinks, "1-2", "2 - 1", "1–2", "1-2,1-3", "1-2,3", "leader-2", "all")).toEqual([
     [[[1], [2]]],
     [[[2], [1]]],
     [[[1], [2]]],
@@ -44,23 +44,23 @@ test("parses links", () => {
     [[["leader"], [2]]],
     "all",
   ]);
-  for (const wrong of readings(linksText, "1", "1,2", "1/2", "1-2-3", "1-", "-2", "", "1-2,3-1,2"))
+  for (const wrong of readings(parseLinks, "1", "1,2", "1/2", "1-2-3", "1-", "-2", "", "1-2,3-1,2"))
     expect(wrong).toMatch(/1-2|node id/);
 });
 
 test("parses percentages and fractions", () => {
-  expect(readings(shareText, "20%", "0.2", "50", "100%", "0", "0%", "1%", "0.5%", "12.5", ".2", "20 %")).toEqual([
+  expect(readings(parseLossRate, "20%", "0.2", "50", "100%", "0", "0%", "1%", "0.5%", "12.5", ".2", "20 %")).toEqual([
     0.2, 0.2, 0.5, 1, 0, 0, 0.01, 0.005, 0.125, 0.2, 0.2,
   ]);
-  expect(readings(shareText, "1")).toEqual(["it may mean 1% or 100%: add the sign"]);
-  for (const wrong of readings(shareText, "101%", "-5%", "half", "", "20%%", "0,2")) expect(wrong).toContain("20%");
+  expect(readings(parseLossRate, "1")).toEqual(["it may mean 1% or 100%: add the sign"]);
+  for (const wrong of readings(parseLossRate, "101%", "-5%", "half", "", "20%%", "0,2")) expect(wrong).toContain("20%");
 });
 
 test("parses delays", () => {
-  expect(readings(delayText, "50ms", "0.5s", "0", "0ms")).toEqual([50, 500, 0, 0]);
-  expect(readings(delayText, "50", "1.5")).toEqual([
+  expect(readings(parseDelay, "50ms", "0.5s", "0", "0ms")).toEqual([50, 500, 0, 0]);
+  expect(readings(parseDelay, "50", "1.5")).toEqual([
     "it has no unit: type 50ms or 50s",
     "it has no unit: type 1.5ms or 1.5s",
   ]);
-  for (const wrong of readings(delayText, "-5ms", "5 min", "2m", "")) expect(wrong).toContain("50ms");
+  for (const wrong of readings(parseDelay, "-5ms", "5 min", "2m", "")) expect(wrong).toContain("50ms");
 });

@@ -28,7 +28,7 @@ test("each command has a text description and JSON fields", () => {
     "once put c (1 B), lease revoke 7",
     "compact (8 B)",
   ]);
-  expect(shown.map(({ facts }) => facts)).toEqual([
+  expect(shown.map(({ fields }) => fields)).toEqual([
     { command: "put", key: "a", value_bytes: 5, if_rev: 3, lease: 7 },
     { command: "put", key: "b", value_bytes: 6, ttl_ms: 30_000 },
     { command: "lease grant", ttl_ms: 60_000 },

@@ -1,9 +1,9 @@
 /** The small files in a data directory, as version 0.2.0 writes them, and the addresses that `node start` accepts. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { rememberedJoin } from "../../cli/commands/node/join.ts";
+import { storedJoin } from "../../cli/commands/node/join.ts";
 import { type NodeSettingValues, nodeSettings, type NodeValues } from "../../cli/config/node_settings.ts";
-import { inheritSettings } from "../../cli/config/remembered.ts";
+import { inheritSettings } from "../../cli/config/saved_settings.ts";
 import { resolveNode } from "../../cli/config/resolve.ts";
 import { managedMember } from "../../src/server/managed/start.ts";
 import { writeStateFile } from "../../src/server/state_files.ts";
@@ -23,7 +23,7 @@ const samples = {
 test("a restart reads the stored membership and inherits security settings", () =>
   inTempDirectory((data) => {
     for (const [name, text] of Object.entries(samples)) writeStateFile(join(data, name), text);
-    expect([managedMember(data)?.self.service, rememberedJoin(data)?.servers[0]?.id]).toEqual(["b:5001", 2]);
+    expect([managedMember(data)?.self.service, storedJoin(data)?.servers[0]?.id]).toEqual(["b:5001", 2]);
     const restart = (typed: Partial<NodeSettingValues>): NodeValues =>
       resolveNode({ typed: { data, ...typed }, env: {}, file: null, ownerOf: readIdentity, inherit: inheritSettings });
     const { cert, tls, listenService } = restart({});

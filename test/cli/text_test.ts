@@ -5,9 +5,9 @@ import { promptHelp } from "../../cli/commands/demo/prompt_help.ts";
 import { errorReport } from "../../cli/output/error_report.ts";
 import { escapeBytes, unescapeText } from "../../cli/output/escape.ts";
 import { helpPage } from "../../cli/parser/help.ts";
-import { typedBound, typedKey } from "../../cli/input/key_encoding.ts";
+import { parseBound, parseKey } from "../../cli/input/key_encoding.ts";
 import { displayWidth, table } from "../../cli/output/table.ts";
-import { typedValue } from "../../cli/commands/kv/put.ts";
+import { readValueArgument } from "../../cli/commands/kv/put.ts";
 import { splitWords } from "../../cli/commands/shell/prompt.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { jsonError } from "./proa.ts";
@@ -165,11 +165,11 @@ describe("an error", () => {
 
 test("a non-UTF-8 argument is rejected, because the runtime has already lost its bytes", () => {
   for (const typed of [
-    () => typedValue("\uFFFD"),
-    () => typedKey({ text: "a\uFFFD", encoding: "text", verb: "put" }),
-    () => typedBound({ text: "\uFFFD", encoding: "text", verb: "list" }),
+    () => readValueArgument("\uFFFD"),
+    () => parseKey({ text: "a\uFFFD", encoding: "text", verb: "put" }),
+    () => parseBound({ text: "\uFFFD", encoding: "text", verb: "list" }),
   ])
     expect(typed).toThrow("not valid UTF-8");
-  expect(typedKey({ text: "%FF", encoding: "percent", verb: "put" })).toEqual(Uint8Array.of(0xff));
-  expect(typedValue("é")).toEqual(Uint8Array.of(0xc3, 0xa9));
+  expect(parseKey({ text: "%FF", encoding: "percent", verb: "put" })).toEqual(Uint8Array.of(0xff));
+  expect(readValueArgument("é")).toEqual(Uint8Array.of(0xc3, 0xa9));
 });

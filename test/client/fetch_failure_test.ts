@@ -51,9 +51,9 @@ for (const [name, error, sent, reason] of cases) {
 
 const request = { method: "PUT", path: "/", body: "x" } as const;
 /** For what does not depend on time. */
-const limits = { beginWithinMs: 30_000, endWithinMs: 30_000 };
+const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
 /** For what waits until they are over. */
-const shortLimits = { beginWithinMs: 300, endWithinMs: 600 };
+const shortLimits = { headersTimeoutMs: 300, totalTimeoutMs: 600 };
 
 test("the current runtime reports a refused connection", async () => {
   const result = await exchange(await desertedEndpoint(), request, limits);
@@ -114,6 +114,6 @@ test("the current runtime streams a large response and handles a response withou
     expect(whole.kind).toBe("answered");
     expect(taken).toBe(JSON.stringify(large).length);
     const none = await exchange(server.endpoint, { method: "DELETE", path: "/" }, limits);
-    expect(none.kind === "answered" && [none.answer.status, none.answer.body.length]).toEqual([204, 0]);
+    expect(none.kind === "answered" && [none.response.status, none.response.body.length]).toEqual([204, 0]);
   });
 });

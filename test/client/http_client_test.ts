@@ -11,8 +11,8 @@ function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
   return new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
 }
 
-const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", doing: "get a" };
-const put: ClientRequest = { method: "PUT", path: "/v1/kv?key=a", body: "v", doing: "put a" };
+const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", operationName: "get a" };
+const put: ClientRequest = { method: "PUT", path: "/v1/kv?key=a", body: "v", operationName: "put a" };
 
 async function failure(promise: Promise<unknown>): Promise<ProaError> {
   try {

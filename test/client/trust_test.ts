@@ -55,9 +55,9 @@ async function withNode(
 /** The outcome of one HTTP request: its status, or the reason for which the client rejected the server. */
 async function statusAt(endpoint: string, { ca, cert, key }: TlsFiles = {}): Promise<number | string> {
   const security = new ClientFiles({ ca: ca ?? null, cert: cert ?? null, key: key ?? null });
-  const limits = { beginWithinMs: 20_000, endWithinMs: 20_000 };
+  const limits = { headersTimeoutMs: 20_000, totalTimeoutMs: 20_000 };
   const result = await exchange(endpoint, { method: "GET", path: "/api/status" }, limits, security);
-  return result.kind === "answered" ? result.answer.status : (result.refusal?.message ?? result.reason);
+  return result.kind === "answered" ? result.response.status : (result.rejection?.message ?? result.reason);
 }
 
 /** The outcome of a put over `/rpc`. */

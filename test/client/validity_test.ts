@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { LeaseValidity } from "../../src/client/leases/validity.ts";
 
-function timesOf({ renewAt, lostAt, goneAt }: LeaseValidity): readonly number[] {
-  return [renewAt, lostAt, goneAt];
+function timesOf({ renewAt, lostAt, expiresAt }: LeaseValidity): readonly number[] {
+  return [renewAt, lostAt, expiresAt];
 }
 
 test("a lease is renewed at a third of its TTL, lost at 70% and no longer used at 90%", () => {

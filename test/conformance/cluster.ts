@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { Disposals } from "../../src/lib/disposals.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
-import { secretIn, writeFaults } from "../../src/demo/fault_files.ts";
+import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { parseServers } from "../../src/api/server_list.ts";
 import type { Node } from "../../src/store/groups/mod.ts";
 import { defaultLimits } from "../../src/store/groups/mod.ts";
@@ -92,7 +92,7 @@ export class ConformanceCluster {
         { from: id, to: 3, ...trouble },
       ]),
     );
-    const headers = { "x-proa-secret": secretIn(faults), authorization: `Basic ${btoa("root:root")}` };
+    const headers = { "x-proa-secret": ensureSecret(faults), authorization: `Basic ${btoa("root:root")}` };
     for (const id of nodeIds) {
       const target = await this.target(id, "default", "no users", "");
       const response = await request(target, target.port, "/v1/faults", { method: "POST", headers });

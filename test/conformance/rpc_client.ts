@@ -35,7 +35,7 @@ export function rpcClient(target: Target): Client {
   return {
     put: (key, value, lease) => write(put(key, value, lease)),
     async get(key, consistency) {
-      const { state } = wire.readGetAnswer(
+      const { state } = wire.readGetResponse(
         await send(inSpace, "read", (writer) => wire.writeGet(writer, bytes(key)), consistency),
       );
       return state === null ? null : text(state.value);
@@ -43,7 +43,7 @@ export function rpcClient(target: Target): Client {
     async list(start, end) {
       const range = { start: bytes(start), end: bytes(end), limit: null, keysOnly: true };
       return wire
-        .readRangeAnswer(await send(inSpace, "read", (writer) => wire.writeRange(writer, range)))
+        .readRangeResponse(await send(inSpace, "read", (writer) => wire.writeRange(writer, range)))
         .items.map(({ key }) => text(key));
     },
     delete: async (key) =>
@@ -57,8 +57,9 @@ export function rpcClient(target: Target): Client {
     },
     grant: async () =>
       String(
-        wire.readGranted(await write((writer) => wire.writeLease(writer, { kind: "grant", id: 0, ttlMs: 3600_000 })))
-          .id,
+        wire.readGrantedLease(
+          await write((writer) => wire.writeLease(writer, { kind: "grant", id: 0, ttlMs: 3600_000 })),
+        ).id,
       ),
     revoke: (lease) => write((writer) => wire.writeLease(writer, { kind: "revoke", id: Number(lease) })),
     async watch(key, revision) {
@@ -70,7 +71,7 @@ export function rpcClient(target: Target): Client {
         only: null,
       };
       const response = await send(inSpace, "watch", (writer) => wire.writeChanges(writer, query), "stale");
-      return text(wire.readChangesAnswer(response.bytes(response.remaining)).changes[0]?.state.value);
+      return text(wire.readChangesResponse(response.bytes(response.remaining)).changes[0]?.state.value);
     },
     addRole: (name) => write((writer) => wire.writeRules(writer, [{ kind: "addRole", name }]), inCluster),
     close() {

@@ -3,8 +3,8 @@ import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { randomUUID } from "node:crypto";
-import { type Direction, type Trouble, withTrouble } from "../../src/faults/link_faults.ts";
-import { readFaults, secretIn, writeFaults } from "../../src/demo/fault_files.ts";
+import { type Direction, type Impairment, withImpairment } from "../../src/faults/link_faults.ts";
+import { readFaults, ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { type RealCluster, withCluster } from "./cluster.ts";
 
 export class Links {
@@ -18,8 +18,8 @@ export class Links {
     return this.trouble(directions, { cut: true });
   }
 
-  async trouble(directions: readonly Direction[], change: Partial<Trouble>): Promise<void> {
-    writeFaults(this.directory, withTrouble(readFaults(this.directory), directions, change));
+  async trouble(directions: readonly Direction[], change: Partial<Impairment>): Promise<void> {
+    writeFaults(this.directory, withImpairment(readFaults(this.directory), directions, change));
     await this.tell();
   }
 
@@ -29,7 +29,7 @@ export class Links {
   }
 
   private async tell(): Promise<void> {
-    const headers = { "x-proa-secret": secretIn(this.directory) };
+    const headers = { "x-proa-secret": ensureSecret(this.directory) };
     const running = this.cluster.ids.filter((id) => this.cluster.isRunning(id));
     const orders = running.map((id) =>
       fetch(`http://${this.cluster.endpoint(id)}/v1/faults`, { method: "POST", headers }),

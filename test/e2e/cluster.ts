@@ -5,7 +5,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } fr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert } from "../../src/lib/assert.ts";
-import { settingsOfNodes } from "../../src/runtime/bun_settings.ts";
+import { nodeEngineSettings } from "../../src/runtime/bun_settings.ts";
 import { proaBinary, programOfNode } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
@@ -176,7 +176,7 @@ export class RealCluster {
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
     this.children.set(
       id,
-      spawn(program, args, { stdio: ["ignore", "ignore", log], env: { ...settingsOfNodes, ...environment() } }),
+      spawn(program, args, { stdio: ["ignore", "ignore", log], env: { ...nodeEngineSettings, ...environment() } }),
     );
     closeSync(log);
   }

@@ -4,11 +4,11 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { fileOfRunning } from "../../cli/commands/demo/start.ts";
+import { fileOfRunningCluster } from "../../cli/commands/demo/start.ts";
 import { LocalCluster } from "../../src/demo/cluster.ts";
 import { writeClusterFile } from "../../src/demo/cluster_file.ts";
 import { portIsFree, reserveBlock } from "../../src/demo/ports.ts";
-import { processRuns } from "../../src/host/processes.ts";
+import { processIsRunning } from "../../src/host/processes.ts";
 import { parseServers } from "../../src/api/server_list.ts";
 import { lockDirectory } from "../../src/storage/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
@@ -56,7 +56,7 @@ test("data survives concurrent demo up commands, node failures and demo down", a
 
     const pids = await demo.pids();
     expect((await demo.proa("demo down")).stdout).toMatch(/^stopped nodes 1, 2, 3; kept the data/);
-    expect(pids.filter(processRuns)).toEqual([]);
+    expect(pids.filter(processIsRunning)).toEqual([]);
     expect((await demo.proa("demo down")).status).toBe(0);
     for (const line of ["demo status", "demo env", "demo kill 1", "demo restart 1"]) {
       expect([line, (await demo.proa(line)).status]).toEqual([line, 3]);
@@ -103,7 +103,7 @@ test("other terminals can use a foreground demo, kill and restart its nodes, and
     expect(status).toBe(0);
     expect(stdout.split("\n").length - 1).toBeLessThanOrEqual(8);
     expect(stderr).toBe("node 2 has exited\nnode 2 has restarted\n");
-    expect(pids.filter(processRuns)).toEqual([]);
+    expect(pids.filter(processIsRunning)).toEqual([]);
   });
 }, 60_000);
 
@@ -122,7 +122,9 @@ for (const [signal, status] of [
       process.kill(foreground.pid, signal);
       expect((await foreground.ended).status).toBe(status);
       expect(existsSync(join(demo.directory, "endpoints"))).toBe(signal === "SIGKILL"); // others were told, if there was time
-      await until("no node runs", () => Promise.resolve([...pids, ...restarted].every((pid) => !processRuns(pid))));
+      await until("no node runs", () =>
+        Promise.resolve([...pids, ...restarted].every((pid) => !processIsRunning(pid))),
+      );
       expect((await demo.proa("demo status")).status).toBe(3);
       expect((await demo.proa("demo up")).status).toBe(0); // what was left behind is no obstacle
     });
@@ -138,7 +140,7 @@ test("a start waits for a node of a killed demo that has removed node.json but s
     const servers = parseServers("1,127.0.0.1:4001");
     writeClusterFile(cluster.layout, { mode: "foreground", servers, transport: "tcp", startedAt: "" });
     const lock = lockDirectory({ runtime, directory });
-    const running = fileOfRunning(cluster, performance.now() + 30_000);
+    const running = fileOfRunningCluster(cluster, performance.now() + 30_000);
     const first = await Promise.race([running, setImmediate("waiting")]);
     lock.release();
     expect([first, await running]).toEqual(["waiting", null]);
@@ -274,7 +276,7 @@ test.skipIf(missing(["script"]) !== null)(
       const pids = await demo.pids();
       await terminal.type("\u0003");
       expect(await terminal.ended).toBe(130);
-      expect(pids.filter(processRuns)).toEqual([]);
+      expect(pids.filter(processIsRunning)).toEqual([]);
     });
   },
   60_000,

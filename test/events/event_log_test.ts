@@ -26,8 +26,8 @@ test("events can be read in order, filtered by kind and paginated", () => {
   expect(read(0, 3)).toEqual(["1 elected", "2 entries-stored", "3 noop-appended", 3]);
   expect(read(3, 3)).toEqual(["4 entries-stored", 4]);
   expect(read(0, 9, new Set(["entries-stored"]))).toEqual(["2 entries-stored", "4 entries-stored", 4]);
-  expect(log.placeBefore(1, new Set(kindsNamed("Election")))).toBe(0);
-  expect(log.placeBefore(2, everything)).toBe(2);
+  expect(log.numberBeforeLast(1, new Set(kindsNamed("Election")))).toBe(0);
+  expect(log.numberBeforeLast(2, everything)).toBe(2);
 });
 
 test("load does not evict election events, and is summarized as one event per second", () => {
@@ -39,7 +39,7 @@ test("load does not evict election events, and is summarized as one event per se
   log.add(sampleOf("elected"));
   const seconds = 300;
   for (let second = 0; second < seconds; second++) store(1000, 1000 * second + 1);
-  log.settle(5);
+  log.flushSkipped(5);
   const { events, hasGap } = log.read({ after: 0, wanted: everything, max: Infinity });
   expect(events[0]?.kind).toBe("elected");
   expect(events.length).toBeLessThan(5000);

@@ -11,12 +11,14 @@ const rows = new Set(manual.split("\n").map((line) => line.replace(/ +/g, " ")))
 test("docs/operating/events.md has a row for each kind", () => {
   const missing = Object.entries(topics).flatMap(([topic, kinds]) => [
     ...(rows.has(`### ${topic}`) ? [] : [`### ${topic}`]),
-    ...Object.entries(kinds).flatMap(([kind, { about, facts }]: [string, { about: string; facts: Facts }]) => {
-      const sample = samples.find((event) => event.kind === kind);
-      const names = Object.keys(facts).map((name) => `\`${snakeCase(name)}\``);
-      const row = `| \`${kind}\` | ${about} | ${names.join(", ")} | ${sample === undefined ? "" : textOf(sample)} |`;
-      return rows.has(row.replace(/ +/g, " ")) ? [] : [row];
-    }),
+    ...Object.entries(kinds).flatMap(
+      ([kind, { description, facts }]: [string, { description: string; facts: Facts }]) => {
+        const sample = samples.find((event) => event.kind === kind);
+        const names = Object.keys(facts).map((name) => `\`${snakeCase(name)}\``);
+        const row = `| \`${kind}\` | ${description} | ${names.join(", ")} | ${sample === undefined ? "" : textOf(sample)} |`;
+        return rows.has(row.replace(/ +/g, " ")) ? [] : [row];
+      },
+    ),
   ]);
   expect(missing).toEqual([]);
 });

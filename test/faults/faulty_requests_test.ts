@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { FaultyRequests } from "../../src/faults/faulty_requests.ts";
-import { LinkFaults, type Direction, type Trouble, withTrouble } from "../../src/faults/link_faults.ts";
+import { LinkFaults, type Direction, type Impairment, withImpairment } from "../../src/faults/link_faults.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
 
@@ -33,8 +33,8 @@ class Asking {
   readonly sent: number[] = [];
   private answer: () => void = () => undefined;
 
-  trouble(directions: readonly Direction[], change: Partial<Trouble>): void {
-    this.faults.replace(withTrouble(this.faults.list, directions, change));
+  trouble(directions: readonly Direction[], change: Partial<Impairment>): void {
+    this.faults.replace(withImpairment(this.faults.list, directions, change));
   }
 
   ask(timeoutMs: number, { answersAtOnce = true } = {}): void {

@@ -1,7 +1,7 @@
 /** The fault-injecting transport: delivery, timing, ordering, and the isolation of faults between links. */
 import { expect, test } from "bun:test";
 import { FaultyTransport } from "../../src/faults/faulty_transport.ts";
-import { LinkFaults, type Direction, type Trouble, withTrouble } from "../../src/faults/link_faults.ts";
+import { LinkFaults, type Direction, type Impairment, withImpairment } from "../../src/faults/link_faults.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message } from "../../src/raft/mod.ts";
 import { MemoryNetwork } from "../../src/transport/mod.ts";
@@ -18,7 +18,7 @@ interface World {
   /** Sends a heartbeat of each round from node 1, all in one call. */
   readonly send: (to: number, ...rounds: readonly number[]) => void;
   readonly pass: (milliseconds: number) => void;
-  readonly trouble: (directions: readonly Direction[], change: Partial<Trouble>) => void;
+  readonly trouble: (directions: readonly Direction[], change: Partial<Impairment>) => void;
   readonly heal: () => void;
   readonly sender: FaultyTransport;
 }
@@ -49,7 +49,7 @@ function open({ isOrdered = true, seed = 1 } = {}): World {
     },
     pass: (milliseconds) => clock.advance(milliseconds, deliver),
     trouble: (directions, change) => {
-      faults.replace(withTrouble(faults.list, directions, change));
+      faults.replace(withImpairment(faults.list, directions, change));
       deliver();
     },
     heal: () => {
@@ -88,7 +88,7 @@ test("the receiver also enforces a cut, since the sender may not know of it yet"
     [1, true],
     [2, false],
   ] as const) {
-    faults.replace(withTrouble([], [there], { cut }));
+    faults.replace(withImpairment([], [there], { cut }));
     sender.send([heartbeat({ to: 2, round })]);
     network.deliverAll();
   }

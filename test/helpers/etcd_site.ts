@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { closeSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildBinary } from "../../scripts/build.ts";
-import { issueCertificate, type KeyPair, makeAuthority } from "../../src/net/tls/issue.ts";
+import { issueCertificate, type KeyPair, createCa } from "../../src/net/tls/issue.ts";
 import { validFor } from "../../src/net/tls/member_certificate.ts";
 import { type Finished, run } from "./run.ts";
 import { inTempDirectory } from "./temp_directory.ts";
@@ -64,7 +64,7 @@ export class Site {
     };
     const issued = { server: ["server"], client: ["client", "root"], peer: ["peer", "other-peer"] };
     for (const [side, names] of Object.entries(issued)) {
-      const authority = await makeAuthority(`${side}-ca`, validity);
+      const authority = await createCa(`${side}-ca`, validity);
       write(`${side}-ca`, authority);
       const subject = { commonName: side };
       write(`${side}-client-only`, await issueCertificate(authority, { kind: "client", subject, validity }));

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { writeNodeFile } from "../../src/host/node_file.ts";
 import { findNode, stopNode } from "../../src/host/node_process.ts";
-import { processEnds, processRuns, signalProcess } from "../../src/host/processes.ts";
+import { waitForExit, processIsRunning, signalProcess } from "../../src/host/processes.ts";
 import { spawnNode } from "../../src/demo/spawn.ts";
 import { waitUntil } from "../../src/host/wait.ts";
 import { lockDirectory } from "../../src/storage/mod.ts";
@@ -18,12 +18,12 @@ test("a process counts as running until it exits", async () => {
   const child = spawn("sleep", ["60"], { stdio: "ignore" });
   await once(child, "spawn");
   const pid = child.pid ?? 0;
-  expect(processRuns(pid)).toBe(true);
-  expect(await processEnds(pid, performance.now() + 30)).toBe(false);
+  expect(processIsRunning(pid)).toBe(true);
+  expect(await waitForExit(pid, performance.now() + 30)).toBe(false);
   expect(await stopNode({ pid }, soon())).toBe(true);
-  expect(processRuns(pid)).toBe(false);
+  expect(processIsRunning(pid)).toBe(false);
   expect(signalProcess(0x3fff_ffff, "SIGTERM")).toBe(false); // larger than any id
-  expect(processRuns(process.pid)).toBe(true);
+  expect(processIsRunning(process.pid)).toBe(true);
 });
 
 test.skipIf(process.platform !== "linux")("a zombie process does not count as running", async () => {
@@ -31,7 +31,7 @@ test.skipIf(process.platform !== "linux")("a zombie process does not count as ru
   const pid = await new Promise<number>((resolve) =>
     parent.stdout.once("data", (text) => resolve(Number(String(text)))),
   );
-  expect(await processEnds(pid, soon())).toBe(true);
+  expect(await waitForExit(pid, soon())).toBe(true);
   expect(existsSync(`/proc/${pid}`)).toBe(true);
   parent.kill("SIGKILL");
   await once(parent, "exit");

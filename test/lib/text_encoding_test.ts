@@ -1,6 +1,6 @@
 /** Detection, decoding and rejection of text encodings. */
 import { describe, expect, test } from "bun:test";
-import { decodeText, linesOf, otherFormOf, textFormOf } from "../../src/lib/text_encoding.ts";
+import { decodeText, linesOf, unsupportedFormatReason, detectEncoding } from "../../src/lib/text_encoding.ts";
 
 const utf8 = new TextEncoder();
 
@@ -26,7 +26,7 @@ describe("text decoding", () => {
 test("UTF-16 without a BOM is detected by its zero bytes", () => {
   for (const text of ['{"key":"Köln"}', "if missing lock\n", "ключ;значение\nимя;Анна\n", "ab"]) {
     for (const order of ["le", "be"] as const) {
-      expect([text, order, textFormOf(utf16(text, order)).encoding]).toEqual([text, order, `utf-16${order}`]);
+      expect([text, order, detectEncoding(utf16(text, order)).encoding]).toEqual([text, order, `utf-16${order}`]);
       expect(decodeText(utf16(text, order))).toEqual({ ok: true, text });
     }
   }
@@ -43,15 +43,15 @@ test("invalid UTF-8 is rejected with its line number", () => {
 });
 
 test("archives and other binary formats are identified by name", () => {
-  expect(otherFormOf(Uint8Array.of(0x1f, 0x8b, 8))).toContain("gzip");
-  expect(otherFormOf(Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd))).toContain("zstd");
-  expect(otherFormOf(Uint8Array.of(0x50, 0x4b, 3, 4))).toContain("workbook");
-  expect(otherFormOf(utf8.encode("REDIS0011\xfa"))).toContain("a Redis dump");
-  expect(otherFormOf(utf8.encode("SQLite format 3\0"))).toContain("an SQLite database");
-  expect(otherFormOf(Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0, 0xa1))).toContain("an old Excel workbook");
+  expect(unsupportedFormatReason(Uint8Array.of(0x1f, 0x8b, 8))).toContain("gzip");
+  expect(unsupportedFormatReason(Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd))).toContain("zstd");
+  expect(unsupportedFormatReason(Uint8Array.of(0x50, 0x4b, 3, 4))).toContain("workbook");
+  expect(unsupportedFormatReason(utf8.encode("REDIS0011\xfa"))).toContain("a Redis dump");
+  expect(unsupportedFormatReason(utf8.encode("SQLite format 3\0"))).toContain("an SQLite database");
+  expect(unsupportedFormatReason(Uint8Array.of(0xd0, 0xcf, 0x11, 0xe0, 0xa1))).toContain("an old Excel workbook");
   const page = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0];
-  expect(otherFormOf(Uint8Array.of(...page, 0xed, 0xda, 0x0c, 0xed, 2))).toContain("a snapshot of etcd");
-  expect(otherFormOf(utf8.encode("PKI"))).toBe(null);
+  expect(unsupportedFormatReason(Uint8Array.of(...page, 0xed, 0xda, 0x0c, 0xed, 2))).toContain("a snapshot of etcd");
+  expect(unsupportedFormatReason(utf8.encode("PKI"))).toBe(null);
 });
 
 test("the line endings of all platforms are recognized", () => {

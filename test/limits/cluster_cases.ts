@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { plainPathNames } from "../../src/protocols/etcd/plain_paths.ts";
-import { levelKnown } from "../../src/wire/mod.ts";
+import { supportedLevel } from "../../src/wire/mod.ts";
 import type { Case, HttpRequest, Table } from "./cases.ts";
 import { one } from "./etcd_cases.ts";
 import type { MeteredNode } from "./metered_node.ts";
@@ -57,7 +57,7 @@ export const clusterCases: Table = {
   "GET /v1/backup": asRoot(),
   "GET /v1/machine": asRoot(),
   "GET /v1/openapi.json": asUser,
-  "POST /v1/level": asRoot(() => padded({ level: levelKnown })),
+  "POST /v1/level": asRoot(() => padded({ level: supportedLevel })),
   "POST /v1/leader/transfer": asRoot(() => padded({ to: 1 }), { fails: "already leads" }),
   // This cluster has no CA, so it rejects joins after it has read the request.
   "GET /v1/join": [{ fails: "not created with" }],

@@ -9,7 +9,7 @@ import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { freeServiceAddress } from "../../src/lib/member_url.ts";
-import { settingsOfNodes } from "../../src/runtime/bun_settings.ts";
+import { nodeEngineSettings } from "../../src/runtime/bun_settings.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { readResult, type RpcRequest } from "../../src/wire/mod.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -48,7 +48,7 @@ export async function withMeteredNode(use: (node: MeteredNode) => Promise<void>)
       ...["--data", join(directory, "data"), "--allow-faults", directory, "--audit-log", join(directory, "audit")],
       ...["--no-auto-compaction", "--exit-with-parent", "--log-level", "error"],
     ];
-    const env = { ...process.env, ...settingsOfNodes };
+    const env = { ...process.env, ...nodeEngineSettings };
     const child = spawn(process.execPath, [...program, ...flags], { env, stdio: ["pipe", "ignore", "inherit", "ipc"] });
     const exited = once(child, "exit");
     const node = new MeteredNode(child, directory, {

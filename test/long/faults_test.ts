@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { processRuns } from "../../src/host/processes.ts";
+import { processIsRunning } from "../../src/host/processes.ts";
 import { connect } from "../../src/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
@@ -152,7 +152,7 @@ test("paused nodes appear in status, can resume, and do not block kill, restart 
     expect(await statusOf(demo, "demo restart 1")).toBe(0);
     expect(await statusOf(demo, "demo kill 2")).toBe(0);
     expect((await demo.proa("demo down")).stdout).toMatch(/^stopped nodes 1, 3;/);
-    expect(pids.filter(processRuns)).toEqual([]);
+    expect(pids.filter(processIsRunning)).toEqual([]);
   });
 }, 60_000);
 

@@ -8,7 +8,7 @@ import { clusterView } from "../../cli/client/cluster_view.ts";
 import { surveyAll } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { secretIn, writeFaults } from "../../src/demo/fault_files.ts";
+import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { faultsPath } from "../../src/protocols/rest/cluster/fault_routes.ts";
 import { RealCluster, withLogs } from "../e2e/cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
@@ -55,7 +55,7 @@ class Stage {
       this.directory,
       cut.map((link) => ({ ...link, cut: true, delayMs: 0, jitterMs: 0, drop: 0 })),
     );
-    const order = { method: "POST", headers: { "x-proa-secret": secretIn(this.directory) } };
+    const order = { method: "POST", headers: { "x-proa-secret": ensureSecret(this.directory) } };
     for (const node of [...this.connected, ...isolated])
       expect((await fetch(`http://${cluster.endpoint(node)}${faultsPath}`, order)).status).toBe(200);
   }
@@ -104,7 +104,7 @@ test(
   () =>
     inTempDirectory(async (directory) => {
       const programs = {};
-      secretIn(directory);
+      ensureSecret(directory);
       const cluster = await RealCluster.start(3, ["--allow-faults", directory], { programs });
       await withLogs(cluster, async () => {
         for (const [space, voters] of Object.entries(votersOf)) {

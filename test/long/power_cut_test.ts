@@ -9,7 +9,7 @@ test("X3, P3, P5: recovery from a power cut at any write", () => {
   let write = 0;
   for (let wasCut = true; wasCut;) {
     const result = runSeed(1, { ...overrides, powerCutAtWrite: ++write });
-    wasCut = result.falls > 0;
+    wasCut = result.crashes > 0;
     if (result.failure !== null) failures.push(`at write ${write}: ${result.failure.message}`);
   }
   expect(failures).toEqual([]);

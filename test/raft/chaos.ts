@@ -124,7 +124,7 @@ class ChaosRun {
     if (random.next() < this.snapshotChance) this.snapshot(node);
     const choice = random.integer(0, 99);
     if (choice < 45) this.deliverSome();
-    else if (choice < 60) this.passTime();
+    else if (choice < 60) this.advanceTime();
     else if (choice < 75) this.completeSome();
     else if (!node.up) cluster.restart(node.id);
     else if (choice < 85) this.propose(this.target(node.id));
@@ -219,7 +219,7 @@ class ChaosRun {
     node.complete(this.random.integer(1, node.writes.length));
   }
 
-  private passTime(): void {
+  private advanceTime(): void {
     const { random, cluster } = this;
     cluster.advance(random.next() < 0.02 ? random.integer(500, 2500) : random.next() * 100);
     for (const node of cluster.up) {

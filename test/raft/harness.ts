@@ -59,7 +59,7 @@ export interface MessageFilter {
 export const testLimits: Omit<RaftOptions, "id" | "group"> = {
   electionTimeoutMs: 1000,
   heartbeatMs: 100,
-  commitNewsMs: 0,
+  commitNotificationMs: 0,
   readRoundMs: 20,
   clockRatioMax: 1.25,
   leaseMarginMs: 5,
@@ -139,7 +139,7 @@ export class Cluster {
     const node = this.node(message.to);
     if (!node.up) return;
     node.input((raft) => raft.step(message, this.now));
-    if (!node.raft.isRefused) return;
+    if (!node.raft.isDirectoryRejected) return;
     node.crash(); // as the driver does
     this.refused.add(node.id);
   }

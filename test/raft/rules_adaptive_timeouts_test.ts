@@ -131,7 +131,7 @@ test("X2 a follower with a stalled event loop postpones its campaign once to rea
   const solo = follower();
   const runLate = (): void => {
     solo.now = solo.raft.deadline + lateMs;
-    solo.input((raft) => raft.ranLate(lateMs, solo.now));
+    solo.input((raft) => raft.reportLateness(lateMs, solo.now));
     solo.tick(0);
   };
   runLate();

@@ -86,7 +86,7 @@ test("P13 a follower that restarts with an empty directory is rejected and stops
   cluster.wipe(3);
   cluster.run(200);
   expect([...cluster.refused]).toEqual([3]);
-  expect(cluster.progress(1, 3).isRefused).toBe(true);
+  expect(cluster.progress(1, 3).isDirectoryRejected).toBe(true);
   cluster.propose(1, "b");
   cluster.run(200);
   expect([cluster.leader, cluster.raft(2).view.log.commitIndex]).toEqual([1, cluster.raft(1).view.log.lastIndex]);
@@ -308,14 +308,14 @@ test("P13 a membership change keeps the bindings of members that are down", () =
 test("P13 a node does not stop on a rejection of another directory or from one mistaken peer", () => {
   const refusal = (solo: Solo, from: number, refused: number): boolean => {
     solo.step({ kind: "DirectoryRefused", ...solo.from(from, 1, 7), refused });
-    return solo.raft.isRefused;
+    return solo.raft.isDirectoryRejected;
   };
   const fresh = new Solo({ directory: 10 });
   expect([refusal(fresh, 2, 11), refusal(fresh, 2, 10)]).toEqual([false, true]);
   const healthy = new Solo({ directory: 10, membership: boundTo(1, 2, 3) });
   expect([refusal(healthy, 2, 10), refusal(healthy, 2, 10), refusal(healthy, 3, 10)]).toEqual([false, false, true]);
   const elsewhere = new Solo({ directory: 11, membership: boundTo(1, 2, 3) });
-  expect(elsewhere.raft.isRefused).toBe(true); // its own log knows
+  expect(elsewhere.raft.isDirectoryRejected).toBe(true); // its own log knows
 });
 
 test("P13 a node whose log binds it to another directory neither campaigns nor votes", () => {
@@ -323,7 +323,7 @@ test("P13 a node whose log binds it to another directory neither campaigns nor v
   const binding = membershipEntry({ index: 1, term: 1 }, boundTo(1, 2, 3));
   const first = append(solo.from(2, 1, 20), { previous: { index: 0, term: 0 } });
   solo.step({ ...first, entries: [binding] });
-  expect(solo.raft.isRefused).toBe(false); // that may be cut off again
+  expect(solo.raft.isDirectoryRejected).toBe(false); // that may be cut off again
   solo.tick(10 * testLimits.electionTimeoutMs);
   expect(solo.raft.view.role.kind).toBe("follower");
   const lastLog = { index: 9, term: 1 };

@@ -15,7 +15,7 @@ test("P16 a leader whose disk hangs steps down, and writes resume within five ti
     expect(cluster.safety.commitIndex).toBe(2); // a quorum of followers is enough (rule P2)
     const hungAt = cluster.now;
     cluster.runUntil(() => cluster.raft(1).view.role.kind !== "leader", 2 * electionTimeoutMs);
-    cluster.runUntil(() => cluster.up.some((node) => node.id !== 1 && node.raft.leadsAndKnows), 10_000);
+    cluster.runUntil(() => cluster.up.some((node) => node.id !== 1 && node.raft.hasCommittedAsLeader), 10_000);
     const successor = cluster.leader ?? 0;
     cluster.propose(successor, "under another leader");
     cluster.runUntil(() => cluster.safety.commitIndex === 4, 500);

@@ -86,7 +86,7 @@ test("R4 a heartbeat round grants no lease until a quorum responds", () => {
 test("R4 a partitioned leader's lease expires before a new leader is elected", () => {
   const cluster = leaderWithLease();
   cluster.isolate(1);
-  cluster.runUntil(() => cluster.up.some((node) => node.id !== 1 && node.raft.leadsAndKnows), 10_000);
+  cluster.runUntil(() => cluster.up.some((node) => node.id !== 1 && node.raft.hasCommittedAsLeader), 10_000);
   const successor = cluster.leader ?? 0;
   cluster.propose(successor, "x=2");
   cluster.run(300);
@@ -284,6 +284,6 @@ test("E9 R4 an older build's heartbeat without a lease duration blocks votes for
     const solo = new Solo();
     solo.step({ kind: "Heartbeat", ...solo.from(2, 1), commitIndex: 0, round: 1, session: 1, ...lease });
     solo.raft.leaderDown(solo.now);
-    expect(solo.raft.view.votesFrom - solo.now).toBe(lease.leaseMs ?? timeoutMs);
+    expect(solo.raft.view.voteAllowedAt - solo.now).toBe(lease.leaseMs ?? timeoutMs);
   }
 });

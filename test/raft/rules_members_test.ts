@@ -55,7 +55,7 @@ test("M8 a crashed voter does not count as live again when delays extend the sil
   // The third delay extends the timeout.
   for (let i = 0; i < 3; i++) {
     cluster.run(1000);
-    cluster.raft(1).ranLate(4000, cluster.now);
+    cluster.raft(1).reportLateness(4000, cluster.now);
   }
   expect(cluster.raft(1).view.silenceMs).toBeGreaterThan(cluster.now - cluster.progress(1, 3).contactAt);
   expect(refusal(cluster, 1, [1, 3])).toBe("quorumLost 3");

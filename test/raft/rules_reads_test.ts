@@ -388,7 +388,7 @@ test("R8 reads in a minority partition fail or wait, and never succeed", () => {
   cluster.partition([1, 2, 6], [3, 4, 5]);
   cluster.advance(900);
   const early = [1, 2, 6].map((id) => ({ id, token: cluster.read(id) }));
-  cluster.runUntil(() => cluster.up.some((node) => node.id > 2 && node.raft.leadsAndKnows), 10_000);
+  cluster.runUntil(() => cluster.up.some((node) => node.id > 2 && node.raft.hasCommittedAsLeader), 10_000);
   cluster.propose(cluster.leader ?? 0, "x=2");
   cluster.run(3000);
   const late = [1, 2, 6].map((id) => ({ id, token: cluster.read(id) }));

@@ -439,7 +439,7 @@ describe("the commit index", () => {
 
   /** A leader whose followers know of every commit so far. */
   function settled(): Cluster {
-    const cluster = new Cluster({ voters: 3, limits: { commitNewsMs: 20 } });
+    const cluster = new Cluster({ voters: 3, limits: { commitNotificationMs: 20 } });
     cluster.elect(1);
     cluster.run(20);
     expect(commits(cluster)).toEqual([1, 1, 1]);

@@ -301,6 +301,6 @@ test("T3 the group recovers if the target crashes during the transfer", () => {
   cluster.deliver({ kind: "TimeoutNow" });
   cluster.deliver({ kind: "RequestVote" });
   cluster.crash(2);
-  cluster.runUntil(() => cluster.leader !== null && cluster.raft(cluster.leader).leadsAndKnows, 6000);
+  cluster.runUntil(() => cluster.leader !== null && cluster.raft(cluster.leader).hasCommittedAsLeader, 6000);
   expect(cluster.propose(cluster.leader ?? 0, "x").ok).toBe(true);
 });

@@ -7,7 +7,7 @@
 import { assert } from "../../src/lib/assert.ts";
 import { membersOf } from "../../src/raft/mod.ts";
 import type { Entry, HardState, Index, Message, NodeId, RaftState, Term } from "../../src/raft/mod.ts";
-import { decides, quorumsMeet } from "../../src/sim/checks/quorums.ts";
+import { isQuorum, quorumsIntersect } from "../../src/sim/checks/quorums.ts";
 import { membershipCodec } from "../../src/wire/mod.ts";
 
 /** What a power cut would leave of a node right now. */
@@ -63,7 +63,10 @@ export class Safety {
     if (entry.kind === "membership" && state !== null) {
       const next = membershipCodec.decode(entry.payload);
       const before = state.log.memberships.at(entry.index - 1);
-      assert(before.voters.length === 0 || quorumsMeet(next, before), `${name} could decide without its elders (I11)`);
+      assert(
+        before.voters.length === 0 || quorumsIntersect(next, before),
+        `${name} could decide without its elders (I11)`,
+      );
     }
     const known = this.entries.get(name);
     if (known === undefined) {
@@ -90,7 +93,7 @@ export class Safety {
     const membership = log.memberships.at(index);
     const holds = (id: NodeId): boolean => durableOf(id).terms[index - 1] === log.termAt(index);
     const copies = membersOf(membership).filter(holds);
-    assert(decides(membership, holds), `${index}@${log.termAt(index)} is committed on ${copies.join()} (I7)`);
+    assert(isQuorum(membership, holds), `${index}@${log.termAt(index)} is committed on ${copies.join()} (I7)`);
   }
 
   /** I5: every node applies the same entries in the same order, without a gap. `previous` is the last one applied in this incarnation. */

@@ -4,7 +4,7 @@
  */
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { checkState, checkStep, newMembership, Raft, snapshotOf } from "../../src/raft/mod.ts";
+import { checkState, checkStep, newMembership, Raft, summarizeState } from "../../src/raft/mod.ts";
 import type {
   Entry,
   EntryId,
@@ -19,7 +19,7 @@ import type {
   Persist,
   RaftOptions,
   ReadState,
-  Snapshot,
+  StateSummary,
   Term,
 } from "../../src/raft/mod.ts";
 import { pastEntry, testLimits } from "./harness.ts";
@@ -59,7 +59,7 @@ export class Solo {
   private readonly stored: Entry[];
   private compacted: EntryId;
   private readonly autoDisk: boolean;
-  private before: Snapshot;
+  private before: StateSummary;
 
   constructor(options: SoloOptions = {}) {
     const compacted = options.compacted ?? { index: 0, term: 0 };
@@ -99,7 +99,7 @@ export class Solo {
       this.now,
     );
     if (compacted.index > 0) this.raft.snapshotRestored({ ...compacted, membership, bytes: 1000 });
-    this.before = snapshotOf(this.raft.view);
+    this.before = summarizeState(this.raft.view);
   }
 
   /** The fields that a message from `peer` shares with all others. */
@@ -116,7 +116,7 @@ export class Solo {
     const result = act(this.raft);
     checkState(this.raft.view);
     checkStep(this.before, this.raft.view);
-    this.before = snapshotOf(this.raft.view);
+    this.before = summarizeState(this.raft.view);
     const ready = this.raft.ready();
     if (ready === null) return result;
     this.sent.push(...ready.messages);
@@ -162,7 +162,7 @@ export class Solo {
     if (write.compaction !== null) this.compact(write.compaction.compacted);
     this.stored.push(...write.entries);
     this.input((raft) => raft.persisted(write.seq));
-    this.sent.push(...write.thenSend);
+    this.sent.push(...write.sendWhenDurable);
   }
 
   private compact(compacted: EntryId): void {

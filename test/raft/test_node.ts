@@ -1,9 +1,9 @@
 /** One core with its disk, carried out as the driver would, and checked after every input. Knows no other node. */
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom, type Random } from "../../src/lib/random.ts";
-import { checkState, checkStep, Raft, snapshotOf } from "../../src/raft/mod.ts";
+import { checkState, checkStep, Raft, summarizeState } from "../../src/raft/mod.ts";
 import type {
-  ChunkOrder,
+  ChunkRequest,
   Entry,
   Index,
   InstallSnapshot,
@@ -14,7 +14,7 @@ import type {
   Persist,
   RaftOptions,
   Ready,
-  Snapshot,
+  StateSummary,
   SnapshotInfo,
 } from "../../src/raft/mod.ts";
 import { MemoryStorage } from "../../src/storage/memory.ts";
@@ -58,7 +58,7 @@ export class TestNode {
   private arrived: Uint8Array[] = [];
   private storage = new MemoryStorage();
   private core: Raft | null = null;
-  private before: Snapshot | null = null;
+  private before: StateSummary | null = null;
   private commitSeen: Index = 0;
   private readonly random: Random;
   private directory: number;
@@ -88,7 +88,7 @@ export class TestNode {
     const reader = this.storage.reader(this.options.raft.group);
     const { directory } = this;
     this.core = new Raft({ ...this.options.raft, directory }, restored, reader, this.random, now);
-    this.before = snapshotOf(this.core.view);
+    this.before = summarizeState(this.core.view);
     this.commitSeen = restored.snapshot.index;
     this.applied = [];
     this.turnOpen = false;
@@ -97,7 +97,7 @@ export class TestNode {
     assert(image !== undefined, "the snapshot that was recorded is not there (S3)");
     this.applied = this.entriesOf(image.bytes);
     this.core.snapshotRestored(image.info);
-    this.before = snapshotOf(this.core.view);
+    this.before = summarizeState(this.core.view);
   }
 
   /** Takes a snapshot of all that is applied, and compacts the log but for its last `kept` entries before that. */
@@ -124,7 +124,7 @@ export class TestNode {
     assert(this.core === null, "only a node that is down can be given a past");
     const { group } = this.options.raft;
     this.storage.load(group, this.options.membership);
-    const past: Persist = { group, seq: 1, truncateFrom: null, compaction: null, thenSend: [], ...write };
+    const past: Persist = { group, seq: 1, truncateFrom: null, compaction: null, sendWhenDurable: [], ...write };
     this.storage.persist([past]);
     this.storage = this.storage.crash({ unconfirmed: 1 });
     this.durable = this.after(past);
@@ -179,11 +179,11 @@ export class TestNode {
     for (const write of done) {
       this.storage.completeOne();
       this.makeDurable(write);
-      for (const message of write.thenSend) this.options.safety.onLeaving(message, this.durable);
+      for (const message of write.sendWhenDurable) this.options.safety.onLeaving(message, this.durable);
       if (!this.autoDisk) this.options.observe({ kind: "durable", id: this.id, seq: write.seq });
     }
     this.input((raft) => raft.persisted(last.seq));
-    for (const message of done.flatMap((write) => write.thenSend)) this.options.send(message);
+    for (const message of done.flatMap((write) => write.sendWhenDurable)) this.options.send(message);
   }
 
   private carryOut(raft: Raft, ready: Ready): void {
@@ -211,12 +211,12 @@ export class TestNode {
       this.applied.push(entry);
     }
     if (committed.length > 0) raft.applied(this.applied.length);
-    for (const order of ready.chunkOrders) this.sendChunk(order);
+    for (const order of ready.chunkRequests) this.sendChunk(order);
     for (const chunk of ready.chunks) this.keepChunk(raft, chunk);
     for (const { token, index } of reads) this.onRead(token, index);
   }
 
-  private sendChunk({ message, length }: ChunkOrder): void {
+  private sendChunk({ message, length }: ChunkRequest): void {
     const image = this.images.get(message.snapshot.index);
     assert(image?.bytes.length === message.bytes, "a chunk of a snapshot that is not there");
     this.options.send({ ...message, chunk: image.bytes.slice(message.offset, message.offset + length) });
@@ -230,7 +230,7 @@ export class TestNode {
     if (image.length < bytes || !raft.canInstall(snapshot)) return;
     if (this.damagedInstalls > 0) {
       this.damagedInstalls--;
-      raft.refuseInstall(snapshot);
+      raft.rejectInstall(snapshot);
       return;
     }
     const info = { ...snapshot, membership, bytes };
@@ -266,7 +266,7 @@ export class TestNode {
     const { view } = raft;
     checkState(view);
     if (this.before !== null) checkStep(this.before, view);
-    this.before = snapshotOf(view);
+    this.before = summarizeState(view);
     if (view.role.kind !== "leader") return;
     this.options.safety.onLeader(view);
     if (view.log.commitIndex === this.commitSeen) return;

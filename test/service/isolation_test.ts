@@ -11,10 +11,10 @@ import { submitHere } from "../../src/service/call.ts";
 import {
   fingerprintOf,
   keyBytes,
-  levelOf,
+  featureLevels,
   type RpcRequest,
   writeGet,
-  writeMark,
+  writeLegacyFingerprint,
   writeOnce,
   writePut,
   writeRules,
@@ -82,10 +82,10 @@ function withUsers(use: (node: ClusterNode) => Promise<void>): Promise<void> {
 test("request ids are scoped per user, and the first id raises the feature level", () =>
   withUsers(async (node) => {
     const first = await txnAs("root", node, "secret");
-    expect(node.node.view(0).level).toBe(levelOf.origins);
+    expect(node.node.view(0).level).toBe(featureLevels.origins);
     const second = await txnAs("writer", node, "app/a");
     expect(second.answer).toMatchObject({ revision: 4, results: [{ found: false }, { op: "put" }] });
-    expect(node.node.view(0).level).toBe(levelOf.origins);
+    expect(node.node.view(0).level).toBe(featureLevels.origins);
     expect((await txnAs("root", node, "secret")).answer).toEqual(first.answer);
     expect((await txnAs("writer", node, "app/a")).answer).toEqual(second.answer);
     const headers = { ...basic("writer"), "idempotency-key": "1-job" };
@@ -106,14 +106,14 @@ test("while the feature level cannot be raised, a second user of a request id is
         revision: 3,
         results: [{ found: false }, { op: "put" }],
       });
-    expect(leader.node.view(0).level).toBe(levelOf.users);
+    expect(leader.node.view(0).level).toBe(featureLevels.users);
   }));
 
 test("values in a response that an older build stored are withheld from a restricted user", () =>
   withUsers(async (node) => {
     const commands = new ByteWriter();
     commands.bytes(readInTxn("secret"));
-    writeMark(commands, fingerprintOf(keyBytes("nightly")));
+    writeLegacyFingerprint(commands, fingerprintOf(keyBytes("nightly")));
     const old = written((writer) => writeOnce(writer, { ...id, commands: commands.peek() }));
     await new Promise((resolve) =>
       node.node.write(0, { commands: old, count: 1, stamp: node.node.rules(0).stamp }, resolve),
@@ -268,7 +268,7 @@ test("a relayed stream stays authenticated as long as its client's credentials a
       const caller = new Caller("127.0.0.1", { authorization, commonName: null });
       await access.identify(caller);
       const proof = access.headersFor(caller)["authorization"]?.replace("Bearer ", "") ?? "";
-      return { atRelay: caller.identity, atHost: access.callerOfProof(proof, "127.0.0.1").identity };
+      return { atRelay: caller.identity, atHost: access.callerOfDelegationToken(proof, "127.0.0.1").identity };
     };
     const byPassword = await identities(basic("reader").authorization);
     expect(byPassword.atHost).toMatchObject({ name: "reader", isForwarded: true, lifetime: { idleMs: 600_000 } });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
-import { levelKnown, levelOf } from "../../src/wire/mod.ts";
+import { supportedLevel, featureLevels } from "../../src/wire/mod.ts";
 import { withSlowProxy } from "../helpers/slow_proxy.ts";
 import { errorOf, serve, until, withCluster } from "./service_cluster.ts";
 
@@ -13,12 +13,12 @@ describe("the cluster feature level", () => {
   test("is raised on all nodes through a follower once every member supports it", async () => {
     await withCluster(3, async (cluster) => {
       const follower = await cluster.follower();
-      expect(follower.node.status(0).level).toEqual({ known: levelKnown, agreed: 0 });
-      const answer = await post(follower.url, levelKnown);
-      expect([answer.status, await answer.json()]).toEqual([200, { agreed: levelKnown }]);
-      await until(() => cluster.nodes.every(({ node }) => node.status(0).level.agreed === levelKnown));
+      expect(follower.node.status(0).level).toEqual({ known: supportedLevel, agreed: 0 });
+      const answer = await post(follower.url, supportedLevel);
+      expect([answer.status, await answer.json()]).toEqual([200, { agreed: supportedLevel }]);
+      await until(() => cluster.nodes.every(({ node }) => node.status(0).level.agreed === supportedLevel));
       expect(new Set(cluster.nodes.map(({ node }) => node.status(0).state_hash)).size).toBe(1);
-      expect((await errorOf(await post(follower.url, levelKnown + 1)))["code"]).toBe("INVALID_REQUEST");
+      expect((await errorOf(await post(follower.url, supportedLevel + 1)))["code"]).toBe("INVALID_REQUEST");
     });
   });
 
@@ -73,7 +73,7 @@ describe("the cluster feature level", () => {
         if: [{ every: { prefix: "k" }, exists: false }],
         then: [{ put: "k", value: "1" }],
       });
-      expect([succeeded, leader.node.status(0).level.agreed]).toEqual([true, levelOf.ranges]);
+      expect([succeeded, leader.node.status(0).level.agreed]).toEqual([true, featureLevels.ranges]);
     });
   });
 });

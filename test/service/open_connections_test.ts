@@ -54,14 +54,14 @@ test("a client without a certificate loses access when users are disabled in a c
   const query = { kind: "get", key: keyBytes("a"), revision: null } as const;
   const problems = (caller: Caller) =>
     [
-      access.problemWith(caller, "read", body),
-      access.problemWithQuery(caller, query),
-      access.problemWithNeed(caller, "user"),
+      access.authorize(caller, "read", body),
+      access.authorizeQuery(caller, query),
+      access.authorizeNeed(caller, "user"),
     ].map((problem) => problem?.code ?? null);
   expect(problems(bare)).toEqual([null, null, null]);
   await cluster.endOf(cluster.writeAs("root", 0, rules({ kind: "disable" })));
   // A frame that claims to be forwarded is judged by its connection as well.
-  for (const caller of [bare, access.callerOfProof(null, bare)])
+  for (const caller of [bare, access.callerOfDelegationToken(null, bare)])
     expect(new Set(problems(caller))).toEqual(new Set(["UNAUTHORIZED"]));
   expect(problems(certified)).toEqual([null, null, null]);
 });
@@ -85,8 +85,8 @@ test("a password check that failed from overload is retried once per request of 
     await Promise.all(waiting);
     now += 5000; // the address may send another password
     await access.renew(caller);
-    expect(access.problemWithNeed(caller, "user")?.code).toBe("OVERLOADED");
+    expect(access.authorizeNeed(caller, "user")?.code).toBe("OVERLOADED");
     await access.renew(caller);
-    expect(access.problemWithNeed(caller, "user")).toBe(null);
+    expect(access.authorizeNeed(caller, "user")).toBe(null);
     access.freshness.stop();
   }));

@@ -4,7 +4,7 @@ import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { ServiceOutcome, ServiceRequest } from "../../src/service/request.ts";
-import { readGetAnswer, readResult, writeGet, writePut } from "../../src/wire/mod.ts";
+import { readGetResponse, readResult, writeGet, writePut } from "../../src/wire/mod.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 
@@ -35,7 +35,7 @@ class Ends {
   read = (outcome: ServiceOutcome): void => {
     this.list.push(
       outcome.kind === "done"
-        ? `version ${readGetAnswer(new ByteReader(outcome.body)).state?.version ?? 0}`
+        ? `version ${readGetResponse(new ByteReader(outcome.body)).state?.version ?? 0}`
         : outcome.error.code,
     );
   };

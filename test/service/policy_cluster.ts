@@ -53,7 +53,7 @@ export class PolicyCluster extends TestCluster {
       { kind: "giveRole", name, role: name },
     ]);
     const commands = encoded(
-      (writer) => wire.writeLevel(writer, wire.levelKnown),
+      (writer) => wire.writeLevel(writer, wire.supportedLevel),
       (writer) =>
         wire.writeSpaceChange(writer, {
           kind: "create",
@@ -112,7 +112,7 @@ export class PolicyCluster extends TestCluster {
       else if (request.kind === "write") submitted.end = statusesOf(request.body, outcome.body);
       else
         submitted.end = wire.keyText(
-          wire.readGetAnswer(new ByteReader(outcome.body)).state?.value ?? wire.keyBytes("absent"),
+          wire.readGetResponse(new ByteReader(outcome.body)).state?.value ?? wire.keyBytes("absent"),
         );
     });
     return submitted;

@@ -2,7 +2,7 @@
 import { digestOf } from "../../src/auth/passwords.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
-import { levelOf, type RulesChange, writeLevel, writeRules } from "../../src/wire/mod.ts";
+import { featureLevels, type RulesChange, writeLevel, writeRules } from "../../src/wire/mod.ts";
 import { type ServiceCluster, until } from "./service_cluster.ts";
 
 export const passwords = { root: "r00t", reader: "rrr", writer: "www", nobody: "nnn" } as const;
@@ -70,7 +70,7 @@ export async function enableUsers(cluster: ServiceCluster): Promise<void> {
   const changes = await usersAndRoles();
   const { node } = await cluster.leader();
   const writer = new ByteWriter();
-  writeLevel(writer, levelOf.users);
+  writeLevel(writer, featureLevels.users);
   writeRules(writer, changes);
   node.write(0, { commands: writer.take(), count: 2 }, () => undefined);
   await until(() => cluster.nodes.every((one) => one.node.rules(0).enabled));

@@ -120,7 +120,7 @@ test("the audit log records changes and denials with their user, but no values o
   const audit = {
     writes: true,
     record: (event: string, facts: object) => void lines.push({ event, ...facts }),
-    countStranger: (from: string, facts: object) => void lines.push({ event: "stranger", from, ...facts }),
+    countUnauthenticated: (from: string, facts: object) => void lines.push({ event: "stranger", from, ...facts }),
   } as unknown as AuditLog;
   await withCluster(
     1,

@@ -49,11 +49,11 @@ test("a three-node cluster survives each fault on its own", () => {
 });
 
 test("without faults, no request is lost and no leader is deposed", () => {
-  const { failure, requests, elections, falls } = runSeed(10, { faults: [], nodes: 5 });
-  expect({ failure, elections, falls, unknown: requests.unknown }).toEqual({
+  const { failure, requests, elections, crashes } = runSeed(10, { faults: [], nodes: 5 });
+  expect({ failure, elections, crashes, unknown: requests.unknown }).toEqual({
     failure: null,
     elections: 2, // the second one is the handover that every run asks for in the end
-    falls: 0,
+    crashes: 0,
     unknown: 0,
   });
 }, 60_000);

@@ -86,8 +86,8 @@ describe("memory storage fault injection", () => {
       return storage.crash(options).load(group, threeVoters).committed;
     };
     expect(committedAfter({})).toEqual({ index: 4, term: 1 });
-    expect(committedAfter({ noteLeft: ([, second]) => second ?? null })).toEqual({ index: 2, term: 1 });
-    expect(committedAfter({ noteLeft: () => null })).toBeUndefined();
+    expect(committedAfter({ survivingNote: ([, second]) => second ?? null })).toEqual({ index: 2, term: 1 });
+    expect(committedAfter({ survivingNote: () => null })).toBeUndefined();
   });
 
   test("the old storage instance is unusable after a power cut", () => {
@@ -118,7 +118,7 @@ describe("memory storage fault injection", () => {
         entryOf({ index: 1, term: 1 }),
         entryOf({ index: 2, term: 1, payload }),
       ]);
-      storage.damage(group, { index: 2, bit });
+      storage.corrupt(group, { index: 2, bit });
       expect(readAll(storage, 1)).toHaveLength(1);
       expect(() => readAll(storage, 2)).toThrow("entry 2 of group 0: checksum mismatch");
       expect(() => storage.crash().load(group, threeVoters)).toThrow("entry 2 of group 0: checksum mismatch");

@@ -8,7 +8,7 @@ import {
   createRestoredDirectory,
   DigestCheck,
   openDataDirectory,
-  openFileBytes,
+  openRandomAccessFile,
   SavedSnapshot,
   SavedSnapshotEncoder,
 } from "../../src/storage/mod.ts";
@@ -40,7 +40,7 @@ function saved(image: Uint8Array, sliceBytes = 100_000): Uint8Array {
 /** What is wrong with the file; "" if nothing. */
 function damageOf(path: string): string {
   try {
-    const snapshot = new SavedSnapshot(openFileBytes(path));
+    const snapshot = new SavedSnapshot(openRandomAccessFile(path));
     try {
       snapshot.verify();
     } finally {
@@ -62,7 +62,7 @@ describe("a saved snapshot", () => {
         const bytes = saved(image);
         expect(same(bytes, saved(image, 77_777))).toBe(true);
         writeFileSync(path, bytes);
-        const snapshot = new SavedSnapshot(openFileBytes(path));
+        const snapshot = new SavedSnapshot(openRandomAccessFile(path));
         expect(snapshot.facts).toEqual({ ...facts, group: 0, index: 17, term: 2 });
         expect(snapshot.meta).toEqual(metaAt(17));
         expect(snapshot.bytes).toBe(length);
@@ -107,7 +107,7 @@ describe("a saved snapshot", () => {
     const isWhole = (received: Uint8Array, step: number): boolean => {
       const check = new DigestCheck();
       for (let start = 0; start < received.length; start += step) check.update(received.subarray(start, start + step));
-      return check.isWhole();
+      return check.isIntact();
     };
     for (const step of [1, 31, 32, 33, 1000, bytes.length]) {
       expect(isWhole(bytes, step)).toBe(true);

@@ -12,7 +12,7 @@ export interface SnapshotWorld {
   restart(): void;
   fileBytes(name: string): number;
   /** Inverts a bit of the file. */
-  damage(name: string, offset: number): void;
+  corrupt(name: string, offset: number): void;
   dispose(): void;
 }
 
@@ -226,7 +226,7 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       const image = imageOf(3 * chunkBytes + 5);
       const file = write(world.store, metaAt(1), image);
       const endBytes = 20;
-      world.damage(file, world.fileBytes(file) - endBytes - 5 - 8 - chunkBytes); // the first byte of chunk 3
+      world.corrupt(file, world.fileBytes(file) - endBytes - 5 - 8 - chunkBytes); // the first byte of chunk 3
       const message = `snapshot ${file}: chunk 3: checksum mismatch`;
       expect(damageIn(() => world.store.verify(file))).toBe(message);
       const reader = world.store.open(file);
@@ -241,11 +241,11 @@ export function snapshotConformance(name: string, open: () => SnapshotWorld): vo
       const size = world.fileBytes(file);
       const parts = new Set<string>();
       for (let offset = 0; offset < size; offset++) {
-        world.damage(file, offset);
+        world.corrupt(file, offset);
         const found = damageIn(() => world.store.verify(file));
         expect(found).toContain(`snapshot ${file}: `);
         parts.add(found.split(": ")[1] ?? "");
-        world.damage(file, offset); // flips it back
+        world.corrupt(file, offset); // flips it back
       }
       expect([...parts]).toEqual(["header", "chunk 1", "end"]);
       world.store.verify(file);

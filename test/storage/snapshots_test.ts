@@ -36,7 +36,7 @@ function memoryWorld(): SnapshotWorld {
     },
     restart: () => (store = store.crash()),
     fileBytes: (name) => store.fileBytes(name),
-    damage: (name, offset) => store.damage(name, offset),
+    corrupt: (name, offset) => store.corrupt(name, offset),
     dispose: () => undefined,
   };
 }
@@ -51,7 +51,7 @@ function fileWorld(): SnapshotWorld {
     },
     restart: () => (store = openSnapshotFiles(directory)),
     fileBytes: (name) => readFileSync(join(directory, name)).length,
-    damage(name, offset) {
+    corrupt(name, offset) {
       const bytes = readFileSync(join(directory, name));
       bytes[offset] = (bytes[offset] ?? 0) ^ 1;
       writeFileSync(join(directory, name), bytes);

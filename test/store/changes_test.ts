@@ -3,19 +3,19 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { Store } from "../../src/store/mod.ts";
-import { readChangesAnswer, writeChanges } from "../../src/wire/mod.ts";
-import type { ChangesAnswer, ChangesQuery } from "../../src/wire/mod.ts";
+import { readChangesResponse, writeChanges } from "../../src/wire/mod.ts";
+import type { ChangesResponse, ChangesQuery } from "../../src/wire/mod.ts";
 import { hexOf } from "../wire/damage.ts";
 import { apply, applyOne, bytes, compact, del, delRange, put, read } from "./driver.ts";
 import type { TestCommand } from "./driver.ts";
 
 const everything = { start: new Uint8Array(), end: null, only: null, previous: true } as const;
 
-function ask(store: Store, query: Omit<ChangesQuery, "kind">): ChangesAnswer {
+function ask(store: Store, query: Omit<ChangesQuery, "kind">): ChangesResponse {
   const writer = new ByteWriter();
   writeChanges(writer, query);
   const answer = read(store, writer.take());
-  return readChangesAnswer(answer.bytes(answer.remaining));
+  return readChangesResponse(answer.bytes(answer.remaining));
 }
 
 /** All changes from `revision` on, portion by portion, as text; `portions` counts them. */

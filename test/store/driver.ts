@@ -7,23 +7,23 @@ import type { Entry, EntryKind } from "../../src/raft/mod.ts";
 import {
   type CommandResult,
   type Comparison,
-  type GetAnswer,
-  type HistoryAnswer,
+  type GetResponse,
+  type HistoryResponse,
   type KeyState,
-  type LeaseAnswer,
+  type LeaseResponse,
   type LeaseCommand,
-  type LeasesAnswer,
-  type RangeAnswer,
+  type LeasesResponse,
+  type RangeResponse,
   type RequestId,
   type Settings,
   type StoredState,
   keyText,
   payloadVersion,
-  readGetAnswer,
-  readHistoryAnswer,
-  readLeaseAnswer,
-  readLeasesAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readHistoryResponse,
+  readLeaseResponse,
+  readLeasesResponse,
+  readRangeResponse,
   readResult,
   readTxnResult,
   writeCompact,
@@ -164,7 +164,7 @@ function branchOf(operations: readonly TestOperation[]): Uint8Array {
 }
 
 /** What one operation of a transaction answered. */
-export type OperationAnswer = GetAnswer | RangeAnswer | { readonly changed: number } | "omitted";
+export type OperationAnswer = GetResponse | RangeResponse | { readonly changed: number } | "omitted";
 
 /** What `result` says of the transaction `txn`. */
 export function txnAnswer(
@@ -180,7 +180,7 @@ export function txnAnswer(
     if (result.kind === "delete") return { changed: result.deleted };
     if (result.kind === "omitted") return "omitted";
     const reader = new ByteReader(result.answer);
-    return branch[at]?.kind === "get" ? readGetAnswer(reader) : readRangeAnswer(reader);
+    return branch[at]?.kind === "get" ? readGetResponse(reader) : readRangeResponse(reader);
   });
   return { succeeded, answers };
 }
@@ -232,11 +232,11 @@ export function applyOne(store: Store, command: TestCommand): CommandResult {
   return result;
 }
 
-export function get(store: Store, key: Bytes, revision: number | null = null): GetAnswer {
+export function get(store: Store, key: Bytes, revision: number | null = null): GetResponse {
   const query = new ByteWriter();
   if (revision === null) writeGet(query, bytes(key));
   else writeGetAt(query, { key: bytes(key), revision });
-  return readGetAnswer(read(store, query.take()));
+  return readGetResponse(read(store, query.take()));
 }
 
 export interface TestRange {
@@ -247,48 +247,48 @@ export interface TestRange {
   readonly revision?: number;
 }
 
-export function range(store: Store, options: TestRange = {}): RangeAnswer {
+export function range(store: Store, options: TestRange = {}): RangeResponse {
   const { start = "", end = null, limit = null, keysOnly = false, revision = null } = options;
   const query = new ByteWriter();
   writeRange(query, { start: bytes(start), end: end === null ? null : bytes(end), limit, keysOnly, revision });
-  return readRangeAnswer(read(store, query.take()));
+  return readRangeResponse(read(store, query.take()));
 }
 
 export function history(
   store: Store,
   key: Bytes,
   { below = null, limit = null }: { readonly below?: number | null; readonly limit?: number | null } = {},
-): HistoryAnswer {
+): HistoryResponse {
   const query = new ByteWriter();
   writeHistory(query, { key: bytes(key), below, limit });
-  return readHistoryAnswer(read(store, query.take()));
+  return readHistoryResponse(read(store, query.take()));
 }
 
 export function leaseOf(
   store: Store,
   id: number,
   { limit = 10_000, start = "" }: { readonly limit?: number; readonly start?: Bytes } = {},
-): LeaseAnswer {
+): LeaseResponse {
   const query = new ByteWriter();
   writeLeaseQuery(query, { id, limit, start: bytes(start) });
-  return readLeaseAnswer(read(store, query.take()));
+  return readLeaseResponse(read(store, query.take()));
 }
 
-export function leasesOf(store: Store, { after = 0, limit = 10_000 } = {}): LeasesAnswer {
+export function leasesOf(store: Store, { after = 0, limit = 10_000 } = {}): LeasesResponse {
   const query = new ByteWriter();
   writeLeasesQuery(query, { after, limit });
-  return readLeasesAnswer(read(store, query.take()));
+  return readLeasesResponse(read(store, query.take()));
 }
 
 /** The keys of `answer`, each as one character for each byte. */
-export function keysOf(answer: RangeAnswer): string[] {
+export function keysOf(answer: RangeResponse): string[] {
   return answer.items.map((item) => keyText(item.key));
 }
 
 /** The answers to `queries`, one after the other. */
 export function read(store: Store, queries: Uint8Array): ByteReader {
   const answers = new ByteWriter();
-  expect(store.read(queries, answers, { clock: { remainingMs: () => null }, answersBytesMax: Infinity })).toBe(
+  expect(store.read(queries, answers, { clock: { remainingMs: () => null }, responsesBytesMax: Infinity })).toBe(
     "answered",
   );
   return new ByteReader(answers.take());

@@ -4,8 +4,8 @@ import { Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import {
   keyText,
-  readAliasesAnswer,
-  readChangesAnswer,
+  readAliasesResponse,
+  readChangesResponse,
   storedLeaseId,
   writeAliasesQuery,
   writeChanges,
@@ -19,7 +19,7 @@ const revoke = lease({ kind: "revoke", id });
 function aliasIn(store: Store): bigint | undefined {
   const writer = new ByteWriter();
   writeAliasesQuery(writer, [id]);
-  return readAliasesAnswer(read(store, writer.peek()))[0];
+  return readAliasesResponse(read(store, writer.peek()))[0];
 }
 
 function changesFrom(store: Store, revision: number, extended = true): readonly string[] {
@@ -28,7 +28,7 @@ function changesFrom(store: Store, revision: number, extended = true): readonly 
     const writer = new ByteWriter();
     writeChanges(writer, { from, start: bytes(""), end: null, only: null, previous: true, extended });
     const reader = read(store, writer.peek());
-    const { changes, next } = readChangesAnswer(reader.bytes(reader.remaining));
+    const { changes, next } = readChangesResponse(reader.bytes(reader.remaining));
     for (const { key, state } of changes) found.push(`${state.version === 0 ? "delete" : "put"} ${keyText(key)}`);
     from = next;
   }

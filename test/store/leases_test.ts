@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { type LeaseListener, Store } from "../../src/store/mod.ts";
 import { Leases } from "../../src/store/leases.ts";
-import { type CommandResult, readGranted, type LeaseCommand } from "../../src/wire/mod.ts";
+import { type CommandResult, readGrantedLease, type LeaseCommand } from "../../src/wire/mod.ts";
 import {
   type TestCommand,
   type TestPut,
@@ -55,7 +55,7 @@ describe("a lease", () => {
   test("gets the requested id, or a generated id that is never reused", () => {
     const store = new Store();
     const ids = apply(store, grant(), grant(3), grant(), grant(), lease({ kind: "revoke", id: 5 }), grant());
-    expect(ids.filter(({ body }) => body?.length === 16).map((result) => readGranted(result).id)).toEqual([
+    expect(ids.filter(({ body }) => body?.length === 16).map((result) => readGrantedLease(result).id)).toEqual([
       1, 3, 4, 5, 6,
     ]);
     expect(applyOne(store, grant(3)).status).toBe("leaseExists");
@@ -185,7 +185,7 @@ describe("a lease granted by a put with a TTL", () => {
 
   test("ends when its last key is detached or an expire command is applied", () => {
     const store = new Store();
-    const granted = readGranted(applyOne(store, withTtl("a")));
+    const granted = readGrantedLease(applyOne(store, withTtl("a")));
     expect(granted).toEqual({ id: 1, ttlMs: 5000 });
     expect(leaseOf(store, 1).lease).toMatchObject({ bound: true, keyCount: 1 });
     applyOne(store, withTtl("a"));
@@ -194,7 +194,7 @@ describe("a lease granted by a put with a TTL", () => {
     expect(idsOf(store)).toEqual([2]);
     apply(store, del("b"));
     expect(idsOf(store)).toEqual([]);
-    expect(readGranted(applyOne(store, withTtl("a"))).id).toBe(3);
+    expect(readGrantedLease(applyOne(store, withTtl("a"))).id).toBe(3);
     expect(brief(applyOne(store, lease({ kind: "expire", id: 3, renewal: 3 })))).toBe("ok 8 1");
   });
 
@@ -231,7 +231,7 @@ test("a lease command with a request id takes effect only once", () => {
 test("an image preserves leases and their keys, and listeners receive all events after a restore", () => {
   const heard: string[] = [];
   const listener: LeaseListener = {
-    onBegun: ({ id, remainingMs }) => void heard.push(`begun ${id} ${remainingMs}`),
+    onStarted: ({ id, remainingMs }) => void heard.push(`begun ${id} ${remainingMs}`),
     onCheckpoint: ({ id, remainingMs }) => void heard.push(`checkpoint ${id} ${remainingMs}`),
     onEnded: (id) => void heard.push(`ended ${id}`),
     onReplaced: () => void heard.push("replaced"),

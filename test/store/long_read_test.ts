@@ -1,13 +1,13 @@
 /** Reads that take several slices return the same responses as a read of the state at which they began. */
 import { describe, expect, test } from "bun:test";
-import { Pace, Store } from "../../src/store/mod.ts";
+import { WorkBudget, Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import {
-  type RangeAnswer,
-  readGetAnswer,
-  readRangeAnswer,
+  type RangeResponse,
+  readGetResponse,
+  readRangeResponse,
   writeChanges,
   writeCount,
   writeGet,
@@ -59,14 +59,14 @@ function readInCalls(
   const answers = new ByteWriter();
   const long = store.longRead(queries);
   for (let calls = 1; ; calls++) {
-    const end = long.step(answers, { clock: null, answersBytesMax: Infinity, pace: new Pace(keysMax) });
+    const end = long.step(answers, { clock: null, responsesBytesMax: Infinity, budget: new WorkBudget(keysMax) });
     if (end === "answered") return { answers: new ByteReader(answers.take()), calls };
     if (end !== "unfinished") throw new Error(`the read ended as ${end}`);
     between();
   }
 }
 
-function pageOf({ items, more }: RangeAnswer): Omit<RangeAnswer, "revision"> {
+function pageOf({ items, more }: RangeResponse): Omit<RangeResponse, "revision"> {
   return { items, more };
 }
 
@@ -88,7 +88,7 @@ describe("a sliced listing at an old revision", () => {
         const { answers, calls } = readInCalls(store, query, keysMax, () => {
           apply(store, put(keyOf(random), "later"), del(keyOf(random)));
         });
-        const answer = readRangeAnswer(answers);
+        const answer = readRangeResponse(answers);
         expect(answer).toEqual(expected);
         expect(calls).toBeGreaterThan(1);
       }
@@ -106,9 +106,9 @@ describe("a sliced listing at an old revision", () => {
     const { revision } = store;
     const { answers, calls } = readInCalls(store, writer.take(), 10, () => apply(store, put("old", "2")));
     expect(calls).toBeGreaterThan(15);
-    const first = readGetAnswer(answers);
-    for (let count = 0; count < 3; count++) expect(readRangeAnswer(answers).items).toHaveLength(1);
-    expect(readGetAnswer(answers)).toEqual(first);
+    const first = readGetResponse(answers);
+    for (let count = 0; count < 3; count++) expect(readRangeResponse(answers).items).toHaveLength(1);
+    expect(readGetResponse(answers)).toEqual(first);
     expect(first.revision).toBe(revision);
   });
 
@@ -117,7 +117,7 @@ describe("a sliced listing at an old revision", () => {
     apply(store, put("old", "1"));
     apply(store, ...Array.from({ length: 50 }, (_, at) => put(`k${at}`, "")));
     const { answers } = readInCalls(store, listing({ revision: 2 }), 10, () => apply(store, compact(store.revision)));
-    expect(thrown(() => readRangeAnswer(answers))).toMatchObject({ code: "COMPACTED" });
+    expect(thrown(() => readRangeResponse(answers))).toMatchObject({ code: "COMPACTED" });
   });
 
   test("restarts when the store is restored from a snapshot", () => {
@@ -137,7 +137,7 @@ describe("a sliced listing at an old revision", () => {
       for (let slice = image.next(500); slice !== null; slice = image.next(500)) sink.push(slice);
       sink.finish();
     });
-    expect(pageOf(readRangeAnswer(answers))).toEqual(pageOf(expected));
+    expect(pageOf(readRangeResponse(answers))).toEqual(pageOf(expected));
   });
 
   test("continues while a large command is being applied", () => {
@@ -153,7 +153,7 @@ describe("a sliced listing at an old revision", () => {
     const { answers } = readInCalls(store, listing({ revision }), 3, () => {
       isApplied ||= store.applySlice(entry, null, 5);
     });
-    expect(pageOf(readRangeAnswer(answers))).toEqual(pageOf(expected));
+    expect(pageOf(readRangeResponse(answers))).toEqual(pageOf(expected));
   });
 });
 
@@ -177,7 +177,7 @@ for (const [name, write] of Object.entries(expensive))
     for (let count = 0; count < 20; count++) write(writer, revision);
     const queries = writer.take();
     const expected = read(store, queries);
-    const options = { clock: null, answersBytesMax: Infinity, pace: new Pace(100) };
+    const options = { clock: null, responsesBytesMax: Infinity, budget: new WorkBudget(100) };
     expect(store.read(queries, new ByteWriter(), options)).toBe("unfinished");
     const { answers, calls } = readInCalls(store, queries, 100, () => apply(store, put("hot", "new"), put("x", "")));
     expect(calls).toBeGreaterThanOrEqual(20);
@@ -190,5 +190,5 @@ test("a listing completes even if every revision is compacted immediately", () =
   const { answers } = readInCalls(store, listing({ revision: null }), 10, () =>
     apply(store, put("k1", "new"), compact(store.revision + 1)),
   );
-  expect(readRangeAnswer(answers)).toEqual(range(store));
+  expect(readRangeResponse(answers)).toEqual(range(store));
 });

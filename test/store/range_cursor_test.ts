@@ -3,13 +3,13 @@ import { expect, test } from "bun:test";
 import { type RangeCursor, Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
-import { type CountAnswer, countedKeysMax, keyText, readCountAnswer, writeCount } from "../../src/wire/mod.ts";
+import { type CountResponse, countedKeysMax, keyText, readCountResponse, writeCount } from "../../src/wire/mod.ts";
 import { apply, bytes, compact, del, delRange, nextEntry, payloadOf, put, range, read, reopened } from "./driver.ts";
 
-function count(store: Store, start: string, end: string | null, revision: number | null): CountAnswer {
+function count(store: Store, start: string, end: string | null, revision: number | null): CountResponse {
   const writer = new ByteWriter();
   writeCount(writer, { start: bytes(start), end: end === null ? null : bytes(end), revision });
-  return readCountAnswer(read(store, writer.take()));
+  return readCountResponse(read(store, writer.take()));
 }
 
 function change(store: Store, random: Random, { keys, commands }: { keys: number; commands: number }): void {

@@ -51,7 +51,7 @@ function joined(queries: readonly Uint8Array[]): Uint8Array {
 
 function answersOf(store: Store, queries: Uint8Array): Uint8Array {
   const answers = new ByteWriter();
-  expect(store.read(queries, answers, { clock, answersBytesMax: Infinity })).toBe("answered");
+  expect(store.read(queries, answers, { clock, responsesBytesMax: Infinity })).toBe("answered");
   return answers.take();
 }
 
@@ -74,11 +74,11 @@ describe("a request with multiple queries", () => {
     for (let number = 0; number < 100; number++) writeGet(gets, keyOf(number));
     const queries = gets.take();
     const answers = new ByteWriter();
-    expect(store.read(queries, answers, { clock, answersBytesMax: 10_000 })).toBe("tooLarge");
+    expect(store.read(queries, answers, { clock, responsesBytesMax: 10_000 })).toBe("tooLarge");
     expect(answers.length).toBeLessThan(50_000);
     const all = answersOf(store, queries).length;
-    expect(store.read(queries, new ByteWriter(), { clock, answersBytesMax: all })).toBe("answered");
-    expect(store.read(queries, new ByteWriter(), { clock, answersBytesMax: all - 1 })).toBe("tooLarge");
+    expect(store.read(queries, new ByteWriter(), { clock, responsesBytesMax: all })).toBe("answered");
+    expect(store.read(queries, new ByteWriter(), { clock, responsesBytesMax: all - 1 })).toBe("tooLarge");
   });
 
   test("stops with needsClock at a lease query if no clock is available", () => {
@@ -90,7 +90,7 @@ describe("a request with multiple queries", () => {
       const queries = new ByteWriter();
       writeGet(queries, keyOf(1));
       ask(queries);
-      expect(store.read(queries.take(), new ByteWriter(), { clock: null, answersBytesMax: 1000 })).toBe("needsClock");
+      expect(store.read(queries.take(), new ByteWriter(), { clock: null, responsesBytesMax: 1000 })).toBe("needsClock");
     }
   });
 });

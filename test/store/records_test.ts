@@ -4,7 +4,7 @@ import { Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import {
-  levelOf,
+  featureLevels,
   readResult,
   type RecordChange,
   writeLevel,
@@ -15,7 +15,7 @@ import {
 function change(store: Store, ...changes: RecordChange[]): string {
   const payload = new ByteWriter();
   writePayloadHeader(payload, 0);
-  writeLevel(payload, levelOf.records);
+  writeLevel(payload, featureLevels.records);
   writeRecordChanges(payload, changes);
   const results = new ByteWriter();
   store.apply(

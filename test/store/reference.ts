@@ -2,14 +2,14 @@
 import type {
   CommandResult,
   Comparison,
-  GetAnswer,
+  GetResponse,
   KeyState,
-  LeaseAnswer,
+  LeaseResponse,
   LeaseView,
-  LeasesAnswer,
-  RangeAnswer,
+  LeasesResponse,
+  RangeResponse,
 } from "../../src/wire/mod.ts";
-import { missingBody } from "../../src/wire/mod.ts";
+import { encodeMissingLease } from "../../src/wire/mod.ts";
 import { type ReferenceLease, type ReferenceOutcome, ReferenceLeases } from "./reference_leases.ts";
 import {
   type OperationAnswer,
@@ -87,13 +87,13 @@ export class Reference {
     return keys.sort(compare);
   }
 
-  lease(id: number): LeaseAnswer {
+  lease(id: number): LeaseResponse {
     const lease = this.leases.list.find((candidate) => candidate.id === id);
     if (lease === undefined) return { revision: this.revision, lease: null, keys: [], more: false };
     return { revision: this.revision, lease: this.viewOf(lease), keys: this.keysOf(id), more: false };
   }
 
-  allLeases(after: number, limit: number): LeasesAnswer {
+  allLeases(after: number, limit: number): LeasesResponse {
     const { list } = this.leases;
     const rest = list.filter(({ granted }) => granted > after);
     const leases = rest.slice(0, limit).map((lease) => this.viewOf(lease));
@@ -119,7 +119,7 @@ export class Reference {
       const lease = operation.kind === "put" ? (operation.lease ?? 0) : 0;
       if (lease === 0 || this.leases.has(lease)) continue;
       this.txn = null;
-      return { ...this.result(0), status: "leaseNotFound", body: missingBody(lease) };
+      return { ...this.result(0), status: "leaseNotFound", body: encodeMissingLease(lease) };
     }
     this.txnRevision = null;
     this.inTxn = true;
@@ -189,7 +189,7 @@ export class Reference {
     const { ttlMs = 0 } = command;
     let { lease = 0 } = command;
     if (lease > 0 && !this.leases.has(lease))
-      return { ...this.result(0), status: "leaseNotFound", body: missingBody(lease) };
+      return { ...this.result(0), status: "leaseNotFound", body: encodeMissingLease(lease) };
     const granted = ttlMs === 0 ? null : this.leases.grant({ id: 0, ttlMs }, true);
     if (granted !== null) lease = this.leases.newest;
     this.raise();
@@ -205,7 +205,7 @@ export class Reference {
     return { ...this.result(1), modRevision: this.revision, ...(body !== undefined && { body }) };
   }
 
-  get(key: Uint8Array, revision = this.revision): GetAnswer {
+  get(key: Uint8Array, revision = this.revision): GetResponse {
     return { revision: this.revision, state: this.stateAt(key, revision) };
   }
 
@@ -213,7 +213,7 @@ export class Reference {
     start: Uint8Array,
     end: Uint8Array | null,
     options: { readonly limit: number; readonly keysOnly: boolean; readonly revision?: number },
-  ): RangeAnswer {
+  ): RangeResponse {
     const { limit, keysOnly, revision = this.revision } = options;
     const all = this.rowsAt(revision).filter((row) => inRange(row.key, start, end));
     const items = all.slice(0, limit).map((row) => {

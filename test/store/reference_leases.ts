@@ -1,5 +1,5 @@
 /** Leases that are too simple to be wrong: a list, which knows no keys: callers say which there are. */
-import { type CommandResult, type LeaseCommand, grantedBody, missingBody } from "../../src/wire/mod.ts";
+import { type CommandResult, type LeaseCommand, encodeGrantedLease, encodeMissingLease } from "../../src/wire/mod.ts";
 
 export interface ReferenceLease {
   readonly id: number;
@@ -31,7 +31,7 @@ export class ReferenceLeases {
         const lease = this.list.find(({ id }) => id === command.id);
         if (lease === undefined) return missing(command.id);
         this.replace({ ...lease, renewal: ++this.counted, remainingMs: lease.ttlMs });
-        return { status: "ok", body: grantedBody(lease) };
+        return { status: "ok", body: encodeGrantedLease(lease) };
       }
       case "revoke":
         return this.has(command.id) ? { status: "ok", ended: command.id } : missing(command.id);
@@ -55,7 +55,7 @@ export class ReferenceLeases {
     while (id === 0 && this.has(granted)) granted = ++this.counted;
     const lease = { id: id || granted, ttlMs, remainingMs: ttlMs, renewal: granted, granted, bound };
     this.list = [...this.list, lease];
-    return { status: "ok", body: grantedBody(lease) };
+    return { status: "ok", body: encodeGrantedLease(lease) };
   }
 
   /** The id of the lease granted last. */
@@ -74,5 +74,5 @@ export class ReferenceLeases {
 }
 
 function missing(id: number): ReferenceOutcome {
-  return { status: "leaseNotFound", body: missingBody(id) };
+  return { status: "leaseNotFound", body: encodeMissingLease(id) };
 }

@@ -9,7 +9,7 @@ import {
   keyBytes,
   readResult,
   type RulesChange,
-  writeAs,
+  writeAsUser,
   writeCompact,
   writeDeleteRange,
   writeLease,
@@ -46,7 +46,7 @@ const as =
   (writer) => {
     const command = new ByteWriter();
     write(command);
-    writeAs(writer, user, command.take());
+    writeAsUser(writer, user, command.take());
   };
 
 /** Applies one entry whose commands were checked by the rules of `stamp`. */

@@ -13,7 +13,7 @@ import {
   writeLevel,
   writeRules,
   writeSpaceChange,
-  writeWithin,
+  writeWithRights,
 } from "../../src/wire/mod.ts";
 import { checkRules } from "../../src/service/access/policy_limits.ts";
 import {
@@ -80,7 +80,7 @@ const cases: Readonly<Record<string, Case>> = {
     before: keys(50),
     commands: written((writer) => {
       const renewal = written((inner) => writeLease(inner, { kind: "renew", id: 7 }));
-      for (let count = 0; count < size / 50; count++) writeWithin(writer, [], renewal);
+      for (let count = 0; count < size / 50; count++) writeWithRights(writer, [], renewal);
     }),
   }),
   "one command that adds many users": (size) => ({ commands: rules(times(size, addUser)) }),

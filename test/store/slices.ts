@@ -35,7 +35,7 @@ function query(write: (writer: ByteWriter) => void): Uint8Array {
 /** What a store says to a query, and null where it cannot tell before the entry is applied. */
 function answerOf(store: Store, queries: Uint8Array): Uint8Array | null {
   const answers = new ByteWriter();
-  const end = store.read(queries, answers, { clock: null, answersBytesMax: Infinity });
+  const end = store.read(queries, answers, { clock: null, responsesBytesMax: Infinity });
   return end === "unsettled" ? null : answers.take();
 }
 

@@ -10,10 +10,10 @@ import {
   CommandCursor,
   decodeSpaceChange,
   keyBytes,
-  levelOf,
+  featureLevels,
   readResult,
   readSpaceId,
-  readSpaceProblem,
+  readSpaceRejection,
   type Space,
   type SpaceChange,
   validateCommands,
@@ -49,7 +49,7 @@ const change = (store: Store, what: SpaceChange): CommandResult =>
 const names = (store: Store): readonly string[] => store.spaces.list.map(({ id, name }) => `${id}:${name}`);
 
 function problemOf({ status, body }: CommandResult): unknown {
-  return status === "spaceRefused" ? readSpaceProblem(body ?? new Uint8Array()) : status;
+  return status === "spaceRefused" ? readSpaceRejection(body ?? new Uint8Array()) : status;
 }
 
 describe("the space directory", () => {
@@ -94,10 +94,10 @@ describe("the space directory", () => {
 test("an image preserves the space directory, and keeps the old format if there are no spaces", () => {
   const formatOf = (store: Store): number | undefined => store.image().next(8)?.at(-1);
   const store = new Store();
-  apply(store, (writer) => writeLevel(writer, levelOf.users));
+  apply(store, (writer) => writeLevel(writer, featureLevels.users));
   expect(formatOf(store)).toBe(16);
   const hash = store.stateHash();
-  apply(store, (writer) => writeLevel(writer, levelOf.spaces));
+  apply(store, (writer) => writeLevel(writer, featureLevels.spaces));
   change(store, create("a", { quotaBytes: 2 ** 40 }));
   change(store, create("b", { voters: [1, 4] }));
   change(store, { kind: "remove", id: 1 });
@@ -120,8 +120,8 @@ test("a space change requires its feature level, and a corrupt encoding is rejec
   writeSpaceChange(writer, create("a", { voters: [1, 2] }));
   const bytes = writer.take();
   const limits = { valueBytesMax: 100 };
-  expect(validateCommands(bytes, { ...limits, level: levelOf.users })).toMatchObject({ ok: false });
-  expect(validateCommands(bytes, { ...limits, level: levelOf.spaces })).toEqual({ ok: true, count: 1 });
+  expect(validateCommands(bytes, { ...limits, level: featureLevels.users })).toMatchObject({ ok: false });
+  expect(validateCommands(bytes, { ...limits, level: featureLevels.spaces })).toEqual({ ok: true, count: 1 });
   const cursor = new CommandCursor(bytes);
   cursor.next();
   const body = cursor.body();

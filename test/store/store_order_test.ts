@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
-import { keyBytes, keyText, rangeAnswerBytesMax } from "../../src/wire/mod.ts";
+import { keyBytes, keyText, rangeResponseBytesMax } from "../../src/wire/mod.ts";
 import { apply, applyOne, bytes, delRange, get, keysOf, put, range } from "./driver.ts";
 
 /** In the order of their bytes. UTF-16 would put the emoji (F0 9F …) before U+FF5E (EF BD 9E). */
@@ -104,7 +104,7 @@ describe("pagination", () => {
     for (let start = ""; ; pages++) {
       const page = range(store, { start });
       const size = page.items.reduce((sum, item) => sum + item.key.length + item.state.value.length, 0);
-      expect(size <= rangeAnswerBytesMax).toBe(true);
+      expect(size <= rangeResponseBytesMax).toBe(true);
       seen.push(...keysOf(page));
       if (!page.more) break;
       expect(page.items.length).toBe(7); // an eighth would go beyond by what it takes besides its value
@@ -117,7 +117,7 @@ describe("pagination", () => {
 
   test("an item above the response size limit is returned in its own page", () => {
     const store = new Store();
-    apply(store, put("a", new Uint8Array(rangeAnswerBytesMax + 1)), put("b", "x"));
+    apply(store, put("a", new Uint8Array(rangeResponseBytesMax + 1)), put("b", "x"));
     const page = range(store);
     expect(keysOf(page)).toEqual(["a"]);
     expect(page.more).toBe(true);

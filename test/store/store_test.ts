@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { Store } from "../../src/store/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CorruptError } from "../../src/lib/errors.ts";
-import { readGetAnswer, resultBytes, writeGet } from "../../src/wire/mod.ts";
+import { readGetResponse, resultBytes, writeGet } from "../../src/wire/mod.ts";
 import {
   type TestCommand,
   apply,
@@ -302,7 +302,7 @@ describe("entries", () => {
     writeGet(query, bytes("a"));
     const answers = read(store, query.peek());
     apply(store, put("a", "behind"));
-    expect(readGetAnswer(answers).state?.value).toEqual(bytes("before"));
+    expect(readGetResponse(answers).state?.value).toEqual(bytes("before"));
   });
 
   test("a malformed query is rejected as corrupt, and an empty request returns nothing", () => {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { checksumSeal, ClusterKey, KeySeal, readClusterKey } from "../../src/transport/mod.ts";
+import { checksumSeal, ClusterKey, AesGcmSeal, readClusterKey } from "../../src/transport/mod.ts";
 import { AcceptorHandshake, DialerHandshake } from "../../src/transport/tcp/handshake.ts";
 import { clusterIdBytes } from "../../src/wire/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -19,7 +19,7 @@ import { udpNode } from "./udp_world.ts";
 const key = new ClusterKey(new TextEncoder().encode("a secret of more than thirty-two bytes"));
 const otherKey = new ClusterKey(new TextEncoder().encode("A secret of more than thirty-two bytes"));
 const clusterBytes = clusterIdBytes(clusterId);
-const newSeal = (): KeySeal => new KeySeal(key, clusterBytes);
+const newSeal = (): AesGcmSeal => new AesGcmSeal(key, clusterBytes);
 const route = { group: 0, from: 1, to: 2 };
 
 describe("a datagram encrypted with the cluster key", () => {
@@ -44,7 +44,7 @@ describe("a datagram encrypted with the cluster key", () => {
     for (const name of ["from", "to", "boot", "number"] as const) {
       expect(newSeal().open(sealed(), { ...head, [name]: head[name] + 1 })).toBe(null);
     }
-    expect(new KeySeal(otherKey, clusterBytes).open(sealed(), head)).toBe(null);
+    expect(new AesGcmSeal(otherKey, clusterBytes).open(sealed(), head)).toBe(null);
     expect(key.fingerprint === otherKey.fingerprint).toBe(false);
   });
 
@@ -102,7 +102,7 @@ test("with a cluster key, forged, corrupt and replayed datagrams have no effect"
     if (count % 500 === 0) world.pass(10);
   }
   expect(two.received.length).toBe(20);
-  expect(two.endpoint.keptBytes).toBe(0);
+  expect(two.endpoint.bufferedBytes).toBe(0);
   world.send(one, [appendOf(route, 10)]);
   world.until(() => two.received.length === 21, 3000);
 });
@@ -151,7 +151,7 @@ describe("the connection handshake", () => {
   test("authenticates both sides from bytewise input and preserves trailing data", () => {
     const [one, two] = [dialer(), acceptor()];
     let answer: Uint8Array | null = null;
-    for (const byte of one.opening) {
+    for (const byte of one.hello) {
       const step = two.receive(Uint8Array.of(byte));
       if (step.kind === "more" && step.reply !== null) answer = step.reply;
     }
@@ -166,13 +166,13 @@ describe("the connection handshake", () => {
 
   test("rejects a replay of either side", () => {
     const [one, two] = [dialer(), acceptor()];
-    const answer = replyOf(two.receive(one.opening));
+    const answer = replyOf(two.receive(one.hello));
     const proof = replyOf(one.receive(answer));
     const fresh = acceptor();
-    fresh.receive(one.opening);
+    fresh.receive(one.hello);
     expect(fresh.receive(proof).kind).toBe("refused");
     expect(dialer().receive(answer).kind).toBe("refused");
-    expect(acceptor().receive(Uint8Array.of(...one.opening, ...proof)).kind).toBe("refused");
+    expect(acceptor().receive(Uint8Array.of(...one.hello, ...proof)).kind).toBe("refused");
     expect(dialer(otherKey).receive(answer).kind).toBe("refused");
     expect(acceptor().receive(frameOf(heartbeat({ to: 2, round: 1 }))).kind).toBe("refused");
   });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message } from "../../src/raft/mod.ts";
-import { NumberWindow } from "../../src/transport/udp/number_window.ts";
+import { SequenceWindow } from "../../src/transport/udp/sequence_window.ts";
 import { appendOf } from "../wire/sample_messages.ts";
 import { DatagramWorld, fair, type Party, type Weather } from "./datagram_world.ts";
 import { heartbeat, roundOf } from "./frames.ts";
@@ -45,7 +45,7 @@ describe("message delivery over datagrams", () => {
       const rounds = two.received.flatMap((message) => (message.kind === "Heartbeat" ? [message.round] : []));
       expect(rounds.toSorted((a, b) => a - b)).toEqual(upTo(100));
       expect(one.counters.messagesDropped).toBe(0);
-      expect(two.endpoint.keptBytes).toBe(0);
+      expect(two.endpoint.bufferedBytes).toBe(0);
     });
   }
 
@@ -239,7 +239,7 @@ describe("message delivery over datagrams", () => {
   });
 
   test("delivery continues with later messages after a frame expires", () => {
-    const [world, one, two] = DatagramWorld.pair(5, { limits: { bulkLifeMs: 100 } });
+    const [world, one, two] = DatagramWorld.pair(5, { limits: { bulkTtlMs: 100 } });
     world.weather = { ...fair, loss: 1 };
     world.send(one, [append(1, 5000)]);
     world.pass(150);
@@ -363,7 +363,7 @@ describe("unknown senders", () => {
     expect(two.received.length).toBe(before);
     expect(two.counters.datagramsReceived - datagramsReceived).toBeGreaterThan(19_999);
     expect(refused(two) - refusedBefore).toBeGreaterThan(19_900 - greetings);
-    expect(two.endpoint.keptBytes).toBe(0);
+    expect(two.endpoint.bufferedBytes).toBe(0);
     world.send(one, [append(31, 100_000)]);
     world.until(() => appendsOf(two).length === 31, 3000);
     expect(appendsOf(two)).toEqual(upTo(31));
@@ -380,19 +380,19 @@ describe("unknown senders", () => {
     let most = 0;
     for (let count = 0; count < 300; count++) {
       world.pass(10);
-      most = Math.max(most, two.endpoint.keptBytes);
+      most = Math.max(most, two.endpoint.bufferedBytes);
     }
     expect(most).toBeGreaterThan(40_000);
     expect(most).toBeLessThan(100_001);
     world.vanish(1);
     world.pass(20_000);
-    expect(two.endpoint.keptBytes).toBe(0);
+    expect(two.endpoint.bufferedBytes).toBe(0);
     expect(one.received).toEqual([]);
   });
 });
 
 test("the replay window accepts each number once and rejects numbers that are too old", () => {
-  const window = new NumberWindow();
+  const window = new SequenceWindow();
   expect([5, 3, 5, 4, 3].map((number) => window.add(number))).toEqual([true, true, false, true, false]);
   expect([1, 2, 3, 4, 5, 6].map((number) => window.has(number))).toEqual([false, false, true, true, true, false]);
   expect(window.add(5000)).toBe(true);

@@ -5,7 +5,7 @@ import type { Message, NodeId } from "../../src/raft/mod.ts";
 import {
   checksumSeal,
   DatagramEndpoint,
-  type Leave,
+  type SendDatagrams,
   defaultDatagramLimits,
   newTransportCounters,
   type Seal,
@@ -139,14 +139,14 @@ export class DatagramWorld {
     for (const { to, datagram } of due) this.inject(to, datagram);
   }
 
-  private readonly leave: Leave = (to, datagrams) => {
+  private readonly leave: SendDatagrams = (to, datagrams) => {
     for (const datagram of datagrams) this.carry(to, datagram);
   };
 
   private carry(to: NodeId, datagram: Uint8Array): void {
     const { loss, duplicates, damage, largest = Infinity, refusedAbove = Infinity, delayMs, spreadMs } = this.weather;
     if (datagram.length > refusedAbove) {
-      this.parties.get(senderOf(datagram))?.endpoint.refuse(to, datagram.length);
+      this.parties.get(senderOf(datagram))?.endpoint.onDatagramTooLarge(to, datagram.length);
       return;
     }
     this.recorded.push({ to, datagram });

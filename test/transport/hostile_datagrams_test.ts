@@ -2,7 +2,7 @@
 import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { ClusterKey, KeySeal, type Seal } from "../../src/transport/mod.ts";
+import { ClusterKey, AesGcmSeal, type Seal } from "../../src/transport/mod.ts";
 import { writeBye, writeHello, writePiece } from "../../src/transport/udp/sections.ts";
 import { clusterIdBytes } from "../../src/wire/mod.ts";
 import { appendOf, clusterId } from "../wire/sample_messages.ts";
@@ -13,7 +13,7 @@ import { heartbeat, roundOf } from "./frames.ts";
 const cluster = clusterIdBytes(clusterId);
 const route = { group: 0, from: 1, to: 2 };
 const secret = new TextEncoder().encode("a secret of more than thirty-two bytes");
-const newSeal = (): KeySeal => new KeySeal(new ClusterKey(secret), cluster);
+const newSeal = (): AesGcmSeal => new AesGcmSeal(new ClusterKey(secret), cluster);
 
 /** All datagrams that came and were dropped, by the reason that `proa node status` shows. */
 function refused({ counters }: Party): number {
@@ -69,7 +69,7 @@ for (const [name, seal] of [
           expect(two.counters[name]).toBe(before[name]);
         expect(two.counters.datagramsReceived - before.datagramsReceived).toBeGreaterThan(count - 1);
         expect(refused(two) - refusedBefore).toBe(count);
-        expect(two.endpoint.keptBytes).toBe(0);
+        expect(two.endpoint.bufferedBytes).toBe(0);
         expect(two.endpoint.connected(1)).toBe(true);
         world.send(one, [heartbeat({ to: 2, round: 31 }), appendOf(route, 100_000)]);
         world.until(() => two.received.length === 62, 1000);
@@ -268,17 +268,17 @@ describe("an on-path attacker", () => {
       const datagram = forged(cluster, { from: 1, to: 2, ...session, number: 1000 + count }, (writer) => {
         for (let at = 0; at < 50; at++) {
           const number = 2 + count * 50 + at;
-          const piece = { isOrdered: true, number, frameBytes: 0, fragmentBytes: 0, which: 0 };
+          const piece = { isOrdered: true, number, frameBytes: 0, fragmentBytes: 0, index: 0 };
           writePiece(writer, { ...piece, source: new Uint8Array(0), start: 0, end: 0 });
         }
       });
       world.inject(2, datagram);
     }
-    expect(two.endpoint.keptBytes).toBeGreaterThan(50_000);
-    expect(two.endpoint.keptBytes).toBeLessThan(100_001);
+    expect(two.endpoint.bufferedBytes).toBeGreaterThan(50_000);
+    expect(two.endpoint.bufferedBytes).toBeLessThan(100_001);
     expect(two.counters.framesUnfinished).toBeGreaterThan(240_000);
     world.pass(2000); // what waits is given up, however much it is
-    expect(two.endpoint.keptBytes).toBe(0);
+    expect(two.endpoint.bufferedBytes).toBe(0);
     expect(two.received.length).toBe(1);
   });
 });
@@ -291,7 +291,7 @@ test("forged datagrams do not evict an active session key from the cache", () =>
       return super.datagramKey(...parameters);
     }
   }
-  const seal = new KeySeal(new CountingKey(secret), cluster);
+  const seal = new AesGcmSeal(new CountingKey(secret), cluster);
   const head = { from: 1, to: 2, boot: 3, token: 4, number: 5 };
   const sealed = (): Uint8Array => {
     const writer = new ByteWriter();

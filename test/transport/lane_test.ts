@@ -1,16 +1,16 @@
 /** The send queue of a lane: overload and the expiry of frames. */
 import { expect, test } from "bun:test";
-import { Lane } from "../../src/transport/udp/lane.ts";
+import { FrameQueue } from "../../src/transport/udp/frame_queue.ts";
 
 /** A lane whose frames live for 100 ms, in datagrams of 100 bytes. */
-function shortLived(onGone: (isGivenUp: boolean) => void): Lane {
-  return new Lane({
+function shortLived(onGone: (isGivenUp: boolean) => void): FrameQueue {
+  return new FrameQueue({
     isOrdered: true,
-    lifeMs: 100,
+    ttlMs: 100,
     bodyBytesMax: 100,
     openBytesMax: 1_000_000,
     frameKeepingBytes: 0,
-    onGone: (_bytes, isGivenUp) => {
+    onReleased: (_bytes, isGivenUp) => {
       onGone(isGivenUp);
     },
   });
@@ -30,7 +30,7 @@ test("an overloaded lane still delivers complete frames", () => {
     const piece = lane.peek(now); // one leaves in each millisecond, and is acknowledged at once
     if (piece === null) continue;
     lane.shift(piece);
-    lane.onArrived(piece, now);
+    lane.onAcked(piece, now);
   }
   expect(pieces).toBeGreaterThan(15);
   expect(givenUp > 0).toBe(true);
@@ -45,7 +45,7 @@ test("a frame does not expire while its fragments keep arriving", () => {
     const piece = lane.peek(now);
     if (piece === null) break;
     lane.shift(piece);
-    lane.onArrived(piece, now);
+    lane.onAcked(piece, now);
   }
   expect(ends).toEqual([false]);
 });
@@ -58,7 +58,7 @@ test("a frame expires when its fragments stop arriving", () => {
     const piece = lane.peek(now);
     if (piece === null) throw new Error("it has more pieces");
     lane.shift(piece);
-    lane.onArrived(piece, now);
+    lane.onAcked(piece, now);
   }
   expect(lane.peek(159)).not.toBe(null);
   expect(lane.peek(160)).toBe(null);
@@ -68,8 +68,8 @@ test("a frame expires when its fragments stop arriving", () => {
 test("clearing a lane also drops frames that are awaiting retransmission", () => {
   const ends: boolean[] = [];
   const lane = shortLived((isGivenUp) => ends.push(isGivenUp));
-  const piece = lane.express(new Uint8Array(20), 0);
-  lane.sendAgain(piece);
+  const piece = lane.sendNow(new Uint8Array(20), 0);
+  lane.retransmit(piece);
   lane.clear();
   expect(ends).toEqual([true]);
 });

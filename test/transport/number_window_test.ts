@@ -4,9 +4,9 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { ackBytesMax, isAcknowledged, readSections, writeAck } from "../../src/transport/udp/sections.ts";
 import type { Ack } from "../../src/transport/udp/sections.ts";
-import { NumberWindow } from "../../src/transport/udp/number_window.ts";
+import { SequenceWindow } from "../../src/transport/udp/sequence_window.ts";
 
-function ackOf(window: NumberWindow): Ack {
+function ackOf(window: SequenceWindow): Ack {
   const writer = new ByteWriter();
   writeAck(writer, window);
   expect(writer.length).toBeLessThanOrEqual(ackBytesMax);
@@ -23,7 +23,7 @@ for (const [seed, lost] of [
 ] as const) {
   test(`an acknowledgement reports which recent numbers arrived, at ${lost * 100}% loss`, () => {
     const random = seededRandom(seed);
-    const window = new NumberWindow();
+    const window = new SequenceWindow();
     const come = new Set<number>();
     for (let number = 1; number <= 10_000; number++) {
       const late = number - random.integer(0, 20);
@@ -44,7 +44,7 @@ for (const [seed, lost] of [
 }
 
 test("an acknowledgement has an empty bitmap when no number is missing", () => {
-  const window = new NumberWindow();
+  const window = new SequenceWindow();
   for (let number = 1; number <= 6000; number++) {
     window.add(number);
     expect(ackOf(window)).toMatchObject({ highest: number, run: Math.min(number - 1, 512), bits: new Uint8Array() });

@@ -449,7 +449,7 @@ test("M10: messages from an unknown member are delivered, and responses are sent
 
 test("a moved peer is dialled at its new address, and a removed peer is eventually disconnected", async () => {
   const ports = { 1: await freePort(), 2: await freePort(), moved: await freePort() };
-  const limits = { farewellMs: 0, silenceTimeoutMs: 40, drainTimeoutMs: 40 };
+  const limits = { removalGraceMs: 0, silenceTimeoutMs: 40, drainTimeoutMs: 40 };
   const one = tcpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits });
   const two = tcpNode({ self: 2, port: ports[2], peers: {} });
   const moved = tcpNode({ self: 2, port: ports.moved, peers: {} });

@@ -159,7 +159,7 @@ describe("UDP", () => {
 
   test("a removed peer stays reachable for a grace period and is then ignored", async () => {
     const ports = { 1: await freePort(), 2: await freePort() };
-    const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits: { farewellMs: 200 } });
+    const one = udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, limits: { removalGraceMs: 200 } });
     const two = udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] } });
     const received = collect(two);
     await one.listen();

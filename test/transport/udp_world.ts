@@ -52,7 +52,7 @@ export function datagramOf(message: Message): Uint8Array {
     number: 1,
     frameBytes: end,
     fragmentBytes: end,
-    which: 0,
+    index: 0,
     source,
     start: 0,
     end,

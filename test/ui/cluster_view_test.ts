@@ -1,6 +1,6 @@
 /** The cluster health summary that the dashboard shows. */
 import { describe, expect, test } from "bun:test";
-import { silenced, staleReason, viewOf } from "../../src/ui/page/cluster_view.ts";
+import { asUnreachable, staleReason, viewOf } from "../../src/ui/page/cluster_view.ts";
 import type { Sample } from "../../src/ui/page/shapes.ts";
 import { cut, leader, peer, sample, status } from "./samples.ts";
 import type { HealthStatus } from "../../src/lib/alarms.ts";
@@ -44,7 +44,7 @@ describe("cluster health", () => {
   });
 
   test("discards the last known roles when all nodes stop responding", () => {
-    const { nodes, leader: leads, up } = silenced(viewOf(sample([status(1), leader([peer(1), peer(3)]), null])));
+    const { nodes, leader: leads, up } = asUnreachable(viewOf(sample([status(1), leader([peer(1), peer(3)]), null])));
     expect([leads, up, nodes.map(({ state }) => state)]).toEqual([null, 0, ["gone", "gone", "gone"]]);
   });
 

@@ -1,6 +1,6 @@
 /** The key tree: a folder of any size costs at most one extra request, and keys are handled as bytes. */
 import { expect, test } from "bun:test";
-import { afterPrefix, bytesOfText, hexDump, percentEncoded, shownText } from "../../src/ui/page/bytes.ts";
+import { prefixEnd, bytesOfText, hexDump, percentEncoded, displayText } from "../../src/ui/page/bytes.ts";
 import { levelBelow, type Source, sourceOf } from "../../src/ui/page/key_levels.ts";
 
 const items = (keys: readonly string[]) => keys.toSorted().map((key) => ({ key, mod_revision: 1 }));
@@ -15,7 +15,7 @@ test("a tree level lists keys and folders, and skips the contents of folders", a
   };
   const { entries, more } = await levelBelow(counted, "", 100);
   const shown = entries.map((entry) =>
-    entry.kind === "key" ? entry.key : `${entry.path} ${entry.count}${entry.isMore ? "+" : ""}`,
+    entry.kind === "key" ? entry.key : `${entry.path} ${entry.count}${entry.hasMore ? "+" : ""}`,
   );
   expect(shown).toEqual(["a", "b/ 199+", "c", "d/ 1"]);
   expect([more, requests]).toEqual([false, 2]);
@@ -29,8 +29,8 @@ test("a tree level with many keys stops loading once the limit is reached", asyn
 
 test("keys are percent-encoded in URLs and displayed as text with escapes", () => {
   expect(percentEncoded(bytesOfText("a/ü <b>"))).toBe("a%2F%C3%BC%20%3Cb%3E");
-  expect(shownText(bytesOfText("ü\n"))).toBe("ü\\n");
-  expect(shownText("\xFF\0a")).toBe("\\xFF\\x00a");
-  expect([afterPrefix("a/"), afterPrefix("a\xFF\xFF"), afterPrefix("\xFF")]).toEqual(["a0", "b", null]);
+  expect(displayText(bytesOfText("ü\n"))).toBe("ü\\n");
+  expect(displayText("\xFF\0a")).toBe("\\xFF\\x00a");
+  expect([prefixEnd("a/"), prefixEnd("a\xFF\xFF"), prefixEnd("\xFF")]).toEqual(["a0", "b", null]);
   expect(hexDump(Uint8Array.of(0, 65, 255))).toContain("00 41 ff");
 });

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { decodeQuery, readChangesAnswer, readChangesSummary, validateQueries } from "../../src/wire/mod.ts";
-import { writeChanges, writeChangesAnswer } from "../../src/wire/mod.ts";
-import type { ChangesAnswer, ChangesQuery } from "../../src/wire/mod.ts";
+import { decodeQuery, readChangesResponse, readChangesSummary, validateQueries } from "../../src/wire/mod.ts";
+import { writeChanges, writeChangesResponse } from "../../src/wire/mod.ts";
+import type { ChangesResponse, ChangesQuery } from "../../src/wire/mod.ts";
 import { accepts, damaged } from "./damage.ts";
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -22,7 +22,7 @@ const queries: readonly ChangesQuery[] = [
   { kind: "changes", from: { revision: 1, skip: 0 }, only: "delete", previous: true, start: bytes("a"), end: null },
 ];
 
-const answers: readonly ChangesAnswer[] = [
+const answers: readonly ChangesResponse[] = [
   { revision: 7, next: { revision: 8, skip: 0 }, changes: [] },
   {
     revision: 7,
@@ -50,9 +50,9 @@ test("change queries and responses round-trip", () => {
   }
   for (const answer of answers) {
     const encoded = written((writer) => {
-      writeChangesAnswer(writer, answer);
+      writeChangesResponse(writer, answer);
     });
-    expect(readChangesAnswer(encoded)).toEqual(answer);
+    expect(readChangesResponse(encoded)).toEqual(answer);
     const { revision, next, changes } = answer;
     expect(readChangesSummary(encoded)).toEqual({ revision, next, count: changes.length });
   }
@@ -75,10 +75,10 @@ test("corrupt queries and responses either decode or are rejected, and truncatio
   }
   for (const answer of answers) {
     const encoded = written((writer) => {
-      writeChangesAnswer(writer, answer);
+      writeChangesResponse(writer, answer);
     });
-    for (const broken of damaged(encoded, random, 200)) accepts(() => readChangesAnswer(broken));
+    for (const broken of damaged(encoded, random, 200)) accepts(() => readChangesResponse(broken));
     for (let length = 0; length < encoded.length; length++)
-      expect(accepts(() => readChangesAnswer(encoded.slice(0, length)))).toBe(false);
+      expect(accepts(() => readChangesResponse(encoded.slice(0, length)))).toBe(false);
   }
 });

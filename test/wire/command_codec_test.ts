@@ -8,7 +8,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import {
   CommandCursor,
   type CommandResult,
-  areOfSingleKeys,
+  areSingleKeyCommands,
   defaultCommandLimits,
   keyBytesMax,
   payloadCursor,
@@ -301,11 +301,11 @@ test("areOfSingleKeys identifies single-key commands from their headers", () => 
   writePut(puts, { key, value: new Uint8Array(70_000), ifRevision: 3, lease: 2 });
   writePut(puts, { key, value: key, ifRevision: 0, ttlMs: 5000 });
   writeDelete(puts, { key, ifRevision: 9 });
-  expect(areOfSingleKeys(puts.peek())).toBe(true);
+  expect(areSingleKeyCommands(puts.peek())).toBe(true);
   writeDeleteRange(puts, { start: key, end: null });
-  expect(areOfSingleKeys(puts.peek())).toBe(false);
+  expect(areSingleKeyCommands(puts.peek())).toBe(false);
   const compaction = new ByteWriter();
   writePut(compaction, { key, value: key, ifRevision: null });
   writeCompact(compaction, 5);
-  expect(areOfSingleKeys(compaction.peek())).toBe(false);
+  expect(areSingleKeyCommands(compaction.peek())).toBe(false);
 });

@@ -11,21 +11,21 @@ import {
   decodeLease,
   decodeQuery,
   defaultCommandLimits,
-  grantedBody,
+  encodeGrantedLease,
   leaseError,
   leaseTtlMsMax,
   leaseTtlMsMin,
   leasesMax,
   leasesPageMax,
-  missingBody,
-  readGranted,
-  readLeaseAnswer,
-  readLeasesAnswer,
+  encodeMissingLease,
+  readGrantedLease,
+  readLeaseResponse,
+  readLeasesResponse,
   validateCommands,
   writeBodyCommand,
-  writeLeaseAnswer,
+  writeLeaseResponse,
   writeLeaseQuery,
-  writeLeasesAnswer,
+  writeLeasesResponse,
   writeLeasesQuery,
 } from "../../src/wire/mod.ts";
 import { type TestCommand, encodeCommands, lease, put, thrown } from "../store/driver.ts";
@@ -106,8 +106,8 @@ test("validation rejects leader-only lease commands and invalid TTLs from client
 test("lease results identify the granted or missing lease", () => {
   const result = { status: "ok", revision: 1, modRevision: 0, changed: 0 } as const;
   const granted = { id: 7, ttlMs: 1000 };
-  expect(readGranted({ ...result, body: grantedBody(granted) })).toEqual(granted);
-  const missing: CommandResult = { ...result, status: "leaseNotFound", body: missingBody(7) };
+  expect(readGrantedLease({ ...result, body: encodeGrantedLease(granted) })).toEqual(granted);
+  const missing: CommandResult = { ...result, status: "leaseNotFound", body: encodeMissingLease(7) };
   expect(leaseError("put", missing)?.message).toBe("Cannot put: there is no lease 7");
   expect(leaseError("put", { ...result, status: "leaseExists" })?.code).toBe("LEASE_EXISTS");
   expect(leaseError("put", { ...result, status: "tooManyLeases" })?.message).toContain(String(leasesMax));
@@ -129,14 +129,14 @@ test("lease responses round-trip, and mutated responses either decode or are rej
   const gone = { revision: 9, lease: null, keys: [], more: false };
   const writer = new ByteWriter();
   for (const answer of [found, gone]) {
-    writeLeaseAnswer(writer, answer);
+    writeLeaseResponse(writer, answer);
     const bytes = writer.take();
-    expect(readLeaseAnswer(new ByteReader(bytes))).toEqual(answer);
-    for (const body of damaged(bytes, random, 200)) accepts(() => readLeaseAnswer(new ByteReader(body)));
+    expect(readLeaseResponse(new ByteReader(bytes))).toEqual(answer);
+    for (const body of damaged(bytes, random, 200)) accepts(() => readLeaseResponse(new ByteReader(body)));
   }
   const listed = { revision: 9, count: 5, leases: [view, { ...view, id: 8, bound: false }], more: true };
-  writeLeasesAnswer(writer, listed);
+  writeLeasesResponse(writer, listed);
   const bytes = writer.take();
-  expect(readLeasesAnswer(new ByteReader(bytes))).toEqual(listed);
-  for (const body of damaged(bytes, random, 200)) accepts(() => readLeasesAnswer(new ByteReader(body)));
+  expect(readLeasesResponse(new ByteReader(bytes))).toEqual(listed);
+  for (const body of damaged(bytes, random, 200)) accepts(() => readLeasesResponse(new ByteReader(body)));
 });

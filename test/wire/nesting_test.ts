@@ -6,7 +6,7 @@ import {
   beginOnce,
   defaultCommandLimits,
   endBodyCommand,
-  payloadProblem,
+  unsupportedPayloadReason,
   payloadVersion,
   validateCommands,
   writeLease,
@@ -50,13 +50,13 @@ function nested(path: readonly Wrapper[]): Uint8Array {
 test("a log entry may combine one request id with one user", () => {
   for (const user of ["as", "within"] as const)
     for (const path of [[user], [user, "once"], ["once", user]] as const)
-      expect(payloadProblem(nested(path))).toBeNull();
+      expect(unsupportedPayloadReason(nested(path))).toBeNull();
 });
 
 test("any three levels of nesting are invalid", () => {
   for (const first of kinds)
     for (const second of kinds)
-      for (const third of kinds) expect(payloadProblem(nested([first, second, third]))).not.toBeNull();
+      for (const third of kinds) expect(unsupportedPayloadReason(nested([first, second, third]))).not.toBeNull();
 });
 
 test("deep nesting is rejected as invalid, in requests and in log entries", () => {
@@ -64,6 +64,6 @@ test("deep nesting is rejected as invalid, in requests and in log entries", () =
     for (const odd of kinds) {
       const payload = nested(Array.from({ length: 60_000 }, (_, level) => (level % 2 === 0 ? even : odd)));
       expect(validateCommands(payload.subarray(1), defaultCommandLimits)).toMatchObject({ code: "INVALID_REQUEST" });
-      expect(payloadProblem(payload)).not.toBeNull();
+      expect(unsupportedPayloadReason(payload)).not.toBeNull();
     }
 });

@@ -6,22 +6,22 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { prefixEnd } from "../../src/lib/key_order.ts";
 import {
-  type GetAnswer,
+  type GetResponse,
   type KeyState,
-  type RangeAnswer,
+  type RangeResponse,
   type RangeQuery,
   decodeQuery,
   QueryCursor,
   keyBytesMax,
   rangeItemBytes,
-  readGetAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readRangeResponse,
   validateQueries,
   writeGet,
-  writeGetAnswer,
+  writeGetResponse,
   writeRange,
-  beginRangeAnswer,
-  endRangeAnswer,
+  beginRangeResponse,
+  endRangeResponse,
   writeRangeItem,
 } from "../../src/wire/mod.ts";
 import { apply, bytes, put, read, stored, thrown } from "../store/driver.ts";
@@ -146,17 +146,18 @@ describe("queries", () => {
 });
 
 describe("query responses", () => {
-  const gets: GetAnswer[] = [
+  const gets: GetResponse[] = [
     { revision: 9, state },
     { revision: 2 ** 40, state: null },
     { revision: 9, state: { ...state, value: new Uint8Array() } },
   ];
 
-  function writeGetAnswers(writer: ByteWriter, answers: readonly GetAnswer[]): void {
-    for (const { revision, state } of answers) writeGetAnswer(writer, revision, state === null ? null : stored(state));
+  function writeGetAnswers(writer: ByteWriter, answers: readonly GetResponse[]): void {
+    for (const { revision, state } of answers)
+      writeGetResponse(writer, revision, state === null ? null : stored(state));
   }
 
-  const ranges: RangeAnswer[] = [
+  const ranges: RangeResponse[] = [
     {
       revision: 9,
       more: true,
@@ -168,11 +169,11 @@ describe("query responses", () => {
     { revision: 1, more: false, items: [] },
   ];
 
-  function writeRangeAnswer(writer: ByteWriter, answer: RangeAnswer, options: { readonly keysOnly: boolean }): void {
-    const start = beginRangeAnswer(writer, answer.revision);
+  function writeRangeAnswer(writer: ByteWriter, answer: RangeResponse, options: { readonly keysOnly: boolean }): void {
+    const start = beginRangeResponse(writer, answer.revision);
     for (const { key, state } of answer.items)
       writeRangeItem(writer, { bytes: key, start: 0, end: key.length }, stored(state), options);
-    endRangeAnswer(writer, start, { count: answer.items.length, more: answer.more });
+    endRangeResponse(writer, start, { count: answer.items.length, more: answer.more });
   }
 
   function written(): Uint8Array {
@@ -202,8 +203,8 @@ describe("query responses", () => {
 
   test("concatenated responses round-trip", () => {
     const reader = new ByteReader(written());
-    expect(gets.map(() => readGetAnswer(reader))).toEqual(gets);
-    expect(ranges.map(() => readRangeAnswer(reader))).toEqual(ranges);
+    expect(gets.map(() => readGetResponse(reader))).toEqual(gets);
+    expect(ranges.map(() => readRangeResponse(reader))).toEqual(ranges);
     expect(reader.remaining).toBe(0);
   });
 
@@ -216,20 +217,22 @@ describe("query responses", () => {
     expect(writer.take().length - empty).toBe(rangeItemBytes({ keyLength: 3, valueLength: 5 }));
     writeRangeAnswer(writer, { revision: 1, more: false, items }, { keysOnly: true });
     expect(writer.length - empty).toBe(rangeItemBytes({ keyLength: 3, valueLength: 0 }));
-    expect(readRangeAnswer(new ByteReader(writer.peek())).items).toEqual([
+    expect(readRangeResponse(new ByteReader(writer.peek())).items).toEqual([
       { key: bytes("key"), state: { ...state, value: new Uint8Array() } },
     ]);
   });
 
   test("a count or length that exceeds the input is rejected as corrupt", () => {
     const head = [0, 0, 0, 14, 0, 0, 0, 0, 0, 0, 0, 0, 9, 0];
-    expect(accepts(() => readRangeAnswer(new ByteReader(Uint8Array.of(...head, 0, 0, 0, 0))))).toBe(true);
-    expect(accepts(() => readRangeAnswer(new ByteReader(Uint8Array.of(...head, 0xff, 0xff, 0xff, 0xff))))).toBe(false);
-    expect(accepts(() => readGetAnswer(new ByteReader(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0))))).toBe(false);
-    expect(accepts(() => readGetAnswer(new ByteReader(Uint8Array.of(0, 0, 0, 10, 1, 0, 0, 0, 0, 0, 0, 0, 9, 1))))).toBe(
+    expect(accepts(() => readRangeResponse(new ByteReader(Uint8Array.of(...head, 0, 0, 0, 0))))).toBe(true);
+    expect(accepts(() => readRangeResponse(new ByteReader(Uint8Array.of(...head, 0xff, 0xff, 0xff, 0xff))))).toBe(
       false,
     );
-    expect(accepts(() => readGetAnswer(new ByteReader(Uint8Array.of(0, 0, 0, 9, 2, 0, 0, 0, 0, 0, 0, 0, 9))))).toBe(
+    expect(accepts(() => readGetResponse(new ByteReader(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0))))).toBe(false);
+    expect(
+      accepts(() => readGetResponse(new ByteReader(Uint8Array.of(0, 0, 0, 10, 1, 0, 0, 0, 0, 0, 0, 0, 9, 1)))),
+    ).toBe(false);
+    expect(accepts(() => readGetResponse(new ByteReader(Uint8Array.of(0, 0, 0, 9, 2, 0, 0, 0, 0, 0, 0, 0, 9))))).toBe(
       false,
     );
   });
@@ -238,11 +241,11 @@ describe("query responses", () => {
     for (const damagedBytes of damaged(written(), seededRandom(4), 5000)) {
       accepts(() => {
         const reader = new ByteReader(damagedBytes);
-        while (reader.remaining > 0) readGetAnswer(reader);
+        while (reader.remaining > 0) readGetResponse(reader);
       });
       accepts(() => {
         const reader = new ByteReader(damagedBytes);
-        while (reader.remaining > 0) readRangeAnswer(reader);
+        while (reader.remaining > 0) readRangeResponse(reader);
       });
     }
   });

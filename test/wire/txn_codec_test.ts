@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { writeDeleteRange, writePut } from "../../src/wire/mod.ts";
-import { txnProblem } from "../../src/wire/txn_codec.ts";
+import { validateTxn } from "../../src/wire/txn_codec.ts";
 
 test("a branch is rejected if and only if it puts a key inside one of its deleted ranges", () => {
   const random = seededRandom(1);
@@ -20,7 +20,7 @@ test("a branch is rejected if and only if it puts a key inside one of its delete
     for (const { start, end } of ranges)
       writeDeleteRange(writer, { start: Uint8Array.of(start), end: end === Infinity ? null : Uint8Array.of(end) });
     const overlaps = keys.some((key) => ranges.some(({ start, end }) => key >= start && key < end));
-    const problem = txnProblem({ compare: [], then: writer.take(), else: new Uint8Array(0) }, () => null);
+    const problem = validateTxn({ compare: [], then: writer.take(), else: new Uint8Array(0) }, () => null);
     expect([keys, ranges, problem !== null]).toEqual([keys, ranges, overlaps]);
     outcomes.add(overlaps);
   }

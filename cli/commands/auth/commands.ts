@@ -11,9 +11,12 @@ const enable = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa user add root && proa auth enable", does: "create the root user, then require authentication" },
+    {
+      command: "proa user add root && proa auth enable",
+      description: "create the root user, then require authentication",
+    },
   ],
-  run: async (_input, context) => (await import("./verbs.ts")).setEnabled(true, context),
+  run: async (_input, context) => (await import("./subcommands.ts")).setEnabled(true, context),
 });
 
 const disable = command({
@@ -21,8 +24,8 @@ const disable = command({
   summary: "Disable authentication; users and roles are kept",
   args: {},
   options: {},
-  examples: [{ command: "proa auth disable --user root", does: "needs the role root" }],
-  run: async (_input, context) => (await import("./verbs.ts")).setEnabled(false, context),
+  examples: [{ command: "proa auth disable --user root", description: "needs the role root" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).setEnabled(false, context),
 });
 
 const status = command({
@@ -30,8 +33,8 @@ const status = command({
   summary: "Show whether authentication is enabled, and the current user",
   args: {},
   options: {},
-  examples: [{ command: "proa auth status --json", does: "enabled, user and roles" }],
-  run: async (_input, context) => (await import("./verbs.ts")).status(context),
+  examples: [{ command: "proa auth status --json", description: "enabled, user and roles" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).status(context),
 });
 
 const token = command({
@@ -45,11 +48,11 @@ const token = command({
   examples: [
     {
       command: "export PROA_TOKEN=$(proa auth token --user ada)",
-      does: "enter the password once and stay signed in for an hour",
+      description: "enter the password once and stay signed in for an hour",
     },
-    { command: "proa auth token --user ada --ttl 12h --json", does: "with its roles" },
+    { command: "proa auth token --user ada --ttl 12h --json", description: "with its roles" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).token(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).token(options, context),
 });
 
 export const authCommands = [enable, disable, status, token];

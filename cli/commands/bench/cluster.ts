@@ -82,7 +82,7 @@ export class BenchCluster {
     // The list of the first start identifies the cluster. The lists of later starts only update the addresses.
     await this.cluster.stopChildren();
     await this.startBehindRelays(file, lossRate);
-    return this.cluster.becomesReady(file.servers, performance.now() + startMs);
+    return this.cluster.waitUntilReady(file.servers, performance.now() + startMs);
   }
 
   private async startBehindRelays(file: ClusterFile, lossRate: number): Promise<void> {

@@ -53,15 +53,15 @@ const bench = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa bench --local 3", does: "puts on a temporary three-node cluster" },
-    { command: "proa bench --op get --in-flight 2000 --json", does: "gets from your cluster, for a script" },
-    { command: "proa bench --rate 50000 --duration 1m", does: "latency at 50,000 puts per second" },
-    { command: "proa bench --callers 128 --connections 8", does: "simulate 128 application threads" },
+    { command: "proa bench --local 3", description: "puts on a temporary three-node cluster" },
+    { command: "proa bench --op get --in-flight 2000 --json", description: "gets from your cluster, for a script" },
+    { command: "proa bench --rate 50000 --duration 1m", description: "latency at 50,000 puts per second" },
+    { command: "proa bench --callers 128 --connections 8", description: "simulate 128 application threads" },
     {
       command: "proa bench --local 3 --transport tcp,udp --loss 0,1,5",
-      does: "compare the transports under packet loss",
+      description: "compare the transports under packet loss",
     },
-    { command: "proa bench --local 3 --op mixed --key-count 20 --check", does: "check linearizability" },
+    { command: "proa bench --local 3 --op mixed --key-count 20 --check", description: "check linearizability" },
   ],
   run: async ({ options }, context) => (await import("./run.ts")).runBench(options, context),
 });

@@ -4,8 +4,8 @@ import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { CorruptError } from "../../../src/lib/errors.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { readGetAnswer, readResult, writeGet, writePut } from "../../../src/wire/mod.ts";
-import type { KeyHistory, Recorded } from "./history.ts";
+import { readGetResponse, readResult, writeGet, writePut } from "../../../src/wire/mod.ts";
+import type { KeyHistory, RecordedRequest } from "./history.ts";
 import type { BenchPlan, Operation } from "./plan.ts";
 
 /** A batch of requests. */
@@ -15,14 +15,14 @@ export interface Frame {
   /** Commands or queries; valid until the next frame is made. */
   readonly body: Uint8Array;
   /** One for each request if the run is checked, else empty. */
-  readonly recorded: readonly Recorded[];
+  readonly recorded: readonly RecordedRequest[];
 }
 
 /** `bench/` and ten digits. */
 const keyDigits = 10;
 const keyPrefix = new TextEncoder().encode("bench/");
 
-export class FrameMaker {
+export class FrameBuilder {
   private readonly writer = new ByteWriter(64 * 1024);
   private readonly random = seededRandom(1);
   private readonly key = new Uint8Array(keyPrefix.length + keyDigits);
@@ -40,7 +40,7 @@ export class FrameMaker {
   /** `count` requests on keys at random. */
   frame(op: Operation, count: number): Frame {
     const { writer, history } = this;
-    const recorded: Recorded[] = [];
+    const recorded: RecordedRequest[] = [];
     writer.reset();
     for (let i = 0; i < count; i++) {
       if (history === null) this.write(op, this.keyOf(this.random.integer(0, this.plan.keyCount - 1)));
@@ -57,11 +57,11 @@ export class FrameMaker {
   }
 
   /** Records the results in the history. Throws {@link CorruptError} unless `body` has one per request. */
-  readAnswers({ op, count, recorded }: Frame, body: Uint8Array): void {
+  readResponses({ op, count, recorded }: Frame, body: Uint8Array): void {
     const reader = new ByteReader(body);
     for (let i = 0; i < count; i++) {
       const record = recorded[i];
-      if (record !== undefined) record.answered(op === "put" ? null : foundValue(reader));
+      if (record !== undefined) record.succeeded(op === "put" ? null : foundValue(reader));
       else if (op === "get") reader.skip(reader.u32());
       if (op === "put" && readResult(reader).status !== "ok")
         throw new CorruptError("a put without a condition failed");
@@ -69,7 +69,7 @@ export class FrameMaker {
     if (reader.remaining > 0) throw new CorruptError("more responses than requests");
   }
 
-  private writeRecorded(history: KeyHistory, op: Operation): Recorded {
+  private writeRecorded(history: KeyHistory, op: Operation): RecordedRequest {
     const record = history.begin(op);
     new DataView(this.value.buffer).setFloat64(0, record.value);
     this.write(op, record.key);
@@ -85,8 +85,8 @@ export class FrameMaker {
   private keyOf(number: number): Uint8Array {
     assert(number < 10 ** keyDigits, "key number has more than ten digits");
     let rest = number;
-    for (let place = this.key.length - 1; place >= keyPrefix.length; place--) {
-      this.key[place] = 48 + (rest % 10);
+    for (let position = this.key.length - 1; position >= keyPrefix.length; position--) {
+      this.key[position] = 48 + (rest % 10);
       rest = Math.floor(rest / 10);
     }
     return this.key;
@@ -95,7 +95,7 @@ export class FrameMaker {
 
 /** The number in the value that a get returned; 0 if the key does not exist. */
 function foundValue(reader: ByteReader): number {
-  const { state } = readGetAnswer(reader);
+  const { state } = readGetResponse(reader);
   if (state === null) return 0;
   const { buffer, byteOffset } = state.value;
   return new DataView(buffer, byteOffset).getFloat64(0);

@@ -9,14 +9,14 @@ import type { Model, Operation as Call } from "../../../src/sim/mod.ts";
 import type { Operation } from "./plan.ts";
 
 /** One request that is being recorded. Exactly one of its methods is called, once. */
-export interface Recorded {
+export interface RecordedRequest {
   readonly key: Uint8Array;
   /** The number that its put writes; 0 for a get. */
   readonly value: number;
   /** `found` is the number that a get returned, 0 for a missing key, and null for a put. */
-  answered(found: number | null): void;
+  succeeded(found: number | null): void;
   /** It had no effect, and never will. */
-  refused(): void;
+  rejected(): void;
   /** Its outcome is unknown. */
   lost(): void;
 }
@@ -34,15 +34,15 @@ export interface CheckSummary {
 /** Requests per key. With more, the search for a linearization takes too long when many overlap. */
 const operationsPerKey = 64;
 const stepsMax = 200_000;
-const violationsShown = 10;
+const violationsShownMax = 10;
 
-interface Input {
+interface RegisterInput {
   readonly isRead: boolean;
   readonly value: number;
 }
 
 /** Holds the number of the last put; 0 before the first. */
-const register: Model<number, Input> = {
+const register: Model<number, RegisterInput> = {
   initial: 0,
   step: (state, { isRead, value }) => (!isRead ? value : state === value ? state : null),
 };
@@ -50,9 +50,9 @@ const register: Model<number, Input> = {
 interface CheckedKey {
   readonly name: string;
   readonly bytes: Uint8Array;
-  readonly calls: Call<Input>[];
-  begun: number;
-  open: number;
+  readonly calls: Call<RegisterInput>[];
+  startedCount: number;
+  inFlight: number;
 }
 
 export class KeyHistory {
@@ -62,9 +62,9 @@ export class KeyHistory {
   private readonly violations: string[] = [];
   private keyNumber = 0;
   private lastValue = 0;
-  private moment = 0;
+  private logicalTime = 0;
   private operations = 0;
-  private judgedKeys = 0;
+  private checkedKeys = 0;
   private undecided = 0;
 
   /** `run` is part of every key and must be unique, because an existing key would look like a violation. */
@@ -73,21 +73,21 @@ export class KeyHistory {
     this.slots = Array.from({ length: keyCount }, () => this.newKey());
   }
 
-  begin(op: Operation): Recorded {
+  begin(op: Operation): RecordedRequest {
     const key = this.nextKey();
-    key.open++;
-    const call = ++this.moment;
+    key.inFlight++;
+    const call = ++this.logicalTime;
     const value = op === "put" ? ++this.lastValue : 0;
-    const end = (input: Input | null, returned: number): void => {
+    const end = (input: RegisterInput | null, returned: number): void => {
       if (input !== null) key.calls.push({ call, returned, input });
-      key.open--;
-      this.maybeJudge(key);
+      key.inFlight--;
+      this.maybeCheck(key);
     };
     return {
       key: key.bytes,
       value,
-      answered: (found) => end({ isRead: op === "get", value: found ?? value }, ++this.moment),
-      refused: () => end(null, 0),
+      succeeded: (found) => end({ isRead: op === "get", value: found ?? value }, ++this.logicalTime),
+      rejected: () => end(null, 0),
       lost: () => end(op === "put" ? { isRead: false, value } : null, Infinity),
     };
   }
@@ -95,34 +95,34 @@ export class KeyHistory {
   /** Checks the remaining keys. Every request must have ended. */
   finish(): CheckSummary {
     for (const key of this.slots) {
-      assert(key.open === 0, "a request of a checked run has no end");
-      if (key.begun < operationsPerKey) this.judge(key);
+      assert(key.inFlight === 0, "a request of a checked run has no end");
+      if (key.startedCount < operationsPerKey) this.check(key);
     }
-    const { operations, judgedKeys, undecided, violations } = this;
-    return { operations, keys: judgedKeys, undecided, violations: violations.slice(0, violationsShown) };
+    const { operations, checkedKeys, undecided, violations } = this;
+    return { operations, keys: checkedKeys, undecided, violations: violations.slice(0, violationsShownMax) };
   }
 
   private nextKey(): CheckedKey {
     const slot = this.random.integer(0, this.slots.length - 1);
     const key = this.slots[slot];
     assert(key !== undefined, "slot without a key");
-    if (++key.begun === operationsPerKey) this.slots[slot] = this.newKey();
+    if (++key.startedCount === operationsPerKey) this.slots[slot] = this.newKey();
     return key;
   }
 
   private newKey(): CheckedKey {
     const name = `bench/${this.run}/${++this.keyNumber}`;
-    return { name, bytes: new TextEncoder().encode(name), calls: [], begun: 0, open: 0 };
+    return { name, bytes: new TextEncoder().encode(name), calls: [], startedCount: 0, inFlight: 0 };
   }
 
-  private maybeJudge(key: CheckedKey): void {
-    if (key.open === 0 && key.begun === operationsPerKey) this.judge(key);
+  private maybeCheck(key: CheckedKey): void {
+    if (key.inFlight === 0 && key.startedCount === operationsPerKey) this.check(key);
   }
 
-  private judge({ name, calls }: CheckedKey): void {
+  private check({ name, calls }: CheckedKey): void {
     if (calls.length === 0) return;
     this.operations += calls.length;
-    this.judgedKeys++;
+    this.checkedKeys++;
     const verdict = checkLinearizability(register, calls, stepsMax);
     if (verdict === "undecided") this.undecided++;
     if (verdict === "violation") this.violations.push(name);

@@ -2,24 +2,24 @@
 import { RpcConnection } from "../../../src/client/rpc/connection.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
-import type { Frame, FrameMaker } from "./frames.ts";
+import type { Frame, FrameBuilder } from "./frames.ts";
 import type { Consistency } from "./plan.ts";
 import type { Route } from "./route.ts";
 
 /** The common outcome of the requests of a frame. */
-export type FrameEnd = "ok" | "notApplied" | "unknown";
+export type FrameOutcome = "ok" | "notApplied" | "unknown";
 
 /** How long a request may take before its outcome counts as unknown. Milliseconds. */
-const requestMs = 5000;
-const connectMs = 1000;
+const requestTimeoutMs = 5000;
+const connectTimeoutMs = 1000;
 /** The backoff after a rejection, in milliseconds. An immediate retry would add to an overload. */
-const pauseMs = 10;
+const backoffMs = 10;
 
 /** A connection and its number of frames in flight. */
-interface Way {
+interface ActiveConnection {
   readonly endpoint: string;
   readonly connection: RpcConnection;
-  unanswered: number;
+  framesInFlight: number;
 }
 
 export class Lane {
@@ -27,21 +27,21 @@ export class Lane {
   inFlight = 0;
   /** The end of the backoff, on `performance.now()`. */
   pausedUntil = 0;
-  private waking = false;
-  private current: Way | null = null;
+  private isResumeScheduled = false;
+  private current: ActiveConnection | null = null;
 
   constructor(
     private readonly options: {
       readonly number: number;
       readonly window: number;
       readonly route: Route;
-      readonly frames: FrameMaker;
+      readonly frames: FrameBuilder;
       readonly consistency: Consistency;
     },
   ) {}
 
   /** How many more requests may be sent. */
-  get room(): number {
+  get freeSlots(): number {
     return this.options.window - this.inFlight;
   }
 
@@ -52,11 +52,11 @@ export class Lane {
 
   /** Calls `resume` when the backoff ends. Calls during one backoff are coalesced. */
   afterPause(resume: () => void): void {
-    if (this.waking) return;
-    this.waking = true;
+    if (this.isResumeScheduled) return;
+    this.isResumeScheduled = true;
     setTimeout(
       () => {
-        this.waking = false;
+        this.isResumeScheduled = false;
         resume();
       },
       Math.max(1, this.pausedUntil - performance.now()),
@@ -64,26 +64,26 @@ export class Lane {
   }
 
   /** Sends `frame`; `done` is called once, perhaps before this returns. */
-  send(frame: Frame, done: (end: FrameEnd) => void): void {
+  send(frame: Frame, done: (frameOutcome: FrameOutcome) => void): void {
     const { op, count, body } = frame;
-    const way = this.open();
+    const active = this.open();
     this.inFlight += count;
-    way.unanswered++;
-    way.connection.request(
+    active.framesInFlight++;
+    active.connection.request(
       {
         kind: op === "put" ? "write" : "read",
         consistency: op === "put" ? "linearizable" : this.options.consistency,
         hops: 0,
         group: 0,
-        timeoutMs: requestMs,
+        timeoutMs: requestTimeoutMs,
         count,
         body,
       },
       (outcome) => {
         this.inFlight -= count;
-        way.unanswered--;
-        if (way !== this.current && way.unanswered === 0) way.connection.close();
-        done(this.endOf(frame, outcome));
+        active.framesInFlight--;
+        if (active !== this.current && active.framesInFlight === 0) active.connection.close();
+        done(this.handleOutcome(frame, outcome));
       },
     );
   }
@@ -96,33 +96,33 @@ export class Lane {
    * The connection to the current target. An old one is closed only after its requests end, which can take long on a
    * partitioned leader.
    */
-  private open(): Way {
+  private open(): ActiveConnection {
     const endpoint = this.options.route.endpointOf(this.options.number);
     if (this.current?.endpoint === endpoint) return this.current;
-    if (this.current?.unanswered === 0) this.current.connection.close();
+    if (this.current?.framesInFlight === 0) this.current.connection.close();
     const { space } = this.options.route;
-    const connection = new RpcConnection({ endpoint, timers: systemClock, connectTimeoutMs: connectMs, space });
-    this.current = { endpoint, connection, unanswered: 0 };
+    const connection = new RpcConnection({ endpoint, timers: systemClock, connectTimeoutMs: connectTimeoutMs, space });
+    this.current = { endpoint, connection, framesInFlight: 0 };
     return this.current;
   }
 
-  private endOf(frame: Frame, outcome: RpcOutcome): FrameEnd {
+  private handleOutcome(frame: Frame, outcome: RpcOutcome): FrameOutcome {
     if (outcome.kind === "done") {
-      this.options.frames.readAnswers(frame, outcome.response.body);
+      this.options.frames.readResponses(frame, outcome.response.body);
       return "ok";
     }
-    this.pausedUntil = performance.now() + pauseMs;
-    this.options.route.onTrouble(outcome);
-    const end = endWithoutAnswer(outcome);
+    this.pausedUntil = performance.now() + backoffMs;
+    this.options.route.onFailure(outcome);
+    const frameOutcome = outcomeOfFailure(outcome);
     for (const record of frame.recorded) {
-      if (end === "unknown") record.lost();
-      else record.refused();
+      if (frameOutcome === "unknown") record.lost();
+      else record.rejected();
     }
-    return end;
+    return frameOutcome;
   }
 }
 
-function endWithoutAnswer(outcome: Exclude<RpcOutcome, { kind: "done" }>): FrameEnd {
+function outcomeOfFailure(outcome: Exclude<RpcOutcome, { kind: "done" }>): FrameOutcome {
   switch (outcome.kind) {
     case "notSent":
       return "notApplied";

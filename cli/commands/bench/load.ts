@@ -1,9 +1,9 @@
 /** The connections of a load and their requests in flight. Counts outcomes; loops.ts decides when to send. */
-import type { Frame, FrameMaker } from "./frames.ts";
-import { type FrameEnd, Lane } from "./lane.ts";
+import type { Frame, FrameBuilder } from "./frames.ts";
+import { type FrameOutcome, Lane } from "./lane.ts";
 import type { BenchPlan, Operation } from "./plan.ts";
 import type { Route } from "./route.ts";
-import type { Counters, Starts } from "./tally.ts";
+import type { Counters, StartTimes } from "./tally.ts";
 
 /** The approximate size limit of a frame in bytes. Nodes reject frames above their message limit. */
 const frameBytesMax = 256 * 1024;
@@ -23,15 +23,19 @@ export class Load {
 
   constructor(
     readonly plan: BenchPlan,
-    private readonly ports: { readonly route: Route; readonly frames: FrameMaker; readonly counters: Counters },
+    private readonly dependencies: {
+      readonly route: Route;
+      readonly frames: FrameBuilder;
+      readonly counters: Counters;
+    },
   ) {
     const { connections, inFlight, consistency, valueBytes } = plan;
     this.lanes = Array.from({ length: connections }, (_, number) => {
       const window = Math.floor(inFlight / connections) + (number < inFlight % connections ? 1 : 0);
-      return new Lane({ number, window, route: ports.route, frames: ports.frames, consistency });
+      return new Lane({ number, window, route: dependencies.route, frames: dependencies.frames, consistency });
     });
-    const fitting = Math.max(1, Math.floor(frameBytesMax / (valueBytes + requestOverheadBytes)));
-    this.requestsMax = Math.min(fitting, frameRequestsMax);
+    const requestsPerFrame = Math.max(1, Math.floor(frameBytesMax / (valueBytes + requestOverheadBytes)));
+    this.requestsMax = Math.min(requestsPerFrame, frameRequestsMax);
   }
 
   /** The operation of the next frame. A mixed load alternates puts and gets. */
@@ -42,14 +46,14 @@ export class Load {
   }
 
   /** Sends `count` requests of the plan; `done` is called once they have ended, perhaps before this returns. */
-  ask(
+  submit(
     lane: Lane,
-    requests: { readonly op: Operation; readonly count: number } & Starts,
-    done: (end: FrameEnd) => void,
+    requests: { readonly op: Operation; readonly count: number } & StartTimes,
+    done: (outcome: FrameOutcome) => void,
   ): void {
-    this.send(lane, this.ports.frames.frame(requests.op, requests.count), (end) => {
-      this.ports.counters.record(end, requests);
-      done(end);
+    this.send(lane, this.dependencies.frames.frame(requests.op, requests.count), (outcome) => {
+      this.dependencies.counters.record(outcome, requests);
+      done(outcome);
     });
   }
 
@@ -57,9 +61,9 @@ export class Load {
   fill(
     lane: Lane,
     { first, count }: { readonly first: number; readonly count: number },
-    done: (end: FrameEnd) => void,
+    done: (outcome: FrameOutcome) => void,
   ) {
-    this.send(lane, this.ports.frames.fill(first, count), done);
+    this.send(lane, this.dependencies.frames.fill(first, count), done);
   }
 
   /** Stops sending, and waits until all requests in flight have completed or timed out. */
@@ -67,14 +71,14 @@ export class Load {
     this.stopped = true;
     if (this.inFlight > 0) await new Promise<void>((resolve) => (this.onIdle = resolve));
     for (const lane of this.lanes) lane.close();
-    this.ports.route.close();
+    this.dependencies.route.close();
   }
 
-  private send(lane: Lane, frame: Frame, done: (end: FrameEnd) => void): void {
+  private send(lane: Lane, frame: Frame, done: (outcome: FrameOutcome) => void): void {
     this.inFlight += frame.count;
-    lane.send(frame, (end) => {
+    lane.send(frame, (outcome) => {
       this.inFlight -= frame.count;
-      done(end);
+      done(outcome);
       if (this.inFlight === 0) this.onIdle?.();
     });
   }

@@ -9,15 +9,16 @@ export function startLoop(load: Load): void {
   const { loop, inFlight } = load.plan;
   switch (loop.kind) {
     case "window":
-      for (const lane of load.lanes) keepFull(load, lane);
+      for (const lane of load.lanes) keepWindowFull(load, lane);
       return;
     case "callers": {
-      const desks = load.lanes.map((lane) => new Desk(load, lane));
-      for (let caller = 0; caller < inFlight; caller++) void call(load, desks[caller % desks.length], caller);
+      const batchers = load.lanes.map((lane) => new RequestBatcher(load, lane));
+      for (let caller = 0; caller < inFlight; caller++)
+        void runCaller(load, batchers[caller % batchers.length], caller);
       return;
     }
     case "rate":
-      new Schedule(load, loop.perSecond).run();
+      new RateScheduler(load, loop.perSecond).run();
   }
 }
 
@@ -25,20 +26,20 @@ export function startLoop(load: Load): void {
 const framesPerWindow = 4;
 
 /** Sends frames until the lane is full, and again after each response. */
-function keepFull(load: Load, lane: Lane): void {
+function keepWindowFull(load: Load, lane: Lane): void {
   const requestsMax = Math.min(load.requestsMax, Math.ceil(lane.window / framesPerWindow));
-  while (!load.stopped && lane.room > 0) {
+  while (!load.stopped && lane.freeSlots > 0) {
     const now = performance.now();
-    if (lane.pausedUntil > now) return lane.afterPause(() => keepFull(load, lane));
-    const count = Math.min(lane.room, requestsMax);
-    load.ask(lane, { op: load.nextOperation(), count, first: now, step: 0 }, () => keepFull(load, lane));
+    if (lane.pausedUntil > now) return lane.afterPause(() => keepWindowFull(load, lane));
+    const count = Math.min(lane.freeSlots, requestsMax);
+    load.submit(lane, { op: load.nextOperation(), count, first: now, step: 0 }, () => keepWindowFull(load, lane));
   }
 }
 
 /** Batches the concurrent requests of the callers on one connection. */
-class Desk {
+class RequestBatcher {
   private readonly waiting: Record<Operation, (() => void)[]> = { put: [], get: [] };
-  private collecting = false;
+  private isFlushScheduled = false;
 
   constructor(
     private readonly load: Load,
@@ -46,13 +47,13 @@ class Desk {
   ) {}
 
   /** Resolves when the request has ended, whatever its outcome. */
-  ask(op: Operation): Promise<void> {
+  submit(op: Operation): Promise<void> {
     return new Promise((resolve) => {
       this.waiting[op].push(resolve);
-      if (this.collecting) return;
-      this.collecting = true;
+      if (this.isFlushScheduled) return;
+      this.isFlushScheduled = true;
       queueMicrotask(() => {
-        this.collecting = false;
+        this.isFlushScheduled = false;
         this.flush("put");
         this.flush("get");
       });
@@ -63,7 +64,7 @@ class Desk {
     const { load, lane, waiting } = this;
     while (waiting[op].length > 0) {
       const callers = waiting[op].splice(0, load.requestsMax);
-      load.ask(lane, { op, count: callers.length, first: performance.now(), step: 0 }, () => {
+      load.submit(lane, { op, count: callers.length, first: performance.now(), step: 0 }, () => {
         for (const resolve of callers) resolve();
       });
     }
@@ -82,11 +83,11 @@ class Desk {
 }
 
 /** One closed-loop caller. In a mixed load, half of the callers begin with a put. */
-async function call(load: Load, desk: Desk | undefined, number: number): Promise<void> {
+async function runCaller(load: Load, batcher: RequestBatcher | undefined, number: number): Promise<void> {
   const { op } = load.plan;
-  for (let turn = number; desk !== undefined && !load.stopped; turn++) {
-    await desk.ask(op === "mixed" ? (turn % 2 === 0 ? "put" : "get") : op);
-    if (desk.isPaused) await desk.pause();
+  for (let iteration = number; batcher !== undefined && !load.stopped; iteration++) {
+    await batcher.submit(op === "mixed" ? (iteration % 2 === 0 ? "put" : "get") : op);
+    if (batcher.isPaused) await batcher.pause();
   }
 }
 
@@ -94,10 +95,10 @@ async function call(load: Load, desk: Desk | undefined, number: number): Promise
 const tickMs = 1;
 
 /** Starts requests at a fixed rate. If the lanes are full, requests queue and are timed from their scheduled start. */
-class Schedule {
+class RateScheduler {
   private readonly stepMs: number;
   private readonly startedAt = performance.now();
-  private begun = 0;
+  private startedCount = 0;
   private nextLane = 0;
 
   constructor(
@@ -117,13 +118,13 @@ class Schedule {
     const { load, stepMs } = this;
     if (load.stopped) return;
     const due = Math.floor((performance.now() - this.startedAt) / stepMs) + 1;
-    while (this.begun < due) {
+    while (this.startedCount < due) {
       const lane = this.freeLane();
       if (lane === null) return;
-      const count = Math.min(due - this.begun, lane.room, load.requestsMax);
-      const first = this.startedAt + this.begun * stepMs;
-      this.begun += count;
-      load.ask(lane, { op: load.nextOperation(), count, first, step: stepMs }, this.sendDue);
+      const count = Math.min(due - this.startedCount, lane.freeSlots, load.requestsMax);
+      const first = this.startedAt + this.startedCount * stepMs;
+      this.startedCount += count;
+      load.submit(lane, { op: load.nextOperation(), count, first, step: stepMs }, this.sendDue);
     }
   };
 
@@ -133,7 +134,7 @@ class Schedule {
     const now = performance.now();
     for (let tried = 0; tried < lanes.length; tried++) {
       const lane = lanes[this.nextLane++ % lanes.length];
-      if (lane !== undefined && lane.room > 0 && lane.pausedUntil <= now) return lane;
+      if (lane !== undefined && lane.freeSlots > 0 && lane.pausedUntil <= now) return lane;
     }
     return null;
   }
@@ -160,8 +161,8 @@ async function fillRange(
   range: { readonly first: number; readonly count: number },
 ): Promise<void> {
   while (!load.stopped) {
-    const end = await new Promise((resolve) => load.fill(lane, range, resolve));
-    if (end === "ok") return;
+    const outcome = await new Promise((resolve) => load.fill(lane, range, resolve));
+    if (outcome === "ok") return;
     await sleep(Math.max(0, lane.pausedUntil - performance.now()));
   }
 }

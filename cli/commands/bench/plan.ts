@@ -53,7 +53,7 @@ const checkedValueBytesMin = 8;
 /** Throws USAGE for options that contradict each other. */
 export function planOf(request: BenchRequest): BenchPlan {
   const { op, consistency, connections, callers, rate, valueSize, keyCount, check } = request;
-  refuseTransports(request);
+  checkTransportOptions(request);
   if (callers !== undefined && rate !== undefined)
     throw usageError("bench", "--callers and --rate are mutually exclusive");
   if (callers !== undefined && request.inFlight !== undefined) {
@@ -82,7 +82,7 @@ export function planOf(request: BenchRequest): BenchPlan {
   return { op, consistency, inFlight, connections, loop, valueBytes: valueSize, keyCount, check };
 }
 
-function refuseTransports({ local, transport, loss }: BenchRequest): void {
+function checkTransportOptions({ local, transport, loss }: BenchRequest): void {
   for (const [name, values] of [
     ["--transport", transport],
     ["--loss", loss],

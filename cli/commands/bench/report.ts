@@ -25,12 +25,12 @@ export interface BenchJson {
 }
 
 /** What was measured, and for how long. */
-export interface Measured {
+export interface Measurement {
   readonly tally: Tally;
   readonly elapsedMs: number;
 }
 
-export function benchJson(plan: BenchPlan, { tally, elapsedMs }: Measured): BenchJson {
+export function benchJson(plan: BenchPlan, { tally, elapsedMs }: Measurement): BenchJson {
   const { latency } = tally;
   return {
     op: plan.op,
@@ -51,25 +51,25 @@ export function benchJson(plan: BenchPlan, { tally, elapsedMs }: Measured): Benc
 }
 
 /** The result as text. */
-export function benchText(plan: BenchPlan, { tally, elapsedMs }: Measured, check: CheckSummary | null): string {
+export function benchText(plan: BenchPlan, { tally, elapsedMs }: Measurement, check: CheckSummary | null): string {
   const { latency } = tally;
-  const facts: (readonly [name: string, value: string])[] = [
-    ["count", grouped(tally.ok)],
-    ["total ms", grouped(Math.round(elapsedMs))],
+  const fields: (readonly [name: string, value: string])[] = [
+    ["count", groupDigits(tally.ok)],
+    ["total ms", groupDigits(Math.round(elapsedMs))],
   ];
-  if (plan.op !== "get") facts.push(["puts/s", grouped(perSecond(tally.puts, elapsedMs))]);
-  if (plan.op !== "put") facts.push([`${plan.consistency} gets/s`, grouped(perSecond(tally.gets, elapsedMs))]);
-  facts.push(
-    ["not applied", grouped(tally.notApplied)],
-    ["unknown", grouped(tally.unknown)],
+  if (plan.op !== "get") fields.push(["puts/s", groupDigits(perSecond(tally.puts, elapsedMs))]);
+  if (plan.op !== "put") fields.push([`${plan.consistency} gets/s`, groupDigits(perSecond(tally.gets, elapsedMs))]);
+  fields.push(
+    ["not applied", groupDigits(tally.notApplied)],
+    ["unknown", groupDigits(tally.unknown)],
     ["OS", `${process.platform} ${release()} ${process.arch}`],
     ["cores", String(cpus().length)],
   );
-  const shares = [0.5, 0.9, 0.99, 0.999] as const;
-  const shown = shares.map((share) => `p${String(share * 100)} ${timeText(latency.percentile(share))}`);
-  const width = Math.max(...facts.map(([name]) => name.length));
-  const lines = facts.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join("");
-  return `${lines}${"latency".padEnd(width)}  ${[...shown, `max ${timeText(latency.max)}`].join("   ")}\n${histogramText(latency)}${checkText(check)}`;
+  const quantiles = [0.5, 0.9, 0.99, 0.999] as const;
+  const percentiles = quantiles.map((share) => `p${String(share * 100)} ${timeText(latency.percentile(share))}`);
+  const width = Math.max(...fields.map(([name]) => name.length));
+  const lines = fields.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join("");
+  return `${lines}${"latency".padEnd(width)}  ${[...percentiles, `max ${timeText(latency.max)}`].join("   ")}\n${histogramText(latency)}${checkText(check)}`;
 }
 
 /** One second of a run. */
@@ -80,21 +80,21 @@ export function progressText(
 ): string {
   const { latency } = recent;
   const rates = [
-    ...(plan.op === "get" ? [] : [`${grouped(perSecond(recent.puts, spanMs))} puts/s`]),
-    ...(plan.op === "put" ? [] : [`${grouped(perSecond(recent.gets, spanMs))} gets/s`]),
+    ...(plan.op === "get" ? [] : [`${groupDigits(perSecond(recent.puts, spanMs))} puts/s`]),
+    ...(plan.op === "put" ? [] : [`${groupDigits(perSecond(recent.gets, spanMs))} gets/s`]),
   ];
   const failures = recent.notApplied + recent.unknown;
-  const trouble =
-    failures === 0 ? "" : `   ${grouped(recent.notApplied)} not applied, ${grouped(recent.unknown)} unknown`;
+  const failureText =
+    failures === 0 ? "" : `   ${groupDigits(recent.notApplied)} not applied, ${groupDigits(recent.unknown)} unknown`;
   const times = `p50 ${timeText(latency.percentile(0.5))}   p99 ${timeText(latency.percentile(0.99))}`;
-  return `${bar(second / seconds)} ${String(second).padStart(String(seconds).length)}/${seconds} s   ${rates.join("   ")}   ${times}${trouble}`;
+  return `${bar(second / seconds)} ${String(second).padStart(String(seconds).length)}/${seconds} s   ${rates.join("   ")}   ${times}${failureText}`;
 }
 
 const barWidth = 20;
 
 function bar(share: number): string {
-  const full = Math.min(barWidth, Math.round(share * barWidth));
-  return `[${"#".repeat(full)}${".".repeat(barWidth - full)}]`;
+  const filled = Math.min(barWidth, Math.round(share * barWidth));
+  return `[${"#".repeat(filled)}${".".repeat(barWidth - filled)}]`;
 }
 
 const histogramWidth = 40;
@@ -116,19 +116,19 @@ function histogramText(latency: Histogram): string {
 function checkText(check: CheckSummary | null): string {
   if (check === null) return "";
   const { operations, keys, undecided, violations } = check;
-  const left = undecided === 0 ? "" : `, ${grouped(undecided)} of them inconclusive`;
+  const undecidedText = undecided === 0 ? "" : `, ${groupDigits(undecided)} of them inconclusive`;
   const verdict = violations.length === 0 ? "linearizable" : "NOT LINEARIZABLE";
-  return `\ncheck  ${verdict}: ${grouped(operations)} requests on ${grouped(keys)} keys${left}\n`;
+  return `\ncheck  ${verdict}: ${groupDigits(operations)} requests on ${groupDigits(keys)} keys${undecidedText}\n`;
 }
 
 /** A duration of microseconds in the unit that fits. */
 export function timeText(micros: number): string {
   if (micros < 1000) return `${Math.round(micros)} µs`;
-  if (micros < 1_000_000) return `${digits(micros / 1000)} ms`;
-  return `${digits(micros / 1_000_000)} s`;
+  if (micros < 1_000_000) return `${formatDecimal(micros / 1000)} ms`;
+  return `${formatDecimal(micros / 1_000_000)} s`;
 }
 
-function digits(value: number): string {
+function formatDecimal(value: number): string {
   return value < 10 ? value.toFixed(2) : value < 100 ? value.toFixed(1) : value.toFixed(0);
 }
 
@@ -141,6 +141,6 @@ function perSecond(count: number, spanMs: number): number {
 }
 
 /** An integer with thousands separators. */
-export function grouped(value: number): string {
+export function groupDigits(value: number): string {
   return String(value).replace(/\B(?=(\d{3})+$)/g, ",");
 }

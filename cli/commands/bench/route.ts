@@ -8,26 +8,26 @@ import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** The timeout of a discovery, and its interval during failures. Milliseconds. */
-const lookMs = 1000;
-const pauseMs = 100;
+const discoveryTimeoutMs = 1000;
+const discoveryIntervalMs = 100;
 
-interface View {
+interface Topology {
   /** The service ports of all nodes that are known. */
   readonly nodes: readonly string[];
   readonly leader: string;
 }
 
 export class Route {
-  private looking = false;
+  private isDiscovering = false;
   private closed = false;
   /** The last error, or null. */
-  trouble: ProaError | null = null;
+  lastError: ProaError | null = null;
 
   private constructor(
     private readonly endpoints: readonly string[],
     private readonly spread: boolean,
     readonly space: string | null,
-    private view: View,
+    private view: Topology,
   ) {}
 
   /** Finds the leader of the cluster at `endpoints`; `spread` sends to all nodes alike. Throws NO_LEADER at `deadline`. */
@@ -36,10 +36,10 @@ export class Route {
     { spread, space, deadline }: { readonly spread: boolean; readonly space: string | null; readonly deadline: number },
   ): Promise<Route> {
     for (;;) {
-      const { view, tried } = await look(endpoints, space);
+      const { view, tried } = await discover(endpoints, space);
       if (view !== null) return new Route(endpoints, spread, space, view);
-      if (performance.now() + pauseMs >= deadline) throw noLeader(tried);
-      await sleep(pauseMs);
+      if (performance.now() + discoveryIntervalMs >= deadline) throw noLeaderError(tried);
+      await sleep(discoveryIntervalMs);
     }
   }
 
@@ -53,31 +53,31 @@ export class Route {
   }
 
   /** A request was rejected or lost, so the leader may have changed. */
-  onTrouble(outcome: Exclude<RpcOutcome, { kind: "done" }>): void {
-    this.trouble = outcome.kind === "refused" ? outcome.error : lostError(outcome.reason);
+  onFailure(outcome: Exclude<RpcOutcome, { kind: "done" }>): void {
+    this.lastError = outcome.kind === "refused" ? outcome.error : connectionLostError(outcome.reason);
     if (outcome.kind === "refused" && outcome.error.code === "OVERLOADED") return;
-    void this.lookAgain();
+    void this.rediscover();
   }
 
   close(): void {
     this.closed = true;
   }
 
-  private async lookAgain(): Promise<void> {
-    if (this.looking || this.closed) return;
-    this.looking = true;
-    await sleep(pauseMs);
-    const { view } = await look(this.endpoints, this.space);
+  private async rediscover(): Promise<void> {
+    if (this.isDiscovering || this.closed) return;
+    this.isDiscovering = true;
+    await sleep(discoveryIntervalMs);
+    const { view } = await discover(this.endpoints, this.space);
     if (view !== null) this.view = view;
-    this.looking = false;
+    this.isDiscovering = false;
   }
 }
 
-async function look(
+async function discover(
   endpoints: readonly string[],
   space: string | null,
-): Promise<{ view: View | null; tried: readonly string[] }> {
-  const deadline = performance.now() + 2 * lookMs;
+): Promise<{ view: Topology | null; tried: readonly string[] }> {
+  const deadline = performance.now() + 2 * discoveryTimeoutMs;
   const client = new HttpClient({ endpoints, deadline, space, trace: () => undefined });
   const { reports, silent } = await survey(client, endpoints);
   const leader = leaderOf(reports);
@@ -85,19 +85,19 @@ async function look(
   if (leader === null) return { view: null, tried };
   const service = leader.servers.find(({ id }) => id === leader.node_id)?.service;
   if (service === undefined) return { view: null, tried };
-  const answering = new Set(reports.map(({ node_id }) => node_id));
-  const nodes = leader.servers.filter(({ id }) => answering.has(id)).map((server) => server.service);
+  const respondingIds = new Set(reports.map(({ node_id }) => node_id));
+  const nodes = leader.servers.filter(({ id }) => respondingIds.has(id)).map((server) => server.service);
   return { view: { nodes, leader: service }, tried };
 }
 
-function noLeader(tried: readonly string[]): ProaError {
+function noLeaderError(tried: readonly string[]): ProaError {
   return new ProaError("NO_LEADER", "Cannot run proa bench: no leader is reachable", {
     hint: "start a cluster with proa demo, specify one with --endpoints, or use a temporary one: proa bench --local 3",
     tried,
   });
 }
 
-function lostError(reason: string): ProaError {
+function connectionLostError(reason: string): ProaError {
   return new ProaError("UNREACHABLE", `Lost the connection to the cluster: ${reason}`, {
     hint: "see proa cluster status",
   });

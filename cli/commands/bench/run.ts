@@ -3,11 +3,11 @@ import { randomBytes } from "node:crypto";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { RunEnd } from "../../process/run_end.ts";
+import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { BenchCluster } from "./cluster.ts";
-import { FrameMaker } from "./frames.ts";
+import { FrameBuilder } from "./frames.ts";
 import { KeyHistory } from "./history.ts";
 import { Load } from "./load.ts";
 import { fillKeys, startLoop } from "./loops.ts";
@@ -17,21 +17,22 @@ import { Route } from "./route.ts";
 import { Counters } from "./tally.ts";
 
 /** The default timeout for finding a leader and for the first request, in milliseconds. */
-const leaderMs = 5000;
-const progressMs = 1000;
+const leaderTimeoutMs = 5000;
+const progressIntervalMs = 1000;
 
-export async function runBench(request: BenchRequest, around: Context): Promise<void> {
+export async function runBench(request: BenchRequest, outerContext: Context): Promise<void> {
   const plan = planOf(request);
-  const { space } = around.globals;
-  const isTyped = space !== around.env["PROA_SPACE"];
-  const context = request.local === undefined ? around : { ...around, globals: { ...around.globals, space: null } };
-  if (request.local !== undefined && isTyped && space !== null && space !== "default")
+  const { space } = outerContext.globals;
+  const isSpaceExplicit = space !== outerContext.env["PROA_SPACE"];
+  const context =
+    request.local === undefined ? outerContext : { ...outerContext, globals: { ...outerContext.globals, space: null } };
+  if (request.local !== undefined && isSpaceExplicit && space !== null && space !== "default")
     throw usageError("bench", `--local starts a new cluster, which has no space ${space}`);
   if (request.loss !== undefined || (request.transport ?? []).length > 1) {
     const { runTransports } = await import("./transports.ts");
     return runTransports(request, context);
   }
-  const end = new RunEnd(context);
+  const end = new StopCondition(context);
   const cluster = request.local === undefined ? null : new BenchCluster(context);
   try {
     if (cluster !== null && request.local !== undefined) {
@@ -39,27 +40,27 @@ export async function runBench(request: BenchRequest, around: Context): Promise<
       const [transport = "tcp"] = request.transport ?? [];
       await end.before(cluster.start({ nodes: request.local, transport, lossRate: null }));
     }
-    if (!end.hasCome())
+    if (!end.isReached())
       await measure(plan, request, { context, end, endpoints: cluster?.endpoints ?? endpointsOf(context) });
-    else if (!end.isSignalled) throw nothingAnswered();
+    else if (!end.isSignalled) throw noResponseError();
   } finally {
     await cluster?.remove();
   }
   end.exitIfSignalled();
 }
 
-interface Setting {
+interface BenchEnvironment {
   readonly context: Context;
-  readonly end: RunEnd;
+  readonly end: StopCondition;
   readonly endpoints: readonly string[];
 }
 
 async function measure(
   plan: BenchPlan,
   times: Pick<BenchRequest, "duration" | "warmup">,
-  { context, end, endpoints }: Setting,
+  { context, end, endpoints }: BenchEnvironment,
 ): Promise<void> {
-  const deadline = performance.now() + Math.min(leaderMs, context.globals.timeoutMs ?? Infinity);
+  const deadline = performance.now() + Math.min(leaderTimeoutMs, context.globals.timeoutMs ?? Infinity);
   const route = await Route.find(endpoints, {
     spread: plan.consistency === "stale",
     space: context.globals.space,
@@ -68,33 +69,33 @@ async function measure(
   const run = randomBytes(6).toString("hex");
   const history = plan.check ? new KeyHistory({ keyCount: plan.keyCount, run }) : null;
   const counters = new Counters();
-  const load = new Load(plan, { route, counters, frames: new FrameMaker(plan, history) });
+  const load = new Load(plan, { route, counters, frames: new FrameBuilder(plan, history) });
   if (plan.op !== "put" && history === null) await end.before(fillKeys(load));
   startLoop(load);
   await end.before(sleep(times.warmup));
   counters.begin(performance.now());
-  await watch(plan, times.duration, { context, end, counters });
-  await firstEnd(counters, end);
+  await reportProgress(plan, times.duration, { context, end, counters });
+  await waitForFirstOutcome(counters, end);
   counters.end(performance.now());
   await load.stop();
-  const measured = { tally: counters.total, elapsedMs: counters.elapsedMs(performance.now()) };
+  const measurement = { tally: counters.total, elapsedMs: counters.elapsedMs(performance.now()) };
   const check = history?.finish() ?? null;
-  context.output.result(benchJson(plan, measured), () => benchText(plan, measured, check));
-  if (check !== null && check.violations.length > 0) throw notLinearizable(check.violations);
-  if (measured.tally.ok === 0 && !end.isSignalled) throw route.trouble ?? nothingAnswered();
+  context.output.result(benchJson(plan, measurement), () => benchText(plan, measurement, check));
+  if (check !== null && check.violations.length > 0) throw notLinearizableError(check.violations);
+  if (measurement.tally.ok === 0 && !end.isSignalled) throw route.lastError ?? noResponseError();
 }
 
 /** Prints the progress once a second, until the time is over. */
-async function watch(
+async function reportProgress(
   plan: BenchPlan,
   durationMs: number,
-  { context, end, counters }: { readonly context: Context; readonly end: RunEnd; readonly counters: Counters },
+  { context, end, counters }: { readonly context: Context; readonly end: StopCondition; readonly counters: Counters },
 ): Promise<void> {
   const startedAt = performance.now();
-  const seconds = Math.ceil(durationMs / progressMs);
-  for (let second = 1; second <= seconds && !end.hasCome(); second++) {
+  const seconds = Math.ceil(durationMs / progressIntervalMs);
+  for (let second = 1; second <= seconds && !end.isReached(); second++) {
     const from = performance.now();
-    const until = startedAt + Math.min(durationMs, second * progressMs);
+    const until = startedAt + Math.min(durationMs, second * progressIntervalMs);
     await end.before(sleep(Math.max(0, until - from)));
     const spanMs = performance.now() - from;
     context.output.note(progressText(plan, counters.recent, { second, seconds, spanMs }));
@@ -103,20 +104,20 @@ async function watch(
 }
 
 /** Extends the measurement, up to a limit, until the first request has completed. */
-async function firstEnd({ total }: Counters, end: RunEnd): Promise<void> {
-  const deadline = performance.now() + leaderMs;
+async function waitForFirstOutcome({ total }: Counters, end: StopCondition): Promise<void> {
+  const deadline = performance.now() + leaderTimeoutMs;
   const isEmpty = (): boolean => total.ok + total.notApplied + total.unknown === 0;
-  while (isEmpty() && !end.hasCome() && performance.now() < deadline) await end.before(sleep(10));
+  while (isEmpty() && !end.isReached() && performance.now() < deadline) await end.before(sleep(10));
 }
 
-function notLinearizable(keys: readonly string[]): ProaError {
+function notLinearizableError(keys: readonly string[]): ProaError {
   return new ProaError("CHECK_FAILED", `Linearizability check failed on ${keys.join(", ")}`, {
     hint: "keep the data directories and logs of all nodes, and report it",
     applied: "yes",
   });
 }
 
-function nothingAnswered(): ProaError {
+function noResponseError(): ProaError {
   return new ProaError("READ_TIMEOUT", "The benchmark has no result: no request completed during the measurement", {
     hint: "measure for longer with --duration and --timeout, or see proa cluster status",
   });

@@ -1,6 +1,6 @@
 /** Counts outcomes and latencies, for the whole measurement and for the current reporting interval. */
 import { Histogram } from "../../../src/lib/histogram.ts";
-import type { FrameEnd } from "./lane.ts";
+import type { FrameOutcome } from "./lane.ts";
 import type { Operation } from "./plan.ts";
 
 /** The outcomes of a set of requests. */
@@ -26,7 +26,7 @@ export class Tally {
 }
 
 /** The start times of a batch in milliseconds: the first request at `first`, and the others `step` apart. */
-export interface Starts {
+export interface StartTimes {
   readonly first: number;
   readonly step: number;
 }
@@ -54,22 +54,22 @@ export class Counters {
     return Math.max(0, Math.min(now, this.until) - this.from);
   }
 
-  record(end: FrameEnd, requests: { readonly op: Operation; readonly count: number } & Starts): void {
+  record(outcome: FrameOutcome, requests: { readonly op: Operation; readonly count: number } & StartTimes): void {
     const now = performance.now();
-    if (now >= this.from) addTo(this.total, end, requests, { now, counts: now < this.until });
-    addTo(this.recent, end, requests, { now, counts: true });
+    if (now >= this.from) addTo(this.total, outcome, requests, { now, countsSuccesses: now < this.until });
+    addTo(this.recent, outcome, requests, { now, countsSuccesses: true });
   }
 }
 
 function addTo(
   tally: Tally,
-  end: FrameEnd,
-  { op, count, first, step }: { readonly op: Operation; readonly count: number } & Starts,
-  { now, counts }: { readonly now: number; readonly counts: boolean },
+  outcome: FrameOutcome,
+  { op, count, first, step }: { readonly op: Operation; readonly count: number } & StartTimes,
+  { now, countsSuccesses }: { readonly now: number; readonly countsSuccesses: boolean },
 ): void {
-  if (end === "notApplied") tally.notApplied += count;
-  else if (end === "unknown") tally.unknown += count;
-  else if (counts) {
+  if (outcome === "notApplied") tally.notApplied += count;
+  else if (outcome === "unknown") tally.unknown += count;
+  else if (countsSuccesses) {
     if (op === "put") tally.puts += count;
     else tally.gets += count;
     if (step === 0) tally.latency.record((now - first) * 1000, count);

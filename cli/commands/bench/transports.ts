@@ -3,8 +3,8 @@
  * cluster. This process relays the peer traffic, and a child process generates the load.
  */
 import type { Context } from "../../context.ts";
-import { runProa } from "../../process/own_program.ts";
-import { RunEnd } from "../../process/run_end.ts";
+import { runProa } from "../../process/run_proa.ts";
+import { StopCondition } from "../../process/stop_condition.ts";
 import { survey } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
@@ -14,7 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import type { TransportKind } from "../../../src/demo/cluster_file.ts";
 import { BenchCluster } from "./cluster.ts";
 import { planOf, type BenchRequest } from "./plan.ts";
-import { grouped, timeText, type BenchJson } from "./report.ts";
+import { groupDigits, timeText, type BenchJson } from "./report.ts";
 
 /** One row of the result. Its JSON form is stable. */
 export interface TransportRow extends BenchJson {
@@ -26,17 +26,17 @@ export interface TransportRow extends BenchJson {
 }
 
 /** How many milliseconds the nodes may take to report their term. */
-const surveyMs = 2000;
+const surveyTimeoutMs = 2000;
 
 /** Throws USAGE before starting anything. The error of a failed row is thrown after the table is printed. */
 export async function runTransports(request: BenchRequest, context: Context): Promise<void> {
   planOf(request);
-  const end = new RunEnd(context);
+  const end = new StopCondition(context);
   const rows: TransportRow[] = [];
   const failures: ProaError[] = [];
   for (const lossPercent of request.loss ?? [null]) {
     for (const transport of request.transport ?? ["tcp"]) {
-      if (end.hasCome()) continue;
+      if (end.isReached()) continue;
       const { row, failure } = await runRow(request, { transport, lossPercent }, { context, end });
       if (row !== null) rows.push(row);
       if (failure !== null) failures.push(failure);
@@ -48,21 +48,21 @@ export async function runTransports(request: BenchRequest, context: Context): Pr
   if (failure !== undefined) throw failure;
 }
 
-interface Pair {
+interface NetworkVariant {
   readonly transport: TransportKind;
   readonly lossPercent: number | null;
 }
 
-interface RowEnd {
+interface RowResult {
   readonly row: TransportRow | null;
   readonly failure: ProaError | null;
 }
 
 async function runRow(
   request: BenchRequest,
-  { transport, lossPercent }: Pair,
-  { context, end }: { readonly context: Context; readonly end: RunEnd },
-): Promise<RowEnd> {
+  { transport, lossPercent }: NetworkVariant,
+  { context, end }: { readonly context: Context; readonly end: StopCondition },
+): Promise<RowResult> {
   const { local } = request;
   assert(local !== undefined, "transports to compare, and no local cluster");
   const cluster = new BenchCluster(context);
@@ -71,11 +71,11 @@ async function runRow(
       `${transport}${lossPercent === null ? "" : `, ${lossPercent} % loss`}: starting ${local} nodes`,
     );
     const lossRate = lossPercent === null ? null : lossPercent / 100;
-    const failed = await end.before(cluster.start({ nodes: local, transport, lossRate }).catch(proaError));
+    const failed = await end.before(cluster.start({ nodes: local, transport, lossRate }).catch(asProaError));
     if (failed instanceof ProaError) return { row: null, failure: failed };
-    if (end.hasCome()) return { row: null, failure: null };
+    if (end.isReached()) return { row: null, failure: null };
     const before = await highestTerm(cluster.endpoints);
-    const { report, failure } = await measureFrom(cluster.endpoints, request, { context, end });
+    const { report, failure } = await measureInChild(cluster.endpoints, request, { context, end });
     if (report === null) return { row: null, failure };
     const elections = (await highestTerm(cluster.endpoints)) - before;
     const row = { transport, loss_percent: lossPercent, elections, ...report };
@@ -87,16 +87,16 @@ async function runRow(
 }
 
 /** Measures in a child process, so that the load does not slow the relays. */
-async function measureFrom(
+async function measureInChild(
   endpoints: readonly string[],
   request: BenchRequest,
-  { context, end }: { readonly context: Context; readonly end: RunEnd },
+  { context, end }: { readonly context: Context; readonly end: StopCondition },
 ): Promise<{ readonly report: BenchJson | null; readonly failure: ProaError | null }> {
   const env = Object.fromEntries(Object.entries(context.env).filter(([name]) => !name.startsWith("PROA_")));
   const args = ["bench", "--json", "--endpoints", endpoints.join(","), ...optionsOf(request)];
   const { stdout, stderr } = await runProa(args, { runtime: context.runtime, end, env });
   const report = stdout === "" ? null : (JSON.parse(stdout) as BenchJson);
-  return { report, failure: end.hasCome() ? null : failureOf(stderr) };
+  return { report, failure: end.isReached() ? null : failureOf(stderr) };
 }
 
 /** The options for a run against an existing cluster. */
@@ -116,7 +116,7 @@ export function optionsOf(request: BenchRequest): readonly string[] {
 }
 
 /** A failure as a value, so that the rows before it are still printed. */
-function proaError(thrown: unknown): ProaError {
+function asProaError(thrown: unknown): ProaError {
   if (thrown instanceof ProaError) return thrown;
   throw thrown;
 }
@@ -129,7 +129,7 @@ function failureOf(stderr: string): ProaError | null {
 }
 
 async function highestTerm(endpoints: readonly string[]): Promise<number> {
-  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyMs, trace: () => undefined });
+  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyTimeoutMs, trace: () => undefined });
   const { reports } = await survey(client, endpoints);
   return reports.reduce((term, report) => Math.max(term, report.term), 0);
 }
@@ -147,7 +147,7 @@ export function rowsText(op: BenchRequest["op"], rows: readonly TransportRow[]):
   const cells = rows.map(({ transport, loss_percent, ops_per_s, p50_us, p99_us, elections }) => [
     transport,
     loss_percent === null ? "–" : `${loss_percent} %`,
-    grouped(ops_per_s),
+    groupDigits(ops_per_s),
     timeText(p50_us),
     timeText(p99_us),
     String(elections),

@@ -28,10 +28,10 @@ const ca = command({
     renew: flag("replace the CA, and keep trusting the old one"),
   },
   examples: [
-    { command: "proa cert ca", does: "tls/ca.crt and tls/ca.key" },
-    { command: "proa cert ca --renew", does: "before the old one expires" },
+    { command: "proa cert ca", description: "tls/ca.crt and tls/ca.key" },
+    { command: "proa cert ca --renew", description: "before the old one expires" },
   ],
-  run: async ({ options }, context) => (await import("./issue.ts")).makeAuthorityFiles(options, context),
+  run: async ({ options }, context) => (await import("./issue.ts")).makeCaFiles(options, context),
 });
 
 const node = command({
@@ -52,9 +52,9 @@ const node = command({
   examples: [
     {
       command: "proa cert node --servers '1,10.0.0.1:4001;2,10.0.0.2:4001;3,10.0.0.3:4001'",
-      does: "tls/node-1.crt to tls/node-3.crt, and their keys",
+      description: "tls/node-1.crt to tls/node-3.crt, and their keys",
     },
-    { command: "proa cert node db4.example.org 10.0.0.4 --name node-4", does: "for a node that joins later" },
+    { command: "proa cert node db4.example.org 10.0.0.4 --name node-4", description: "for a node that joins later" },
   ],
   run: async ({ args, options }, context) => (await import("./issue.ts")).makeNodeFiles(args.hosts, options, context),
 });
@@ -66,10 +66,10 @@ const client = command({
   args: { name: required(text, "the user name") },
   options: signing,
   examples: [
-    { command: "proa cert client ada", does: "tls/ada.crt and tls/ada.key" },
+    { command: "proa cert client ada", description: "tls/ada.crt and tls/ada.key" },
     {
       command: "proa kv get greeting --cert tls/ada.crt -e 10.0.0.1:5001",
-      does: "the key and the CA are found next to the certificate",
+      description: "the key and the CA are found next to the certificate",
     },
   ],
   run: async ({ args, options }, context) => (await import("./issue.ts")).makeClientFiles(args.name, options, context),
@@ -87,8 +87,8 @@ const show = command({
     key: option("file", pathText, "the private key to check against the certificate"),
   },
   examples: [
-    { command: "proa cert show", does: "all certificates in the directory tls" },
-    { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", does: "the certificate of a running node" },
+    { command: "proa cert show", description: "all certificates in the directory tls" },
+    { command: "proa cert show 10.0.0.1:5001 --ca tls/ca.crt", description: "the certificate of a running node" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./show.ts")).showCertificates(args.certificates, options, context),

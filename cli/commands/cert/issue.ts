@@ -5,35 +5,32 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { ServerAddress } from "../../../src/api/server_list.ts";
 import {
   readSigner,
-  writeAuthority,
+  writeCa,
   writeCertificate,
-  type IssuePlan,
-  type WrittenPair,
-} from "../../../src/net/tls/authority_files.ts";
+  type IssueOptions,
+  type CertificateFiles,
+} from "../../../src/net/tls/ca_files.ts";
 
-interface AuthorityOptions {
+interface CaOptions {
   readonly dir: string;
   readonly name: string;
   readonly days: number;
   readonly renew: boolean;
 }
 
-export async function makeAuthorityFiles(
-  { dir, name, days, renew }: AuthorityOptions,
-  { output }: Context,
-): Promise<void> {
-  refuseName(name);
-  const made = await writeAuthority({ directory: dir, name, days, isRenewal: renew });
+export async function makeCaFiles({ dir, name, days, renew }: CaOptions, { output }: Context): Promise<void> {
+  validateName(name);
+  const issued = await writeCa({ directory: dir, name, days, isRenewal: renew });
   const next = renew
-    ? `distribute ${made.cert} to all nodes and clients, then reissue their certificates`
+    ? `distribute ${issued.cert} to all nodes and clients, then reissue their certificates`
     : `proa cert node --dir ${quoteWord(dir)} --servers '1,HOST:4001;…'`;
   const lines = [
-    `authority    ${name}, until ${dateOf(made.until)}`,
-    `certificate  ${made.cert}, for every node and client`,
-    `key          ${made.key}, only for proa cert: keep it off the nodes`,
+    `authority    ${name}, until ${dateOf(issued.until)}`,
+    `certificate  ${issued.cert}, for every node and client`,
+    `key          ${issued.key}, only for proa cert: keep it off the nodes`,
     `next         ${next}`,
   ];
-  output.confirmation({ name, ...jsonOf(made) }, lines.join("\n"));
+  output.confirmation({ name, ...jsonOf(issued) }, lines.join("\n"));
 }
 
 interface SigningOptions {
@@ -73,34 +70,34 @@ export function makeClientFiles(name: string, options: SigningOptions, context: 
 }
 
 /** The loopback names and addresses. */
-const ownHosts = ["localhost", "127.0.0.1", "::1"];
+const loopbackHosts = ["localhost", "127.0.0.1", "::1"];
 
 async function issue(
-  owners: readonly { readonly name: string; readonly hosts: readonly string[] }[],
-  kind: IssuePlan["kind"],
+  subjects: readonly { readonly name: string; readonly hosts: readonly string[] }[],
+  kind: IssueOptions["kind"],
   { dir: directory, ca, caKey, days }: SigningOptions,
   { output }: Context,
 ): Promise<void> {
   const signer = readSigner(directory, { ca: ca ?? null, key: caKey ?? null });
-  const made = [];
-  for (const { name, hosts } of owners) {
-    refuseName(name);
-    const names = kind === "node" ? [...new Set([...hosts, ...ownHosts])] : [];
+  const issued = [];
+  for (const { name, hosts } of subjects) {
+    validateName(name);
+    const names = kind === "node" ? [...new Set([...hosts, ...loopbackHosts])] : [];
     const subject = { commonName: name, hosts: names };
     const pair = await writeCertificate(signer, { directory, kind, file: name, subject, days });
-    made.push({ name, hosts: names, ...pair });
+    issued.push({ name, hosts: names, ...pair });
   }
-  const lines = made.map(({ name, hosts, cert, key, until }) => {
-    const places = hosts.length === 0 ? "" : ` for ${hosts.join(", ")}`;
-    return `${name}${places}, until ${dateOf(until)}: ${cert} ${key}`;
+  const lines = issued.map(({ name, hosts, cert, key, until }) => {
+    const hostsText = hosts.length === 0 ? "" : ` for ${hosts.join(", ")}`;
+    return `${name}${hostsText}, until ${dateOf(until)}: ${cert} ${key}`;
   });
   output.confirmation(
-    made.map(({ name, hosts, ...pair }) => ({ name, kind, hosts, ...jsonOf(pair) })),
+    issued.map(({ name, hosts, ...pair }) => ({ name, kind, hosts, ...jsonOf(pair) })),
     lines.join("\n"),
   );
 }
 
-function jsonOf({ cert, key, until }: WrittenPair): Readonly<Record<string, string>> {
+function jsonOf({ cert, key, until }: CertificateFiles): Readonly<Record<string, string>> {
   return { cert, key, until: until.toISOString() };
 }
 
@@ -109,15 +106,15 @@ function dateOf(until: Date): string {
 }
 
 /** Names are used as file names and as common names, which are limited to 64 characters. */
-function refuseName(name: string): void {
-  const problem =
+function validateName(name: string): void {
+  const violation =
     name.length === 0 || name.length > 64
       ? "it must have 1 to 64 characters"
       : /[/\\\p{Cc}]|^\.|^-/u.test(name)
         ? "it must be a valid file name"
         : null;
-  if (problem !== null && name !== "")
-    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}: ${problem}`, {
+  if (violation !== null && name !== "")
+    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(name)}: ${violation}`, {
       hint: "choose letters, digits, dots, dashes and @",
     });
   if (name === "ca" || name === "")

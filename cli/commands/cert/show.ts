@@ -9,8 +9,8 @@ import { hasCode } from "../../../src/lib/system_errors.ts";
 import { checkMaterial } from "../../../src/net/tls/checks.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
-import { factsOf, parseCertificate, type CertificateFacts } from "../../../src/net/tls/inspect.ts";
-import { instantText } from "../../../src/net/tls/instant.ts";
+import { certificateDetails, parseCertificate, type CertificateDetails } from "../../../src/net/tls/inspect.ts";
+import { formatInstant } from "../../../src/net/tls/instant.ts";
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
 
 interface ShowOptions {
@@ -19,10 +19,10 @@ interface ShowOptions {
   readonly key: string | undefined;
 }
 
-interface Shown {
+interface CertificateInfo {
   /** The file or endpoint that it is from. */
   readonly source: string;
-  readonly facts: CertificateFacts;
+  readonly facts: CertificateDetails;
   /** Why the certificate is invalid; null if it is valid. */
   readonly problem: string | null;
 }
@@ -34,14 +34,14 @@ export async function showCertificates(
 ): Promise<void> {
   const sources = named.length > 0 ? named : certificatesIn(options.dir);
   const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault; // for each endpoint
-  const shown: Shown[] = [];
+  const infos: CertificateInfo[] = [];
   for (const source of sources) {
     const endpoint = endpointOf(source);
-    if (endpoint === null) shown.push(...ofFile(source, options));
-    else shown.push(await ofEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null, timeoutMs));
+    if (endpoint === null) infos.push(...inspectFile(source, options));
+    else infos.push(await inspectEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null, timeoutMs));
   }
-  context.output.result(shown.map(jsonOf), () => shown.map(textOf).join("\n"));
-  const [problem] = shown.flatMap((one) => one.problem ?? []);
+  context.output.result(infos.map(jsonOf), () => infos.map(textOf).join("\n"));
+  const [problem] = infos.flatMap((info) => info.problem ?? []);
   if (problem !== undefined)
     throw tlsError(problem, { hint: "issue a new certificate with proa cert node or proa cert client" });
 }
@@ -60,37 +60,36 @@ function certificatesIn(directory: string): readonly string[] {
 
 /** The `host:port` that `source` names, without the path prefix of a proxy; null for a file. */
 function endpointOf(source: string): string | null {
-  const reading = readClientEndpoint(source);
-  return reading.ok && !existsSync(source) ? reading.endpoint.replace(/\/.*/, "") : null;
+  const parsed = readClientEndpoint(source);
+  return parsed.ok && !existsSync(source) ? parsed.endpoint.replace(/\/.*/, "") : null;
 }
 
-async function ofEndpoint(endpoint: string, ca: string | null, timeoutMs: number): Promise<Shown> {
+async function inspectEndpoint(endpoint: string, ca: string | null, timeoutMs: number): Promise<CertificateInfo> {
   const { certificate, problem } = await certificateOf(endpoint, ca, timeoutMs);
-  return { source: endpoint, facts: factsOf(certificate), problem };
+  return { source: endpoint, facts: certificateDetails(certificate), problem };
 }
 
-function ofFile(path: string, options: ShowOptions): readonly Shown[] {
+function inspectFile(path: string, options: ShowOptions): readonly CertificateInfo[] {
   const named = { ca: options.ca ?? null, key: options.key ?? null };
   const { certificates } = readPemFile(path);
   return certificates.map((pem, at) => {
-    const facts = factsOf(parseCertificate(pem, path));
-    return { source: path, facts, problem: at > 0 ? null : problemOf(path, facts, named) };
+    const facts = certificateDetails(parseCertificate(pem, path));
+    return { source: path, facts, problem: at > 0 ? null : validationErrorOf(path, facts, named) };
   });
 }
 
 /** Checks the certificate of a node or client against its key and its CA, if those files exist. */
-function problemOf(
+function validationErrorOf(
   path: string,
-  { isAuthority }: CertificateFacts,
+  { isCa }: CertificateDetails,
   named: { readonly ca: string | null; readonly key: string | null },
 ): string | null {
   try {
     const found = completePaths({ ...named, cert: path });
     const hasKey = found.key !== null || readPemFile(path).keys.length > 0;
-    const paths = isAuthority ? { ca: path, cert: null, key: null } : { ...found, cert: hasKey ? path : null };
+    const paths = isCa ? { ca: path, cert: null, key: null } : { ...found, cert: hasKey ? path : null };
     checkMaterial(readMaterial(paths), paths, []);
-    if (!hasKey && !isAuthority)
-      checkMaterial({ ca: readPemFile(path).certificates.join("") }, { ...paths, ca: path }, []);
+    if (!hasKey && !isCa) checkMaterial({ ca: readPemFile(path).certificates.join("") }, { ...paths, ca: path }, []);
     return null;
   } catch (error) {
     if (error instanceof ProaError) return error.message;
@@ -98,15 +97,14 @@ function problemOf(
   }
 }
 
-function jsonOf({ source, facts, problem }: Shown): Readonly<Record<string, unknown>> {
-  const { name, subject, issuer, isAuthority, alternativeNames, from, until, serialNumber, fingerprint, usages } =
-    facts;
+function jsonOf({ source, facts, problem }: CertificateInfo): Readonly<Record<string, unknown>> {
+  const { name, subject, issuer, isCa, alternativeNames, from, until, serialNumber, fingerprint, usages } = facts;
   return {
     source,
     name,
     subject,
     issuer,
-    authority: isAuthority,
+    authority: isCa,
     names: alternativeNames,
     usages,
     from: from.toISOString(),
@@ -118,9 +116,9 @@ function jsonOf({ source, facts, problem }: Shown): Readonly<Record<string, unkn
   };
 }
 
-function textOf({ source, facts, problem }: Shown): string {
-  const { name, issuer, isAuthority, alternativeNames, until, usages, fingerprint } = facts;
-  const use = isAuthority
+function textOf({ source, facts, problem }: CertificateInfo): string {
+  const { name, issuer, isCa, alternativeNames, until, usages, fingerprint } = facts;
+  const purpose = isCa
     ? "a certificate authority (CA)"
     : usages === null
       ? "anything"
@@ -129,10 +127,10 @@ function textOf({ source, facts, problem }: Shown): string {
         : "a client";
   const rows = [
     ["of", name],
-    ["for", use],
+    ["for", purpose],
     ["hosts", alternativeNames.map((host) => host.replace(/^(?:DNS|IP):/, "")).join(", ")],
     ["signed by", issuer],
-    ["expires", instantText(until)],
+    ["expires", formatInstant(until)],
     ["sha256", fingerprint],
     ["problem", problem ?? ""],
   ];

@@ -17,10 +17,13 @@ const status = command({
     watch: optionWithBare("interval", duration, "1s", "refresh at this interval until Ctrl-C; default: every second"),
   },
   examples: [
-    { command: "proa cluster status", does: "once" },
-    { command: "proa cluster status --watch", does: "every second" },
-    { command: "proa cluster status --check || alert", does: "in a monitoring script" },
-    { command: "proa cluster status --watch 5s --output jsonl >> status.jsonl", does: "a line every five seconds" },
+    { command: "proa cluster status", description: "once" },
+    { command: "proa cluster status --watch", description: "every second" },
+    { command: "proa cluster status --check || alert", description: "in a monitoring script" },
+    {
+      command: "proa cluster status --watch 5s --output jsonl >> status.jsonl",
+      description: "a line every five seconds",
+    },
   ],
   run: async ({ options }, context) => (await import("./status.ts")).status(options, context),
 });
@@ -42,10 +45,10 @@ const events = command({
     since: option("duration", duration, "only events newer than this, such as 5m"),
   },
   examples: [
-    { command: "proa cluster events", does: "all retained events" },
-    { command: "proa cluster events --follow --last 0", does: "new events only" },
-    { command: "proa cluster events --kinds election --since 10m", does: "leader changes and their causes" },
-    { command: "proa cluster events --output jsonl | jq 'select(.kind == \"elected\")'", does: "for scripts" },
+    { command: "proa cluster events", description: "all retained events" },
+    { command: "proa cluster events --follow --last 0", description: "new events only" },
+    { command: "proa cluster events --kinds election --since 10m", description: "leader changes and their causes" },
+    { command: "proa cluster events --output jsonl | jq 'select(.kind == \"elected\")'", description: "for scripts" },
   ],
   run: async ({ options }, context) => (await import("./events.ts")).events(options, context),
 });
@@ -62,8 +65,8 @@ const members = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa cluster members", does: "a line for each node" },
-    { command: "proa cluster members --json | jq .voters", does: "the ids of the voters" },
+    { command: "proa cluster members", description: "a line for each node" },
+    { command: "proa cluster members --json | jq .voters", description: "the ids of the voters" },
   ],
   run: async (_input, context) => (await import("./members.ts")).members(context),
 });
@@ -82,10 +85,13 @@ const add = command({
   },
   options: { learner: flag("keep the node as a non-voting learner until proa cluster promote"), plan },
   examples: [
-    { command: "proa cluster add 4 127.0.0.1:4004 --timeout 1m", does: "a fourth voter, given a minute to catch up" },
+    {
+      command: "proa cluster add 4 127.0.0.1:4004 --timeout 1m",
+      description: "a fourth voter, given a minute to catch up",
+    },
     {
       command: "proa cluster add 5 10.0.0.5:4001 10.0.0.5:80 --learner",
-      does: "a learner with a custom service port",
+      description: "a learner with a custom service port",
     },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).add(args, options, context),
@@ -97,7 +103,7 @@ const promote = command({
   description: "Waits up to --timeout for the learner to catch up with the leader.",
   args: { id: required(nodeId, "the learner") },
   options: { plan },
-  examples: [{ command: "proa cluster promote 4 --timeout 1m", does: "as soon as it has caught up" }],
+  examples: [{ command: "proa cluster promote 4 --timeout 1m", description: "as soon as it has caught up" }],
   run: async ({ args, options }, context) => (await import("./members.ts")).promote(args.id, options, context),
 });
 
@@ -110,8 +116,8 @@ const remove = command({
   args: { id: required(nodeId, "the node") },
   options: { plan },
   examples: [
-    { command: "proa cluster remove 3 --plan", does: "the quorum before and after" },
-    { command: "proa cluster remove 3", does: "the id 3 cannot be used again" },
+    { command: "proa cluster remove 3 --plan", description: "the quorum before and after" },
+    { command: "proa cluster remove 3", description: "the id 3 cannot be used again" },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).remove(args.id, options, context),
 });
@@ -132,12 +138,12 @@ const set = command({
   },
   options: { plan },
   examples: [
-    { command: "proa cluster set 4,5,6 --plan", does: "preview replacing all voters with three learners" },
-    { command: "proa cluster set 4,5,6", does: "in one change" },
-    { command: "proa cluster set", does: "shows all settings" },
-    { command: "proa cluster set history_revisions=1000", does: "keeps a thousand revisions" },
-    { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", does: "two at once" },
-    { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", does: "schedules backups" },
+    { command: "proa cluster set 4,5,6 --plan", description: "preview replacing all voters with three learners" },
+    { command: "proa cluster set 4,5,6", description: "in one change" },
+    { command: "proa cluster set", description: "shows all settings" },
+    { command: "proa cluster set history_revisions=1000", description: "keeps a thousand revisions" },
+    { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
+    { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
   ],
   run: async ({ args, options }, context) => {
     const [first = ""] = args.settings;

@@ -24,7 +24,7 @@ export interface EventsRequest {
 }
 
 /** The interval at which received events are printed. Milliseconds. */
-const printMs = 50;
+const printIntervalMs = 50;
 
 export async function events(request: EventsRequest, context: Context): Promise<void> {
   const { output } = context;
@@ -46,8 +46,8 @@ export async function events(request: EventsRequest, context: Context): Promise<
   };
 
   await readAll(cluster, context);
-  const kept = cluster.takeAll().filter(isWanted);
-  const newest = request.last === undefined ? kept : kept.slice(Math.max(0, kept.length - request.last));
+  const matching = cluster.takeAll().filter(isWanted);
+  const newest = request.last === undefined ? matching : matching.slice(Math.max(0, matching.length - request.last));
   if (output.mode === "json" && !request.follow) {
     out(jsonLine({ events: newest.map(({ json }) => json) }));
     return;
@@ -55,7 +55,7 @@ export async function events(request: EventsRequest, context: Context): Promise<
   print(newest);
   if (request.follow) cluster.follow();
   while (request.follow) {
-    await sleep(printMs);
+    await sleep(printIntervalMs);
     const settled = cluster.takeSettled();
     print(settled.filter(isWanted));
     if (cluster.problem !== null && settled.length === 0) throw cluster.problem;
@@ -75,26 +75,28 @@ function kindsOrError(name: string): readonly EventKind[] {
 
 /** Throws if no node returns its events. */
 async function readAll(cluster: ClusterEvents, context: Context): Promise<void> {
-  const found = await survey(clientOf(context), endpointsOf(context));
-  await cluster.read(tellers(found));
-  const { nodes, untold } = cluster.heard;
+  const surveyResult = await survey(clientOf(context), endpointsOf(context));
+  await cluster.read(eventServersOf(surveyResult));
+  const { nodes, unsupported } = cluster.responseCounts;
   if (nodes > 0) return;
-  if (untold > 0) {
+  if (unsupported > 0) {
     throw new ProaError("UPGRADE_NEEDED", "Cannot show events: all nodes run a version of proa without events", {
       hint: "upgrade the nodes one at a time; proa cluster status --json shows their versions",
     });
   }
   // Throws the underlying error, such as a missing password.
-  await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", doing: "show events" });
-  throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", { tried: silentLines(found.silent) });
+  await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", operationName: "show events" });
+  throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", {
+    tried: silentLines(surveyResult.silent),
+  });
 }
 
 async function serversOf(context: Context): Promise<readonly EventServer[]> {
-  return tellers(await survey(clientOf(context), endpointsOf(context)));
+  return eventServersOf(await survey(clientOf(context), endpointsOf(context)));
 }
 
 /** The known nodes that host the requested space. Any other node would relay the events of a host. */
-function tellers({ reports }: Survey): readonly EventServer[] {
-  const guests = new Set(reports.flatMap(({ node_id, role }) => (role === "none" ? [node_id] : [])));
-  return reports.flatMap(({ servers }) => servers).filter(({ id }) => !guests.has(id));
+function eventServersOf({ reports }: Survey): readonly EventServer[] {
+  const nonHostIds = new Set(reports.flatMap(({ node_id, role }) => (role === "none" ? [node_id] : [])));
+  return reports.flatMap(({ servers }) => servers).filter(({ id }) => !nonHostIds.has(id));
 }

@@ -22,20 +22,24 @@ interface MembersReport {
 }
 
 /** A configuration before or after a change. */
-interface Sides {
+interface MemberSet {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
 }
 
 interface Change {
   readonly changed: boolean;
-  readonly before: Sides;
-  readonly after: Sides;
+  readonly before: MemberSet;
+  readonly after: MemberSet;
 }
 
 export async function members(context: Context): Promise<void> {
-  const answer = await clientOf(context).read({ method: "GET", path: "/v1/members", doing: "show the members" });
-  const report = parseJson(answer.body) as MembersReport; // the response format is a contract
+  const response = await clientOf(context).read({
+    method: "GET",
+    path: "/v1/members",
+    operationName: "show the members",
+  });
+  const report = parseJson(response.body) as MembersReport; // the response format is a contract
   context.output.result(report, () => membersText(report));
 }
 
@@ -60,22 +64,26 @@ export async function add(
   const add = { id, replicate: formatHostPort(server.replicate), service: formatHostPort(server.service) };
   if (await isLearner(id, context)) {
     if (learner || plan)
-      return say(context, { changed: false, ...(await unchanged(context)) }, `node ${String(id)} is a learner already`);
+      return printChange(
+        context,
+        { changed: false, ...(await currentAsChange(context)) },
+        `node ${String(id)} is a learner already`,
+      );
   } else {
     const added = await post({ add, plan }, `add node ${String(id)}`, context);
     if (plan) return showPlan(added, context);
-    if (learner) return say(context, added, `node ${String(id)} added as a learner`);
+    if (learner) return printChange(context, added, `node ${String(id)} added as a learner`);
   }
   const promoted = await post({ promote: id }, `promote node ${String(id)}`, context).catch((error: unknown) => {
-    throw error instanceof ProaError && error.applied === "no" ? stillLearner(id, error) : error;
+    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(id, error) : error;
   });
-  say(context, promoted, `node ${String(id)} votes   ${quorums(promoted)}`);
+  printChange(context, promoted, `node ${String(id)} votes   ${changeText(promoted)}`);
 }
 
 /** The error for a node that was added as a learner but not promoted. */
-function stillLearner(id: number, { code, message, tried }: ProaError): ProaError {
-  const why = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
-  return new ProaError(code, `Cannot promote learner ${String(id)} yet: ${why}`, {
+function notPromotedError(id: number, { code, message, tried }: ProaError): ProaError {
+  const reason = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
+  return new ProaError(code, `Cannot promote learner ${String(id)} yet: ${reason}`, {
     hint: `start it with proa node start --id ${String(id)} --join ENDPOINTS --data DIR, then: proa cluster promote ${String(id)} --timeout 1m`,
     applied: "yes",
     tried,
@@ -85,19 +93,19 @@ function stillLearner(id: number, { code, message, tried }: ProaError): ProaErro
 export async function promote(id: number, { plan }: PlanOption, context: Context): Promise<void> {
   const change = await post({ promote: id, plan }, `promote node ${String(id)}`, context);
   if (plan) showPlan(change, context);
-  else say(context, change, `node ${String(id)} votes   ${quorums(change)}`);
+  else printChange(context, change, `node ${String(id)} votes   ${changeText(change)}`);
 }
 
 export async function remove(id: number, { plan }: PlanOption, context: Context): Promise<void> {
   const change = await post({ remove: id, plan }, `remove node ${String(id)}`, context);
   if (plan) showPlan(change, context);
-  else say(context, change, `node ${String(id)} removed permanently   ${quorums(change)}`);
+  else printChange(context, change, `node ${String(id)} removed permanently   ${changeText(change)}`);
 }
 
 export async function setVoters(ids: string, { plan }: PlanOption, context: Context): Promise<void> {
   const change = await post({ set: votersIn(ids), plan }, `set the voters ${ids}`, context);
   if (plan) showPlan(change, context);
-  else say(context, change, quorums(change));
+  else printChange(context, change, changeText(change));
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     context.output.note(`still members, as learners: ${learners.join(",")}; proa cluster remove ID removes one`);
@@ -115,12 +123,16 @@ function votersIn(ids: string): readonly number[] {
 }
 
 async function isLearner(id: number, context: Context): Promise<boolean> {
-  return (await unchanged(context)).before.learners.includes(id);
+  return (await currentAsChange(context)).before.learners.includes(id);
 }
 
-async function unchanged(context: Context): Promise<Pick<Change, "before" | "after">> {
-  const answer = await clientOf(context).read({ method: "GET", path: "/v1/members", doing: "look at the members" });
-  const { voters, learners } = parseJson(answer.body) as MembersReport; // the response format is a contract
+async function currentAsChange(context: Context): Promise<Pick<Change, "before" | "after">> {
+  const response = await clientOf(context).read({
+    method: "GET",
+    path: "/v1/members",
+    operationName: "look at the members",
+  });
+  const { voters, learners } = parseJson(response.body) as MembersReport; // the response format is a contract
   return { before: { voters, learners }, after: { voters, learners } };
 }
 
@@ -134,46 +146,47 @@ interface ChangeRequest {
 }
 
 /** Changes the members. Succeeds without a change if the voters already match `body`. */
-async function post(body: ChangeRequest, doing: string, context: Context): Promise<Change> {
+async function post(body: ChangeRequest, operationName: string, context: Context): Promise<Change> {
   try {
-    return await postChange(body, doing, context);
+    return await postChange(body, operationName, context);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "MEMBERSHIP_REFUSED") throw error;
-    const now = await unchanged(context).catch(() => null); // the deadline may have passed; keep the original error
-    if (now === null) throw error;
-    const { voters } = now.before;
+    const current = await currentAsChange(context).catch(() => null); // the deadline may have passed; keep the original error
+    if (current === null) throw error;
+    const { voters } = current.before;
     const isDone = body.promote === undefined ? body.set?.join() === voters.join() : voters.includes(body.promote);
     if (!isDone) throw error;
-    return { changed: false, ...now };
+    return { changed: false, ...current };
   }
 }
 
-async function postChange(body: ChangeRequest, doing: string, context: Context): Promise<Change> {
-  const answer = await clientOf(context).write({
+async function postChange(body: ChangeRequest, operationName: string, context: Context): Promise<Change> {
+  const response = await clientOf(context).write({
     method: "POST",
     path: "/v1/members",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify(body),
-    doing,
+    operationName,
   });
-  const change = parseJson(answer.body);
+  const change = parseJson(response.body);
   if (!isRecord(change))
-    throw new ProaError("INTERNAL", `Cannot read the response of ${answer.endpoint}`, { applied: "yes" });
+    throw new ProaError("INTERNAL", `Cannot read the response of ${response.endpoint}`, { applied: "yes" });
   return change as unknown as Change; // the response format is a contract
 }
 
-function say(context: Context, change: Change, human: string): void {
-  context.output.confirmation(change, human);
+function printChange(context: Context, change: Change, text: string): void {
+  context.output.confirmation(change, text);
 }
 
 function showPlan(change: Change, context: Context): void {
-  context.output.result(change, () => `would change   ${quorums(change)}\n`);
+  context.output.result(change, () => `would change   ${changeText(change)}\n`);
 }
 
 /** `voters 1,2,3 → 1,2,3,4   quorum 2/3 → 3/4   learners 4 → none`. */
-function quorums({ before, after }: Change): string {
+function changeText({ before, after }: Change): string {
   const ids = (list: readonly number[]): string => (list.length === 0 ? "none" : list.join(","));
-  const quorum = ({ voters }: Sides): string => `${String(Math.floor(voters.length / 2) + 1)}/${String(voters.length)}`;
+  const quorum = ({ voters }: MemberSet): string =>
+    `${String(Math.floor(voters.length / 2) + 1)}/${String(voters.length)}`;
   const parts = [`voters ${ids(before.voters)} → ${ids(after.voters)}`, `quorum ${quorum(before)} → ${quorum(after)}`];
   if (ids(before.learners) !== ids(after.learners))
     parts.push(`learners ${ids(before.learners)} → ${ids(after.learners)}`);

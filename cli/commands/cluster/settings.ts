@@ -9,7 +9,7 @@ const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB
 /** Each assignment is NAME=VALUE. The node validates the names. */
 export async function set(assignments: readonly string[], context: Context): Promise<void> {
   const client = clientOf(context);
-  const changes = Object.fromEntries(assignments.map(assignment));
+  const changes = Object.fromEntries(assignments.map(parseAssignment));
   const settings = assignments.length === 0 ? await readSettings(client) : await changeSettings(client, changes);
   context.output.result(settings, () =>
     Object.entries(settings)
@@ -20,7 +20,7 @@ export async function set(assignments: readonly string[], context: Context): Pro
     context.output.note("the first backup starts now; see its result with proa snapshot status");
 }
 
-function assignment(text: string): readonly [string, number | string] {
+function parseAssignment(text: string): readonly [string, number | string] {
   const [, textual, value = ""] = /^(backup_to|backup_interval)=(.*)$/s.exec(text) ?? [];
   if (textual !== undefined) return [textual, value];
   const [, name, digits, unit] = /^([a-z_]+)=(\d{1,15})(|KiB|MiB|GiB)$/.exec(text) ?? [];

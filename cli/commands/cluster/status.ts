@@ -23,12 +23,12 @@ export async function status(request: StatusRequest, context: Context): Promise<
     if (request.check) throw usageError("cluster status", "--check and --watch are mutually exclusive");
     return watch(request.watch, context);
   }
-  const found = await look(context);
-  const view = clusterView(found, context.globals.space ?? undefined);
-  if (view.health === "unreachable") throw unreachable(found, request.check);
+  const surveyResult = await surveyCluster(context);
+  const view = clusterView(surveyResult, context.globals.space ?? undefined);
+  if (view.health === "unreachable") throw unreachableError(surveyResult, request.check);
   context.output.result(view, () => statusText(view, context.output));
   if (request.check && view.health !== "healthy") {
-    throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${words(view.health)}`, {
+    throw new ProaError("CHECK_FAILED", `The cluster is not healthy: ${humanize(view.health)}`, {
       hint: "run proa doctor for causes and fixes",
     });
   }
@@ -42,7 +42,7 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">): st
     `term ${view.term}`,
     `leader ${view.leader ?? "–"}`,
     `quorum ${view.quorum}/${view.voters}`,
-    output.paint(styleOfHealth[view.health], words(view.health)),
+    output.paint(styleOfHealth[view.health], humanize(view.health)),
   ].join("   ");
   const columns = [
     { title: "NODE" },
@@ -57,7 +57,7 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">): st
   const problems = view.problems.map((problem) => `${output.paint("red", "!")} ${problem}\n`).join("");
   return `${head}\n${table(
     columns,
-    view.nodes.map((node) => cells(node, output)),
+    view.nodes.map((node) => cellsOf(node, output)),
   )}${problems}`;
 }
 
@@ -66,7 +66,7 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
   const redraws = context.output.mode === "table" && stdoutIsTerminal();
   for (;;) {
     const startedAt = performance.now();
-    const view = clusterView(await look(context), context.globals.space ?? undefined);
+    const view = clusterView(await surveyCluster(context), context.globals.space ?? undefined);
     if (context.output.mode !== "table") out(jsonLine(view));
     else out(`${redraws ? clearScreen : ""}${statusText(view, context.output)}${redraws ? "" : "\n"}`);
     await sleep(Math.max(0, intervalMs - (performance.now() - startedAt)));
@@ -77,15 +77,15 @@ async function watch(intervalMs: number, context: Context): Promise<never> {
 const clearScreen = "\u001b[H\u001b[2J";
 
 /** The time that one refresh may take beyond the timeout for the nodes. Milliseconds. */
-const lookMs = 5000;
+const refreshTimeoutMs = 5000;
 
-function look(context: Context): Promise<Survey> {
+function surveyCluster(context: Context): Promise<Survey> {
   const endpoints = endpointsOf(context);
-  const deadline = performance.now() + (context.globals.timeoutMs ?? lookMs);
+  const deadline = performance.now() + (context.globals.timeoutMs ?? refreshTimeoutMs);
   return surveyAll(clientOf(context, { deadline }), endpoints);
 }
 
-function cells(node: NodeRow, output: Pick<Output, "paint">): readonly string[] {
+function cellsOf(node: NodeRow, output: Pick<Output, "paint">): readonly string[] {
   return [
     String(node.id),
     node.role ?? "–",
@@ -96,7 +96,7 @@ function cells(node: NodeRow, output: Pick<Output, "paint">): readonly string[] 
     node.rtt_ms === null ? "–" : `${node.rtt_ms.toFixed(1)}ms`,
     node.state === "ok"
       ? "ok"
-      : output.paint(["catching_up", "snapshot"].includes(node.state) ? "yellow" : "red", words(node.state)),
+      : output.paint(["catching_up", "snapshot"].includes(node.state) ? "yellow" : "red", humanize(node.state)),
   ];
 }
 
@@ -114,11 +114,11 @@ const styleOfHealth: Readonly<Record<Health, Style>> = {
   unreachable: "red",
 };
 
-function words(name: string): string {
+function humanize(name: string): string {
   return name.replaceAll("_", " ");
 }
 
-function unreachable({ silent }: Survey, check: boolean): ProaError {
+function unreachableError({ silent }: Survey, check: boolean): ProaError {
   return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
     hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
     tried: silentLines(silent),

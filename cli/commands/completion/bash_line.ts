@@ -5,7 +5,7 @@
 export interface BashLine {
   readonly words: readonly string[];
   /** The last word so far: its unquoted text, and the prefix that readline does not replace. */
-  readonly begun: string;
+  readonly currentWord: string;
   readonly kept: string;
   readonly quote: Quote | null;
 }
@@ -18,8 +18,8 @@ export function readBashLine(line: string, replaced: string): BashLine {
   const whole = split(line);
   const start = line.length - replaced.length;
   const keptWords = split(line.slice(0, start)).words;
-  const kept = start > whole.lastAt ? (keptWords.at(-1) ?? "") : "";
-  return { words: whole.words.slice(0, -1), begun: whole.words.at(-1) ?? "", kept, quote: whole.quote };
+  const kept = start > whole.lastWordOffset ? (keptWords.at(-1) ?? "") : "";
+  return { words: whole.words.slice(0, -1), currentWord: whole.words.at(-1) ?? "", kept, quote: whole.quote };
 }
 
 /**
@@ -27,15 +27,15 @@ export function readBashLine(line: string, replaced: string): BashLine {
  * common prefix first. Texts that the open quote cannot hold are omitted.
  */
 export function bashCompletions(texts: readonly string[], { kept, quote }: BashLine): readonly string[] {
-  const rests = texts.filter((text) => text.startsWith(kept)).map((text) => text.slice(kept.length));
-  if (quote !== null) return rests.flatMap((rest) => within(quote, rest) ?? []);
-  const isPlain = rests.every((rest) => /^[\w@%+=:,./-]*$/.test(rest));
-  return isPlain ? rests : rests.map((rest) => within("'", rest) ?? escaped(rest, "$'"));
+  const suffixes = texts.filter((text) => text.startsWith(kept)).map((text) => text.slice(kept.length));
+  if (quote !== null) return suffixes.flatMap((rest) => quoteWith(quote, rest) ?? []);
+  const isPlain = suffixes.every((rest) => /^[\w@%+=:,./-]*$/.test(rest));
+  return isPlain ? suffixes : suffixes.map((rest) => quoteWith("'", rest) ?? escapeAnsiC(rest, "$'"));
 }
 
 /** A quoted text; null where the quote cannot hold it. */
-function within(quote: Quote, text: string): string | null {
-  if (quote === "$'") return escaped(text, "'");
+function quoteWith(quote: Quote, text: string): string | null {
+  if (quote === "$'") return escapeAnsiC(text, "'");
   if (/[\0-\x1f\x7f]/.test(text)) return null;
   if (quote === "'") return `'${text.replaceAll("'", "'\\''")}'`;
   return text.includes("!") ? null : `"${text.replace(/["\\$`]/g, "\\$&")}"`; // bash looks for "!" in its history
@@ -43,7 +43,7 @@ function within(quote: Quote, text: string): string | null {
 
 const escapes: Readonly<Record<string, string>> = { "\n": "\\n", "\t": "\\t", "\r": "\\r", "'": "\\'", "\\": "\\\\" };
 
-function escaped(text: string, opening: string): string {
+function escapeAnsiC(text: string, opening: string): string {
   const inner = text.replace(
     /[\0-\x1f\x7f'\\]/g,
     (character) => escapes[character] ?? `\\${character.charCodeAt(0).toString(8).padStart(3, "0")}`,
@@ -51,18 +51,18 @@ function escaped(text: string, opening: string): string {
   return `${opening}${inner}'`;
 }
 
-interface Split {
+interface SplitLine {
   /** The last word is still being typed, and may be empty. */
   readonly words: readonly string[];
   /** The offset of the last word. */
-  readonly lastAt: number;
+  readonly lastWordOffset: number;
   readonly quote: Quote | null;
 }
 
-function split(line: string): Split {
+function split(line: string): SplitLine {
   const words: string[] = [];
   let word = "";
-  let lastAt = 0;
+  let lastWordOffset = 0;
   let isBlank = true;
   let quote: Quote | null = null;
   for (let at = 0; at < line.length; at++) {
@@ -70,7 +70,7 @@ function split(line: string): Split {
     const next = line.charAt(at + 1);
     if (quote === null && /\s/.test(character)) {
       if (!isBlank) words.push(word);
-      [word, isBlank, lastAt] = ["", true, at + 1];
+      [word, isBlank, lastWordOffset] = ["", true, at + 1];
       continue;
     }
     isBlank = false;
@@ -78,16 +78,16 @@ function split(line: string): Split {
     else if (quote === null && (character === "'" || character === '"')) quote = character;
     else if (quote !== null && character === quote.slice(-1)) quote = null;
     else if (character === "\\" && quote !== "'") {
-      const [length, text] = unescaped(line.slice(at + 1), quote);
+      const [length, text] = readEscape(line.slice(at + 1), quote);
       word += text;
       at += length;
     } else word += character;
   }
-  return { words: [...words, word], lastAt, quote };
+  return { words: [...words, word], lastWordOffset, quote };
 }
 
 /** The character that a backslash escape produces, and the length of the escape. */
-function unescaped(text: string, quote: Quote | null): [length: number, text: string] {
+function readEscape(text: string, quote: Quote | null): [length: number, text: string] {
   const first = text.charAt(0);
   if (quote === '"' && !/["\\$`]/.test(first)) return [0, "\\"];
   if (quote !== "$'") return [1, first];

@@ -14,9 +14,15 @@ const completion = command({
   },
   options: {},
   examples: [
-    { command: 'eval "$(proa completion bash)"', does: "for this shell; add it to ~/.bashrc to make it permanent" },
-    { command: "source <(proa completion zsh)", does: "in ~/.zshrc, after compinit" },
-    { command: "proa completion fish > ~/.config/fish/completions/proa.fish", does: "for all new fish sessions" },
+    {
+      command: 'eval "$(proa completion bash)"',
+      description: "for this shell; add it to ~/.bashrc to make it permanent",
+    },
+    { command: "source <(proa completion zsh)", description: "in ~/.zshrc, after compinit" },
+    {
+      command: "proa completion fish > ~/.config/fish/completions/proa.fish",
+      description: "for all new fish sessions",
+    },
   ],
   timeLimit: "served",
   run: async ({ args }, context) => {

@@ -1,10 +1,10 @@
 /** Prints a shell's completion script, or the completions of a line in the format that the script reads. */
 import type { Context } from "../../context.ts";
 import { out } from "../../output/output.ts";
-import { askCluster } from "./ask_cluster.ts";
+import { clusterLookup } from "./cluster_lookup.ts";
 import { bashCompletions, readBashLine } from "./bash_line.ts";
 import { scripts } from "./scripts.ts";
-import { suggest, type Suggested } from "./suggestions.ts";
+import { suggest, type Completions } from "./suggestions.ts";
 
 export type Shell = keyof typeof scripts;
 
@@ -17,25 +17,27 @@ export function printScript(shell: Shell): void {
  * directly. The other shells receive texts with descriptions, and quote the texts themselves.
  */
 export async function complete(shell: Shell, line: readonly string[], context: Context): Promise<void> {
-  const around = { table: context.commands, ask: askCluster(context) };
+  const sources = { table: context.commands, lookup: clusterLookup(context) };
   if (shell === "bash") {
     const [typed = "", replaced = ""] = line;
-    const read = readBashLine(typed, replaced);
-    const found = await suggest(read.words.slice(1), read.begun, around);
+    const parsed = readBashLine(typed, replaced);
+    const found = await suggest(parsed.words.slice(1), parsed.currentWord, sources);
     const texts = bashCompletions(
       found.words.map(({ text }) => text),
-      read,
+      parsed,
     );
-    out([headOf(found), ...texts, ""].join("\n"));
+    out([headerOf(found), ...texts, ""].join("\n"));
     return;
   }
-  const found = await suggest(line.slice(1, -1), line.at(-1) ?? "", around);
+  const found = await suggest(line.slice(1, -1), line.at(-1) ?? "", sources);
   // fish separates text and description with a tab, so the text must not contain one.
   const words = shell === "fish" ? found.words.filter(({ text }) => !text.includes("\t")) : found.words;
-  const texts = words.flatMap(({ text, about }) => (shell === "fish" ? [`${text}\t${about}`] : [text, about]));
-  out([headOf(found), ...texts].map((text) => `${text}\0`).join(""));
+  const texts = words.flatMap(({ text, description }) =>
+    shell === "fish" ? [`${text}\t${description}`] : [text, description],
+  );
+  out([headerOf(found), ...texts].map((text) => `${text}\0`).join(""));
 }
 
-function headOf({ kind, isPart }: Suggested): string {
-  return `${kind} ${isPart ? "part" : "whole"}`;
+function headerOf({ kind, isPartial }: Completions): string {
+  return `${kind} ${isPartial ? "part" : "whole"}`;
 }

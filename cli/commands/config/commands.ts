@@ -10,10 +10,10 @@ const check = command({
   args: { file: required(text, "a TOML file") },
   options: {},
   examples: [
-    { command: "proa config check node.toml", does: "before a node is started with it" },
-    { command: "proa config check node.toml --json", does: "for an editor or a script" },
+    { command: "proa config check node.toml", description: "before a node is started with it" },
+    { command: "proa config check node.toml --json", description: "for an editor or a script" },
   ],
-  run: async ({ args }, context) => (await import("./verbs.ts")).checkConfig(args.file, context),
+  run: async ({ args }, context) => (await import("./subcommands.ts")).checkConfig(args.file, context),
 });
 
 const print = command({
@@ -28,10 +28,10 @@ const print = command({
     config: option("file", text, "a TOML file", { defaultText: "$PROA_CONFIG" }),
   },
   examples: [
-    { command: "proa config print --config node.toml", does: "the file, merged with variables and defaults" },
-    { command: "proa config print --id 1 --heartbeat 50ms > node.toml", does: "turn flags into a file" },
+    { command: "proa config print --config node.toml", description: "the file, merged with variables and defaults" },
+    { command: "proa config print --id 1 --heartbeat 50ms > node.toml", description: "turn flags into a file" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).printConfig(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).printConfig(options, context),
 });
 
 const schema = command({
@@ -39,8 +39,8 @@ const schema = command({
   summary: "Print the JSON Schema of configuration files",
   args: {},
   options: {},
-  examples: [{ command: "proa config schema > proa.schema.json", does: "for an editor that completes TOML" }],
-  run: async (_input, context) => (await import("./verbs.ts")).printSchema(context),
+  examples: [{ command: "proa config schema > proa.schema.json", description: "for an editor that completes TOML" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).printSchema(context),
 });
 
 const example = command({
@@ -48,8 +48,8 @@ const example = command({
   summary: "Print a configuration file with every setting",
   args: {},
   options: {},
-  examples: [{ command: "proa config example > node.toml", does: "a template to edit" }],
-  run: async (_input, context) => (await import("./verbs.ts")).printExample(context),
+  examples: [{ command: "proa config example > node.toml", description: "a template to edit" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).printExample(context),
 });
 
 export const configCommands = [check, print, schema, example] as const;

@@ -20,10 +20,16 @@ const add = command({
     replace: flag("replace an existing context of this name"),
   },
   examples: [
-    { command: "proa context add prod -e https://host-a:5001 --cert tls/ada.crt", does: "with a client certificate" },
-    { command: "proa context add test -e 10.0.0.1:5001 --user ada --space shop", does: "with a user and a space" },
+    {
+      command: "proa context add prod -e https://host-a:5001 --cert tls/ada.crt",
+      description: "with a client certificate",
+    },
+    {
+      command: "proa context add test -e 10.0.0.1:5001 --user ada --space shop",
+      description: "with a user and a space",
+    },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).add({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).add({ ...args, ...options }, context),
 });
 
 const use = command({
@@ -32,8 +38,8 @@ const use = command({
   description: "Commands use the current context by default. Flags and variables override its settings.",
   args: { name: optional(text, "the name of the context") },
   options: { none: flag("use no context: commands go to a running demo or the default ports") },
-  examples: [{ command: "proa context use prod", does: "later commands go to this cluster" }],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).use({ ...args, ...options }, context),
+  examples: [{ command: "proa context use prod", description: "later commands go to this cluster" }],
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).use({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -42,8 +48,8 @@ const ls = command({
   description: "An asterisk marks the current context. Passwords and tokens are never printed.",
   args: {},
   options: {},
-  examples: [{ command: "proa context ls", does: "all contexts" }],
-  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+  examples: [{ command: "proa context ls", description: "all contexts" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const rm = command({
@@ -51,8 +57,8 @@ const rm = command({
   summary: "Remove a context",
   args: { name: required(text, "the name of the context") },
   options: {},
-  examples: [{ command: "proa context rm test", does: "certificate files are kept" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).rm(args.name, context),
+  examples: [{ command: "proa context rm test", description: "certificate files are kept" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).rm(args.name, context),
 });
 
 export const contextCommands = [add, use, ls, rm];

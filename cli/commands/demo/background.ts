@@ -3,13 +3,13 @@ import type { Context } from "../../context.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { waitFor } from "../../../src/host/wait.ts";
-import { announce } from "./announce.ts";
+import { printBanner } from "./banner.ts";
 import { clusterIn, startError } from "./cluster.ts";
-import { lockedError, orStop, refuseOthers, startDeadline, startNodes } from "./start.ts";
-import type { StartOptions, StartOutcome, StartTerms } from "./start.ts";
+import { lockedError, startOrAbort, rejectConflictingOptions, startDeadline, startNodes } from "./start.ts";
+import type { StartOptions, StartOutcome, StartParameters } from "./start.ts";
 
 /** Returns once the cluster serves linearizable requests. An earlier signal stops the nodes that it started. */
-export async function startBackground({ dir, ...wishes }: StartOptions, context: Context): Promise<void> {
+export async function startBackground({ dir, ...options }: StartOptions, context: Context): Promise<void> {
   const cluster = clusterIn(dir, context);
   const deadline = startDeadline(context);
   const signalled = new StopSignals().first.then((signal) => exitOfSignal[signal]);
@@ -17,23 +17,25 @@ export async function startBackground({ dir, ...wishes }: StartOptions, context:
   if (lock === null) throw lockedError(cluster, context);
   const starting =
     lock === "owned"
-      ? joinOwner(cluster, { ...wishes, deadline }, context)
-      : startNodes(cluster, { ...wishes, mode: "background", deadline }, context);
-  const outcome = await orStop(cluster, starting, signalled);
+      ? waitForOwner(cluster, { ...options, deadline }, context)
+      : startNodes(cluster, { ...options, mode: "background", deadline }, context);
+  const outcome = await startOrAbort(cluster, starting, signalled);
   if (lock !== "owned") lock.release();
   if (!outcome.ok) throw startError(cluster, outcome.failure, context);
-  await announce(cluster, outcome, context);
+  await printBanner(cluster, outcome, context);
 }
 
 /** Waits until a cluster that another process runs in the foreground is ready. */
-async function joinOwner(
+async function waitForOwner(
   cluster: LocalCluster,
-  { deadline, ...wishes }: StartTerms,
+  { deadline, ...options }: StartParameters,
   context: Context,
 ): Promise<StartOutcome> {
   const file = cluster.file();
   if (file?.mode !== "foreground") throw lockedError(cluster, context);
-  refuseOthers(cluster, file, wishes, context);
-  const failure = await cluster.becomesReady(file.servers, deadline);
-  return failure === null ? { ok: true, file, already: true, fresh: false, portTaken: null } : { ok: false, failure };
+  rejectConflictingOptions(cluster, file, options, context);
+  const failure = await cluster.waitUntilReady(file.servers, deadline);
+  return failure === null
+    ? { ok: true, file, wasRunning: true, fresh: false, portTaken: null }
+    : { ok: false, failure };
 }

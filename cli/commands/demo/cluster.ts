@@ -1,7 +1,7 @@
 /** Selects the cluster of a `proa demo` command, and formats the output that these commands share. */
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
-import { namedEndpoints } from "../../client/endpoints.ts";
+import { explicitEndpoints } from "../../client/endpoints.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { LocalCluster, leaderOf, type NodeState, type StartFailure } from "../../../src/demo/cluster.ts";
@@ -17,7 +17,7 @@ import { globalsInContext } from "../../client/contexts.ts";
 /** The cluster in `dir`, or this user's own. */
 export function clusterIn(dir: string | undefined, { env, runtime }: Context): LocalCluster {
   const directory = dir === undefined ? demoDirectory(env) : resolve(dir);
-  if (directory !== null) return new LocalCluster(directory, runtime, { isBreakable: true });
+  if (directory !== null) return new LocalCluster(directory, runtime, { allowsFaults: true });
   throw new ProaError("USAGE", "Cannot locate the demo's directory: neither XDG_STATE_HOME nor HOME is set", {
     hint: "pass --dir DIRECTORY",
   });
@@ -30,8 +30,9 @@ export function demoCommand({ layout }: LocalCluster, words: string, { env }: Co
 
 /** `proa`, with the options that select this cluster if the default is another. */
 export function clientCommand(cluster: LocalCluster, { servers, secure }: ClusterFile, context: Context): string {
-  const isOurs = cluster.layout.directory === demoDirectory(context.env) && !isElsewhere(servers, context);
-  if (isOurs) return "proa";
+  const isDefaultCluster =
+    cluster.layout.directory === demoDirectory(context.env) && !targetsOtherCluster(servers, context);
+  if (isDefaultCluster) return "proa";
   const { cert } = demoTlsPaths(cluster.layout.directory);
   const certificate = secure === true && cert !== null ? ` --cert ${quoteWord(cert)}` : "";
   return `proa -e ${servers.map(({ service }) => formatHostPort(service)).join(",")}${certificate}`;
@@ -46,8 +47,8 @@ export function clientEnvironment(layout: Layout, { servers, secure }: ClusterFi
 }
 
 /** Warns when --endpoints or PROA_ENDPOINTS sends commands to another cluster than this one. */
-export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, context: Context): void {
-  if (!isElsewhere(servers, context)) return;
+export function warnIfOtherCluster(cluster: LocalCluster, { servers }: ClusterFile, context: Context): void {
+  if (!targetsOtherCluster(servers, context)) return;
   if (context.globals.endpoints === null) {
     context.output.note("warning: commands go to the current context; to reach this demo: proa context use --none");
     return;
@@ -62,22 +63,24 @@ export function warnOfOthers(cluster: LocalCluster, { servers }: ClusterFile, co
 }
 
 /** Whether --endpoints, PROA_ENDPOINTS or the current context names an endpoint outside of the cluster. */
-function isElsewhere(servers: ClusterFile["servers"], context: Context): boolean {
-  const ours = servers.map(({ service }) => formatHostPort(service));
+function targetsOtherCluster(servers: ClusterFile["servers"], context: Context): boolean {
+  const demoEndpoints = servers.map(({ service }) => formatHostPort(service));
   const globals = globalsInContext(context.globals, context.env, undefined);
   return (
-    namedEndpoints({ globals })?.every((named) => ours.includes(named.replace(/^localhost:/, "127.0.0.1:"))) === false
+    explicitEndpoints({ globals })?.every((named) =>
+      demoEndpoints.includes(named.replace(/^localhost:/, "127.0.0.1:")),
+    ) === false
   );
 }
 
 /** The configuration of the cluster's last start. Throws UNREACHABLE if no node is running. */
-export function runningFile(cluster: LocalCluster, context: Context): ClusterFile {
+export function runningClusterFile(cluster: LocalCluster, context: Context): ClusterFile {
   const file = cluster.file();
   if (file !== null && cluster.running().length > 0) return file;
-  throw notRunning(cluster, context);
+  throw notRunningError(cluster, context);
 }
 
-export function notRunning(cluster: LocalCluster, context: Context): ProaError {
+export function notRunningError(cluster: LocalCluster, context: Context): ProaError {
   return new ProaError("UNREACHABLE", `Cannot reach a demo: none is running in ${cluster.layout.directory}`, {
     hint: `start one with: ${demoCommand(cluster, "up", context)}`,
   });

@@ -3,7 +3,7 @@ import { command, flag, option, optional, optionOr, rest } from "../../parser/co
 import { choice, integer, text } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 import { faultCommands } from "./fault_commands.ts";
-import { nodeId, nodeOrLeader } from "./link_text.ts";
+import { nodeId, nodeOrLeader } from "./link_arguments.ts";
 
 const linesMax = 100_000;
 
@@ -37,12 +37,12 @@ const foreground = command({
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "served",
   examples: [
-    { command: "proa demo", does: "three nodes, until Ctrl-C" },
-    { command: "proa demo --nodes 5", does: "five nodes, which tolerate two failures" },
-    { command: "proa demo --secure", does: "with TLS; commands find the certificates automatically" },
-    { command: "proa demo --transport udp", does: "replicate over UDP" },
-    { command: "proa demo --etcd-port 2379", does: "serve etcdctl on its default port" },
-    { command: "proa demo up && proa kv put greeting hello", does: "the same in the background" },
+    { command: "proa demo", description: "three nodes, until Ctrl-C" },
+    { command: "proa demo --nodes 5", description: "five nodes, which tolerate two failures" },
+    { command: "proa demo --secure", description: "with TLS; commands find the certificates automatically" },
+    { command: "proa demo --transport udp", description: "replicate over UDP" },
+    { command: "proa demo --etcd-port 2379", description: "serve etcdctl on its default port" },
+    { command: "proa demo up && proa kv put greeting hello", description: "the same in the background" },
   ],
   run: async ({ options }, context) => (await import("./foreground.ts")).runForeground(options, context),
 });
@@ -55,9 +55,9 @@ const up = command({
   options: { nodes, transport, secure, etcdPort, dir },
   timeLimit: "step",
   examples: [
-    { command: "proa demo up --etcd-port 2379", does: "serve etcdctl on its default port" },
-    { command: "proa demo up && proa kv put greeting hello", does: "a write right after the start" },
-    { command: "proa demo up --nodes 1 --dir ./one", does: "a single node with its data in ./one" },
+    { command: "proa demo up --etcd-port 2379", description: "serve etcdctl on its default port" },
+    { command: "proa demo up && proa kv put greeting hello", description: "a write right after the start" },
+    { command: "proa demo up --nodes 1 --dir ./one", description: "a single node with its data in ./one" },
   ],
   run: async ({ options }, context) => (await import("./background.ts")).startBackground(options, context),
 });
@@ -69,10 +69,10 @@ const status = command({
   args: {},
   options: { dir },
   examples: [
-    { command: "proa demo status", does: "nodes, processes, ports and roles" },
-    { command: "proa demo status --json", does: "the same for a script, with the paths of data and logs" },
+    { command: "proa demo status", description: "nodes, processes, ports and roles" },
+    { command: "proa demo status --json", description: "the same for a script, with the paths of data and logs" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).showStatus(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).showStatus(options, context),
 });
 
 const env = command({
@@ -84,11 +84,11 @@ const env = command({
     dir,
   },
   examples: [
-    { command: 'eval "$(proa demo env)"', does: "sh, bash, zsh" },
-    { command: "proa demo env --shell fish | source", does: "fish" },
-    { command: "proa demo env --shell powershell | Invoke-Expression", does: "PowerShell" },
+    { command: 'eval "$(proa demo env)"', description: "sh, bash, zsh" },
+    { command: "proa demo env --shell fish | source", description: "fish" },
+    { command: "proa demo env --shell powershell | Invoke-Expression", description: "PowerShell" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).showEnvironment(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).showEnvironment(options, context),
 });
 
 const logs = command({
@@ -101,8 +101,8 @@ const logs = command({
     dir,
   },
   examples: [
-    { command: "proa demo logs", does: "the end of each log" },
-    { command: "proa demo logs 2 --follow", does: "follow the log of node 2" },
+    { command: "proa demo logs", description: "the end of each log" },
+    { command: "proa demo logs 2 --follow", description: "follow the log of node 2" },
   ],
   run: async ({ args, options }, context) => (await import("./logs.ts")).showLogs({ ...args, ...options }, context),
 });
@@ -114,10 +114,11 @@ const kill = command({
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
   options: { dir },
   examples: [
-    { command: "proa demo kill leader", does: "trigger an election" },
-    { command: "proa demo kill 1 2", does: "leave three nodes without a majority" },
+    { command: "proa demo kill leader", description: "trigger an election" },
+    { command: "proa demo kill 1 2", description: "leave three nodes without a majority" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).killNodes({ ...args, ...options }, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).killNodes({ ...args, ...options }, context),
 });
 
 const restart = command({
@@ -128,11 +129,11 @@ const restart = command({
   options: { dir },
   timeLimit: "step",
   examples: [
-    { command: "proa demo restart 2", does: "bring back a node that was killed" },
-    { command: "proa demo restart 1 2 3 && proa wait ready", does: "a rolling restart" },
+    { command: "proa demo restart 2", description: "bring back a node that was killed" },
+    { command: "proa demo restart 1 2 3 && proa wait ready", description: "a rolling restart" },
   ],
   run: async ({ args, options }, context) =>
-    (await import("./verbs.ts")).restartNodes({ ...args, ...options }, context),
+    (await import("./subcommands.ts")).restartNodes({ ...args, ...options }, context),
 });
 
 const down = command({
@@ -143,10 +144,10 @@ const down = command({
   options: { wipe: flag("also delete the demo's data and logs"), dir },
   timeLimit: "step",
   examples: [
-    { command: "proa demo down", does: "proa demo up resumes with the same data" },
-    { command: "proa demo down --wipe", does: "the next start creates an empty cluster" },
+    { command: "proa demo down", description: "proa demo up resumes with the same data" },
+    { command: "proa demo down --wipe", description: "the next start creates an empty cluster" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).stopCluster(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).stopCluster(options, context),
 });
 
 export const demoCommands = [foreground, up, status, env, logs, kill, restart, ...faultCommands, down] as const;

@@ -1,19 +1,19 @@
 /** The fault injection commands, from `proa demo pause` to `proa demo heal`. */
 import { command, flag, InvalidValueError, option, optional, required, rest } from "../../parser/command.ts";
 import { text } from "../../parser/values.ts";
-import { delayText, groupsText, linksText, nodeId, nodeOrLeader, shareText } from "./link_text.ts";
+import { parseDelay, parseGroups, parseLinks, nodeId, nodeOrLeader, parseLossRate } from "./link_arguments.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 const dir = option("directory", text, "the directory for the demo's data and logs", {
   defaultText: "~/.local/state/proa/demo",
 });
-const links = required(linksText, "a link such as 1-2, several such as 1-2,1-3, or all");
+const links = required(parseLinks, "a link such as 1-2, several such as 1-2,1-3, or all");
 /** Spaces around the / split the groups into several arguments. */
 const groups = {
   ...rest(text, "groups with / between them: 1/2,3"),
   read: (texts: readonly string[]) => {
     try {
-      return groupsText(texts.join(" "));
+      return parseGroups(texts.join(" "));
     } catch (error) {
       if (!(error instanceof InvalidValueError)) throw error;
       const typed = texts.length === 0 ? "without groups" : `into the groups "${texts.join(" ")}"`;
@@ -32,8 +32,8 @@ const pause = command({
   args: { nodes: rest(nodeOrLeader, "node ids, or leader") },
   options: { dir },
   examples: [
-    { command: "proa demo pause leader", does: "another node is elected; the old leader does not know" },
-    { command: "proa demo pause 1 2", does: "leave three nodes without a majority" },
+    { command: "proa demo pause leader", description: "another node is elected; the old leader does not know" },
+    { command: "proa demo pause 1 2", description: "leave three nodes without a majority" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).pauseNodes({ ...args, ...options }, context),
 });
@@ -44,8 +44,8 @@ const resume = command({
   args: { nodes: rest(nodeId, "node ids; all paused nodes by default") },
   options: { dir },
   examples: [
-    { command: "proa demo resume 2", does: "one node" },
-    { command: "proa demo resume", does: "all paused nodes" },
+    { command: "proa demo resume 2", description: "one node" },
+    { command: "proa demo resume", description: "all paused nodes" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./faults.ts")).resumeNodes({ ...args, ...options }, context),
@@ -60,9 +60,9 @@ const partition = command({
   args: { groups },
   options: { oneWay: flag("drop only messages from the first group to the second"), dir },
   examples: [
-    { command: "proa demo partition leader", does: "isolate the leader and trigger an election" },
-    { command: "proa demo partition 1/2,3", does: "node 1 on one side, 2 and 3 on the other" },
-    { command: "proa demo partition --one-way 1/2,3", does: "node 1 receives messages but cannot send any" },
+    { command: "proa demo partition leader", description: "isolate the leader and trigger an election" },
+    { command: "proa demo partition 1/2,3", description: "node 1 on one side, 2 and 3 on the other" },
+    { command: "proa demo partition --one-way 1/2,3", description: "node 1 receives messages but cannot send any" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).partition({ ...args, ...options }, context),
 });
@@ -74,8 +74,8 @@ const cut = command({
   args: { links },
   options: { oneWay, dir },
   examples: [
-    { command: "proa demo cut 1-2", does: "disconnect nodes 1 and 2; both still reach node 3" },
-    { command: "proa demo cut --one-way 1-2", does: "drop messages from node 1 to node 2" },
+    { command: "proa demo cut 1-2", description: "disconnect nodes 1 and 2; both still reach node 3" },
+    { command: "proa demo cut --one-way 1-2", description: "drop messages from node 1 to node 2" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).cutLinks({ ...args, ...options }, context),
 });
@@ -84,12 +84,12 @@ const delay = command({
   path: ["demo", "delay"],
   summary: "Add latency to the links between nodes",
   description: "The delay applies in each direction, so a round trip grows by twice the delay. 0 removes the delay.",
-  args: { links, delay: required(delayText, "the one-way delay, such as 50ms") },
-  options: { jitter: option("duration", delayText, "the maximum random deviation from the delay"), oneWay, dir },
+  args: { links, delay: required(parseDelay, "the one-way delay, such as 50ms") },
+  options: { jitter: option("duration", parseDelay, "the maximum random deviation from the delay"), oneWay, dir },
   examples: [
-    { command: "proa demo delay 1-2 50ms", does: "adds 100 ms to a round trip: see proa cluster status" },
-    { command: "proa demo delay all 20ms --jitter 5ms", does: "15 to 25 ms on every link" },
-    { command: "proa demo delay 1-2 0", does: "remove the delay" },
+    { command: "proa demo delay 1-2 50ms", description: "adds 100 ms to a round trip: see proa cluster status" },
+    { command: "proa demo delay all 20ms --jitter 5ms", description: "15 to 25 ms on every link" },
+    { command: "proa demo delay 1-2 0", description: "remove the delay" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).delayLinks({ ...args, ...options }, context),
 });
@@ -98,11 +98,11 @@ const drop = command({
   path: ["demo", "drop"],
   summary: "Drop a fraction of the messages between nodes",
   description: "Messages are dropped at random in each direction. 0 removes the fault.",
-  args: { links, share: required(shareText, "the loss rate, such as 20% or 0.2") },
+  args: { links, share: required(parseLossRate, "the loss rate, such as 20% or 0.2") },
   options: { oneWay, dir },
   examples: [
-    { command: "proa demo drop 1-3 20%", does: "one message in five" },
-    { command: "proa demo drop all 5%", does: "a bad network" },
+    { command: "proa demo drop 1-3 20%", description: "one message in five" },
+    { command: "proa demo drop all 5%", description: "a bad network" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./faults.ts")).dropMessages({ ...args, ...options }, context),
@@ -113,11 +113,11 @@ const heal = command({
   summary: "Remove link faults and resume paused nodes",
   description:
     "Also heals the links of stopped nodes. If links are given, heals only those links. Does not start killed nodes: use proa demo restart.",
-  args: { links: optional(linksText, "a link such as 1-2, several such as 1-2,1-3; all faults by default") },
+  args: { links: optional(parseLinks, "a link such as 1-2, several such as 1-2,1-3; all faults by default") },
   options: { dir },
   examples: [
-    { command: "proa demo heal", does: "all nodes reach each other again" },
-    { command: "proa demo heal 1-2", does: "heal one link" },
+    { command: "proa demo heal", description: "all nodes reach each other again" },
+    { command: "proa demo heal 1-2", description: "heal one link" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).heal({ ...args, ...options }, context),
 });

@@ -1,27 +1,27 @@
 /** The subcommands that inject and remove faults: pause, resume, partition, delay, drop, heal. */
 import type { Context } from "../../context.ts";
-import { clusterIn, demoCommand, notRunning, runningFile } from "./cluster.ts";
-import { changeFaults } from "./fault_orders.ts";
-import type { LinkNames, NodeName } from "./link_text.ts";
-import { type Demo, idsOf, processOf, refuseNone } from "./named_nodes.ts";
+import { clusterIn, demoCommand, notRunningError, runningClusterFile } from "./cluster.ts";
+import { changeFaults } from "./fault_updates.ts";
+import type { LinkNames, NodeName } from "./link_arguments.ts";
+import { type Demo, idsOf, processOf, requireNodes } from "./node_arguments.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
-import { type Direction, type LinkFault, type Trouble, withTrouble } from "../../../src/faults/link_faults.ts";
+import { type Direction, type LinkFault, type Impairment, withImpairment } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { faultJson } from "../../../src/demo/fault_files.ts";
 import type { NodeFile } from "../../../src/host/node_file.ts";
 import { processIsPaused, requirePosix, signalProcess } from "../../../src/host/processes.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 
-interface Place {
+interface DirectoryOption {
   readonly dir: string | undefined;
 }
 
 export async function pauseNodes(
-  { nodes, dir }: Place & { readonly nodes: readonly NodeName[] },
+  { nodes, dir }: DirectoryOption & { readonly nodes: readonly NodeName[] },
   context: Context,
 ): Promise<void> {
   requirePosix("demo pause", "SIGSTOP");
-  refuseNone(nodes, "proa demo pause leader");
+  requireNodes(nodes, "proa demo pause leader");
   const demo = runningDemo(dir, context);
   const ids = await idsOf(nodes, demo, "pause", context);
   const processes = ids.map((id) => processOf(demo, id, "pause", context));
@@ -31,20 +31,24 @@ export async function pauseNodes(
 }
 
 export async function resumeNodes(
-  { nodes, dir }: Place & { readonly nodes: readonly number[] },
+  { nodes, dir }: DirectoryOption & { readonly nodes: readonly number[] },
   context: Context,
 ): Promise<void> {
   const demo = runningDemo(dir, context);
   const ids = await idsOf(nodes, demo, "resume", context);
   for (const id of ids) processOf(demo, id, "resume", context);
   const processes = pausedIn(demo).filter(({ id }) => nodes.length === 0 || ids.includes(id));
-  await wake(processes, context);
+  await resumeProcesses(processes, context);
   await changeFaults(demo, (faults) => faults, context); // they missed the changes during their pause
   confirmProcesses("resumed", processes, context);
 }
 
 export async function partition(
-  { groups, oneWay, dir }: Place & { readonly groups: readonly (readonly NodeName[])[]; readonly oneWay: boolean },
+  {
+    groups,
+    oneWay,
+    dir,
+  }: DirectoryOption & { readonly groups: readonly (readonly NodeName[])[]; readonly oneWay: boolean },
   context: Context,
 ): Promise<void> {
   const demo = runningDemo(dir, context);
@@ -61,22 +65,26 @@ export async function partition(
   const directions = sides.flatMap((side, at) =>
     sides.slice(at + 1).flatMap((other) => directionsBetween(side, other, oneWay)),
   );
-  const healed = (faults: readonly LinkFault[]): readonly LinkFault[] => withTrouble(faults, faults, { cut: false });
-  const faults = await changeFaults(demo, (now) => withTrouble(healed(now), directions, { cut: true }), context);
+  const healed = (faults: readonly LinkFault[]): readonly LinkFault[] => withImpairment(faults, faults, { cut: false });
+  const faults = await changeFaults(
+    demo,
+    (current) => withImpairment(healed(current), directions, { cut: true }),
+    context,
+  );
   confirmFaults(faults, demo, context);
 }
 
-export interface TroubledLinks extends Place {
+export interface LinkFaultOptions extends DirectoryOption {
   readonly links: LinkNames;
   readonly oneWay: boolean;
 }
 
-export async function cutLinks(links: TroubledLinks, context: Context): Promise<void> {
-  await troubleLinks(links, { cut: true }, context);
+export async function cutLinks(links: LinkFaultOptions, context: Context): Promise<void> {
+  await applyLinkFault(links, { cut: true }, context);
 }
 
 export async function delayLinks(
-  { delay, jitter = 0, ...links }: TroubledLinks & { readonly delay: number; readonly jitter: number | undefined },
+  { delay, jitter = 0, ...links }: LinkFaultOptions & { readonly delay: number; readonly jitter: number | undefined },
   context: Context,
 ): Promise<void> {
   if (jitter > delay) {
@@ -88,28 +96,28 @@ export async function delayLinks(
       },
     );
   }
-  await troubleLinks(links, { delayMs: delay, jitterMs: jitter }, context);
+  await applyLinkFault(links, { delayMs: delay, jitterMs: jitter }, context);
 }
 
 export async function dropMessages(
-  { share, ...links }: TroubledLinks & { readonly share: number },
+  { share, ...links }: LinkFaultOptions & { readonly share: number },
   context: Context,
 ): Promise<void> {
-  await troubleLinks(links, { drop: share }, context);
+  await applyLinkFault(links, { drop: share }, context);
 }
 
 /** Also works while no node runs, and then affects the next start. */
 export async function heal(
-  { links = "all", dir }: Place & { readonly links: LinkNames | undefined },
+  { links = "all", dir }: DirectoryOption & { readonly links: LinkNames | undefined },
   context: Context,
 ): Promise<void> {
   const cluster = clusterIn(dir, context);
   const file = cluster.file();
-  if (file === null) throw notRunning(cluster, context);
+  if (file === null) throw notRunningError(cluster, context);
   const demo = { cluster, file };
   const named = links === "all" ? null : await directionsOf({ links, oneWay: false }, demo, context);
   const resumed = named === null ? pausedIn(demo) : [];
-  await wake(resumed, context);
+  await resumeProcesses(resumed, context);
   let healed: readonly LinkFault[] = [];
   await changeFaults(
     demo,
@@ -131,19 +139,23 @@ export async function heal(
   );
 }
 
-async function troubleLinks(
-  { links, oneWay, dir }: TroubledLinks,
-  change: Partial<Trouble>,
+async function applyLinkFault(
+  { links, oneWay, dir }: LinkFaultOptions,
+  change: Partial<Impairment>,
   context: Context,
 ): Promise<void> {
   const demo = runningDemo(dir, context);
   const directions = await directionsOf({ links, oneWay }, demo, context);
-  confirmFaults(await changeFaults(demo, (now) => withTrouble(now, directions, change), context), demo, context);
+  confirmFaults(
+    await changeFaults(demo, (current) => withImpairment(current, directions, change), context),
+    demo,
+    context,
+  );
 }
 
 /** Both directions of the given links, or only the given direction with `oneWay`. */
 async function directionsOf(
-  { links, oneWay }: Pick<TroubledLinks, "links" | "oneWay">,
+  { links, oneWay }: Pick<LinkFaultOptions, "links" | "oneWay">,
   demo: Demo,
   context: Context,
 ): Promise<readonly Direction[]> {
@@ -157,7 +169,7 @@ async function directionsOf(
               await idsOf(left, demo, "find", context),
               await idsOf(right, demo, "find", context),
             ] as const;
-            refuseBoth(sides);
+            rejectOverlap(sides);
             return sides;
           }),
         );
@@ -171,7 +183,7 @@ async function sidesOf(
   context: Context,
 ): Promise<readonly (readonly number[])[]> {
   const sides = await Promise.all(groups.map((group) => idsOf(group, demo, "cut off", context)));
-  refuseBoth(sides);
+  rejectOverlap(sides);
   if (sides.length > 1) return sides;
   const others = demo.file.servers.map(({ id }) => id).filter((id) => sides[0]?.includes(id) !== true);
   if (others.length > 0) return [...sides, others];
@@ -180,7 +192,7 @@ async function sidesOf(
   });
 }
 
-function refuseBoth(sides: readonly (readonly number[])[]): void {
+function rejectOverlap(sides: readonly (readonly number[])[]): void {
   const seen = new Set<number>();
   for (const id of sides.flat()) {
     if (seen.has(id)) {
@@ -193,20 +205,20 @@ function refuseBoth(sides: readonly (readonly number[])[]): void {
 }
 
 function directionsBetween(left: readonly number[], right: readonly number[], oneWay: boolean): readonly Direction[] {
-  const there = left.flatMap((from) => right.map((to) => ({ from, to })));
-  return oneWay ? there : [...there, ...there.map(({ from, to }) => ({ from: to, to: from }))];
+  const forward = left.flatMap((from) => right.map((to) => ({ from, to })));
+  return oneWay ? forward : [...forward, ...forward.map(({ from, to }) => ({ from: to, to: from }))];
 }
 
 function runningDemo(dir: string | undefined, context: Context): Demo {
   const cluster = clusterIn(dir, context);
-  return { cluster, file: runningFile(cluster, context) };
+  return { cluster, file: runningClusterFile(cluster, context) };
 }
 
 function pausedIn({ cluster }: Demo): readonly NodeFile[] {
   return cluster.running().filter(({ pid }) => processIsPaused(pid));
 }
 
-async function wake(processes: readonly NodeFile[], { deadline }: Context): Promise<void> {
+async function resumeProcesses(processes: readonly NodeFile[], { deadline }: Context): Promise<void> {
   for (const { pid } of processes) signalProcess(pid, "SIGCONT");
   await waitUntil(deadline, () => processes.every(({ pid }) => !processIsPaused(pid)));
 }

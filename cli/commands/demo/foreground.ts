@@ -2,68 +2,76 @@
 import { isatty } from "node:tty";
 import type { Context } from "../../context.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
-import { announce } from "./announce.ts";
+import { printBanner } from "./banner.ts";
 import { clientEnvironment, clusterIn, demoCommand, startError } from "./cluster.ts";
 import { Prompt } from "../shell/prompt.ts";
-import { fileOfRunning, orStop, startDeadline, startNodes, type Started, type StartOptions } from "./start.ts";
+import {
+  fileOfRunningCluster,
+  startOrAbort,
+  startDeadline,
+  startNodes,
+  type StartSuccess,
+  type StartOptions,
+} from "./start.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { Owner } from "../../../src/demo/owner.ts";
 
 /** Milliseconds to wait for the lock, which another command may hold briefly to test it. */
-const glanceMs = 300;
+const lockWaitMs = 300;
 
 /** Runs until a signal or request arrives, then stops the nodes and exits. */
-export async function runForeground({ dir, ...wishes }: StartOptions, context: Context): Promise<never> {
+export async function runForeground({ dir, ...options }: StartOptions, context: Context): Promise<never> {
   const cluster = clusterIn(dir, context);
-  const lock = await cluster.lock(performance.now() + glanceMs);
+  const lock = await cluster.lock(performance.now() + lockWaitMs);
   const deadline = startDeadline(context);
-  if (lock === null || (await fileOfRunning(cluster, deadline)) !== null) throw alreadyRuns(cluster, context);
+  if (lock === null || (await fileOfRunningCluster(cluster, deadline)) !== null)
+    throw alreadyRunningError(cluster, context);
   let prompt: Prompt | null = null;
   const signals = new StopSignals((signal) => signal !== "SIGINT" || prompt?.interruptsCommand !== true);
   const signalled = signals.first.then((signal) => exitOfSignal[signal]);
 
-  const starting = startNodes(cluster, { ...wishes, mode: "foreground", deadline }, context);
-  const started = await orStop(cluster, starting, signalled);
+  const starting = startNodes(cluster, { ...options, mode: "foreground", deadline }, context);
+  const started = await startOrAbort(cluster, starting, signalled);
   if (!started.ok) throw startError(cluster, started.failure, context);
-  await announce(cluster, started, context);
+  await printBanner(cluster, started, context);
   if (isatty(0) && isatty(1) && context.output.mode === "table") prompt = promptFor(cluster, started, context);
-  const exit = await live(cluster, { started, prompt, signalled }, context);
+  const exit = await supervise(cluster, { started, prompt, signalled }, context);
   await cluster.stopAll();
   lock.release();
   process.exit(exit);
 }
 
 /** Supervises the nodes until shutdown. Returns the exit status. */
-async function live(
+async function supervise(
   cluster: LocalCluster,
-  options: { readonly started: Started; readonly prompt: Prompt | null; readonly signalled: Promise<number> },
+  options: { readonly started: StartSuccess; readonly prompt: Prompt | null; readonly signalled: Promise<number> },
   { output }: Context,
 ): Promise<number> {
   const { started, prompt, signalled } = options;
-  const tell = (text: string): void => {
+  const notify = (text: string): void => {
     if (prompt === null) output.note(text);
-    else prompt.tell(text);
+    else prompt.notify(text);
   };
   const owner = new Owner(cluster, started.file, {
     onNodeEnded: (id) => {
-      tell(`node ${String(id)} has exited`);
+      notify(`node ${String(id)} has exited`);
     },
     onNodeStarted: (id) => {
-      tell(`node ${String(id)} has restarted`);
+      notify(`node ${String(id)} has restarted`);
     },
     onStartFailed: ({ id, reason }) => {
-      tell(`node ${String(id)} ${reason}`);
+      notify(`node ${String(id)} ${reason}`);
     },
   });
-  const ends = [signalled, owner.run().then(() => 0)];
-  if (prompt !== null) ends.push(prompt.run().then((exit) => (exit === "end" ? 0 : exitOfSignal.SIGINT)));
-  const exit = await Promise.race(ends);
+  const exits = [signalled, owner.run().then(() => 0)];
+  if (prompt !== null) exits.push(prompt.run().then((exit) => (exit === "end" ? 0 : exitOfSignal.SIGINT)));
+  const exit = await Promise.race(exits);
   owner.leave();
   return exit;
 }
 
-function promptFor({ layout }: LocalCluster, { file }: Started, { runtime, env, commands }: Context): Prompt {
+function promptFor({ layout }: LocalCluster, { file }: StartSuccess, { runtime, env, commands }: Context): Prompt {
   return new Prompt({
     commands,
     self: runtime.self,
@@ -74,7 +82,7 @@ function promptFor({ layout }: LocalCluster, { file }: Started, { runtime, env, 
   });
 }
 
-function alreadyRuns(cluster: LocalCluster, context: Context): ProaError {
+function alreadyRunningError(cluster: LocalCluster, context: Context): ProaError {
   return new ProaError(
     "LOCAL_RESOURCE",
     `Cannot start a demo in ${cluster.layout.directory}: a demo is already running there`,

@@ -7,7 +7,7 @@ import { LogFile } from "../../../src/demo/log_file.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 
 /** The polling interval for followed files, in milliseconds. */
-const followMs = 100;
+const pollIntervalMs = 100;
 
 interface NodeLog {
   readonly node: number;
@@ -36,7 +36,7 @@ export async function showLogs(
   }
   for (const log of logs) for (const line of log.file.lastLines(lines)) print(log, line);
   while (follow) {
-    await sleep(followMs);
+    await sleep(pollIntervalMs);
     for (const log of logs) for (const line of log.file.newLines()) print(log, line);
   }
 }
@@ -46,8 +46,8 @@ function findLogs(dir: string | undefined, node: number | undefined, context: Co
   const { layout } = cluster;
   const nodes = layout.logIds().filter((id) => node === undefined || id === node);
   if (nodes.length > 0) return nodes.map((id) => ({ node: id, file: new LogFile(layout.nodeLog(id)) }));
-  const whose = node === undefined ? "a log" : `the log of node ${String(node)}`;
-  throw new ProaError("NOT_FOUND", `Cannot find ${whose}: there is none in ${layout.directory}`, {
+  const subject = node === undefined ? "a log" : `the log of node ${String(node)}`;
+  throw new ProaError("NOT_FOUND", `Cannot find ${subject}: there is none in ${layout.directory}`, {
     hint: `start a cluster with: ${demoCommand(cluster, "up", context)}`,
   });
 }

@@ -22,20 +22,20 @@ export interface StartOptions {
 }
 
 /** The outcome of a start. A failed start leaves none of its nodes running. */
-export type StartOutcome = Started | { readonly ok: false; readonly failure: StartFailure };
+export type StartOutcome = StartSuccess | { readonly ok: false; readonly failure: StartFailure };
 
-export interface Started {
+export interface StartSuccess {
   readonly ok: true;
   readonly file: ClusterFile;
   /** Whether all nodes were already running. */
-  readonly already: boolean;
+  readonly wasRunning: boolean;
   /** Whether the cluster began without data. */
   readonly fresh: boolean;
   /** The busy port that forced the nodes off the default ports, or null. */
   readonly portTaken: number | null;
 }
 
-export interface StartTerms {
+export interface StartParameters {
   readonly nodes: number | undefined;
   readonly transport: TransportKind | undefined;
   /** Whether to enable TLS. Otherwise the previous setting applies. */
@@ -46,17 +46,17 @@ export interface StartTerms {
 }
 
 /** The default number of milliseconds that nodes may take to become ready. */
-const startMs = 30_000;
+const startTimeoutMs = 30_000;
 /** After a port conflict, a demo skips up to this many blocks at random, so that concurrent demos separate. */
-const blocksApart = 20;
+const skippedBlocksMax = 20;
 
 /** The deadline of a start that begins now, on `performance.now()`. */
 export function startDeadline({ globals }: Context): number {
-  return performance.now() + (globals.timeoutMs ?? startMs);
+  return performance.now() + (globals.timeoutMs ?? startTimeoutMs);
 }
 
 /** The outcome of a start. If a signal comes first, stops the started nodes and exits. */
-export async function orStop(
+export async function startOrAbort(
   cluster: LocalCluster,
   starting: Promise<StartOutcome>,
   signalled: Promise<number>,
@@ -76,25 +76,25 @@ export async function orStop(
  */
 export async function startNodes(
   cluster: LocalCluster,
-  { nodes, mode, deadline, ...wishes }: StartTerms & { readonly mode: ClusterMode },
+  { nodes, mode, deadline, ...options }: StartParameters & { readonly mode: ClusterMode },
   context: Context,
 ): Promise<StartOutcome> {
-  const before = await fileOfRunning(cluster, deadline);
-  if (before !== null) return startMissing(cluster, before, { nodes, deadline, ...wishes }, context);
-  const { etcdPort } = wishes;
-  const transport = wishes.transport ?? cluster.file()?.transport ?? "tcp";
-  const secure = wishes.secure || cluster.file()?.secure === true;
+  const before = await fileOfRunningCluster(cluster, deadline);
+  if (before !== null) return startMissing(cluster, before, { nodes, deadline, ...options }, context);
+  const { etcdPort } = options;
+  const transport = options.transport ?? cluster.file()?.transport ?? "tcp";
+  const secure = options.secure || cluster.file()?.secure === true;
   const firstPort = firstPortOf(context);
-  for (let skipped = 0; ; skipped = randomInt(1, blocksApart)) {
+  for (let skipped = 0; ; skipped = randomInt(1, skippedBlocksMax)) {
     const { servers, fresh, portTaken } = await planCluster(cluster.layout, nodes ?? null, skipped, firstPort);
     using reservation = await reserveBlock(servers);
     if (reservation === null && performance.now() < deadline) continue;
     if (reservation === null) throw new ProaError("PORT_BUSY", "Cannot reserve ports for the demo in time");
     const etcd = etcdPort !== undefined && { etcdPort };
     const file = { mode, servers, transport, secure, ...etcd, startedAt: new Date().toISOString() };
-    await refuseTakenPort(file);
+    await checkEtcdPortsFree(file);
     const failure = await cluster.start(file, deadline);
-    if (failure === null) return { ok: true, file, already: false, fresh, portTaken };
+    if (failure === null) return { ok: true, file, wasRunning: false, fresh, portTaken };
     await cluster.stopAll();
     if (fresh) for (const { id } of servers) cluster.layout.removeData(id);
     // Another program took a port after it was found free, perhaps only to probe it.
@@ -109,7 +109,7 @@ function firstPortOf({ env }: Context): number | undefined {
 }
 
 /** etcd clients expect a fixed port, so it does not move with the others. */
-async function refuseTakenPort(file: ClusterFile): Promise<void> {
+async function checkEtcdPortsFree(file: ClusterFile): Promise<void> {
   for (const port of etcdPorts(file)) {
     if (port <= portMax && (await portIsFree("127.0.0.1", port))) continue;
     const reason = port > portMax ? "the port number is out of range" : "the port is in use";
@@ -120,11 +120,11 @@ async function refuseTakenPort(file: ClusterFile): Promise<void> {
 }
 
 /** The running cluster, or null. First waits for the nodes of a killed owner to exit. */
-export async function fileOfRunning(cluster: LocalCluster, deadline: number): Promise<ClusterFile | null> {
+export async function fileOfRunningCluster(cluster: LocalCluster, deadline: number): Promise<ClusterFile | null> {
   const file = cluster.file();
   if (file?.mode === "foreground") {
-    cluster.wakeAll(); // a paused node cannot notice that its owner is gone
-    await waitUntil(deadline, () => !cluster.holdsData());
+    cluster.resumeAll(); // a paused node cannot notice that its owner is gone
+    await waitUntil(deadline, () => !cluster.isDataLocked());
   }
   return cluster.running().length === 0 ? null : file;
 }
@@ -141,22 +141,22 @@ export function lockedError(cluster: LocalCluster, context: Context): ProaError 
 async function startMissing(
   cluster: LocalCluster,
   file: ClusterFile,
-  { deadline, ...wishes }: StartTerms,
+  { deadline, ...options }: StartParameters,
   context: Context,
 ): Promise<StartOutcome> {
-  refuseOthers(cluster, file, wishes, context);
-  const already = cluster.running().length === file.servers.length;
+  rejectConflictingOptions(cluster, file, options, context);
+  const wasRunning = cluster.running().length === file.servers.length;
   const failure = await cluster.start(file, deadline);
-  if (failure === null) return { ok: true, file, already, fresh: false, portTaken: null };
+  if (failure === null) return { ok: true, file, wasRunning, fresh: false, portTaken: null };
   await cluster.stopChildren();
   return { ok: false, failure };
 }
 
 /** A start never reconfigures running nodes. */
-export function refuseOthers(
+export function rejectConflictingOptions(
   cluster: LocalCluster,
   running: ClusterFile,
-  { nodes, transport, secure, etcdPort }: Omit<StartTerms, "deadline">,
+  { nodes, transport, secure, etcdPort }: Omit<StartParameters, "deadline">,
   context: Context,
 ): void {
   const { directory } = cluster.layout;
@@ -172,8 +172,9 @@ export function refuseOthers(
     });
   }
   if (etcdPort !== undefined && etcdPort !== running.etcdPort) {
-    const now = running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
-    const reason = `the nodes running in ${directory} ${now}`;
+    const currentText =
+      running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
+    const reason = `the nodes running in ${directory} ${currentText}`;
     throw new ProaError("USAGE", `Cannot serve the etcd API on port ${String(etcdPort)}: ${reason}`, {
       hint: `omit --etcd-port, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
     });

@@ -11,9 +11,12 @@ const doctor = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa doctor", does: "check the default cluster" },
-    { command: "proa doctor -e 10.0.0.1:5001 --timeout 3s", does: "check a remote cluster; one endpoint is enough" },
-    { command: "proa doctor --json | jq -r '.findings[].message'", does: "for a script" },
+    { command: "proa doctor", description: "check the default cluster" },
+    {
+      command: "proa doctor -e 10.0.0.1:5001 --timeout 3s",
+      description: "check a remote cluster; one endpoint is enough",
+    },
+    { command: "proa doctor --json | jq -r '.findings[].message'", description: "for a script" },
   ],
   run: async (_input, context) => (await import("./run.ts")).runDoctor(context),
 });

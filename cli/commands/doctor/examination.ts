@@ -3,7 +3,7 @@ import { clientOf } from "../../client/client.ts";
 import { clusterView, leaderOf, silentLines, type ClusterView, type Survey } from "../../client/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { parseMachineReport, type MachineReport } from "../../client/machine_report.ts";
-import { explainedByPorts } from "../../client/replicate_ports.ts";
+import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
 import { surveyAll, type LocatedSurvey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
@@ -60,49 +60,50 @@ export interface SpaceReport {
 /** The sync latency above which a disk counts as slow. Hard disks need half of it, and SSDs a tenth. Milliseconds. */
 export const syncMsMax = 25;
 /** How often a slow disk is measured, and the pause between measurements that lets other I/O finish. */
-const syncTries = 3;
+const syncAttempts = 3;
 const syncPauseMs = 200;
 /**
  * The delay before the second survey. It exceeds an election timeout, so that a node that was just partitioned is
  * detected. Milliseconds.
  */
-const againMs = 600;
+const resurveyDelayMs = 600;
 /** How long a cluster may be without a leader before that is reported: two elections. Milliseconds. */
-const electionMs = 1000;
+const electionWaitMs = 1000;
 /** The timeout for a machine report, which may wait for the node's disk. Milliseconds. */
-const machineMs = 1800;
+const reportTimeoutMs = 1800;
 
 /** Throws if no node responds because the endpoints are not client ports. */
 export async function examine(context: Context): Promise<Examination> {
   const endpoints = endpointsOf(context);
   const demo = demoServices(context.env);
   const client = clientOf(context);
-  const look = async (afterMs: number): Promise<LocatedSurvey> => {
+  const poll = async (afterMs: number): Promise<LocatedSurvey> => {
     await sleep(Math.min(afterMs, Math.max(0, (context.deadline - performance.now()) / 2)));
     return surveyAll(client, endpoints);
   };
-  const first = await look(0);
-  let seen = first;
+  const first = await poll(0);
+  let latest = first;
   let machines: Examination["machines"] = new Map();
-  if (first.reports.length > 0) [machines, seen] = await Promise.all([machinesOf(client, first), look(againMs)]);
-  else await refuseOtherPorts(first);
+  if (first.reports.length > 0)
+    [machines, latest] = await Promise.all([machinesOf(client, first), poll(resurveyDelayMs)]);
+  else await rejectNonClientPorts(first);
   // A busy node may miss one request, and an election ends soon.
   const isUnsettled =
-    leaderOf(seen.reports) === null ||
-    clusterView(seen).unavailable_spaces.length > 0 ||
-    seen.reports.length < first.reports.length;
-  if (isUnsettled && first.reports.length > 0) seen = await look(electionMs);
-  const leader = leaderOf(seen.reports);
-  const endpoint = (leader && seen.endpointOf.get(leader)) ?? [...seen.endpointOf.values()][0] ?? "";
+    leaderOf(latest.reports) === null ||
+    clusterView(latest).unavailable_spaces.length > 0 ||
+    latest.reports.length < first.reports.length;
+  if (isUnsettled && first.reports.length > 0) latest = await poll(electionWaitMs);
+  const leader = leaderOf(latest.reports);
+  const endpoint = (leader && latest.endpointOf.get(leader)) ?? [...latest.endpointOf.values()][0] ?? "";
   return {
     endpoints,
-    reports: seen.reports,
-    silent: seen.silent,
-    view: clusterView(seen),
+    reports: latest.reports,
+    silent: latest.silent,
+    view: clusterView(latest),
     leader,
     machines,
-    lagging: leader === null ? [] : laggingBehind(leader, leaderOf(first.reports)),
-    roundTrips: roundTripsOf(first.reports, seen.reports),
+    lagging: leader === null ? [] : laggingPeers(leader, leaderOf(first.reports)),
+    roundTrips: roundTripsOf(first.reports, latest.reports),
     spaces: leader === null ? [] : await spacesAt(client, endpoint, leader),
     hasUsers: leader === null ? null : await hasUsers(client, endpoint),
     backup: leader === null ? undefined : await backupAt(client, endpoint),
@@ -112,7 +113,7 @@ export async function examine(context: Context): Promise<Examination> {
     isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
     isDemo:
       demo === null
-        ? context.globals.endpoints === null && seen.reports.length === 0
+        ? context.globals.endpoints === null && latest.reports.length === 0
         : endpoints.every((endpoint) => demo.endpoints.includes(endpoint)),
   };
 }
@@ -120,19 +121,19 @@ export async function examine(context: Context): Promise<Examination> {
 async function ownCertificateOf(context: Context): Promise<Examination["ownCertificate"]> {
   const path = tlsPathsOf(context)?.cert ?? null;
   if (path === null) return null;
-  const [{ readPemFile }, { factsOf, parseCertificate }] = await Promise.all([
+  const [{ readPemFile }, { certificateDetails, parseCertificate }] = await Promise.all([
     import("../../../src/net/tls/pem.ts"),
     import("../../../src/net/tls/inspect.ts"),
   ]);
-  const { name, from, until } = factsOf(parseCertificate(readPemFile(path).certificates[0] ?? "", path));
+  const { name, from, until } = certificateDetails(parseCertificate(readPemFile(path).certificates[0] ?? "", path));
   return { name, from: from.getTime(), until: until.getTime() };
 }
 
-async function refuseOtherPorts({ silent }: Survey): Promise<void> {
+async function rejectNonClientPorts({ silent }: Survey): Promise<void> {
   const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
     tried: silentLines(silent),
   });
-  const explained = await explainedByPorts(error);
+  const explained = await withPortDiagnosis(error);
   if (explained !== error) throw explained;
 }
 
@@ -140,23 +141,23 @@ async function refuseOtherPorts({ silent }: Survey): Promise<void> {
  * The peers that are missing entries that the leader had at the first survey. Empty after a change of term, because a
  * new leader first has to probe its followers.
  */
-function laggingBehind(now: NodeReport, before: NodeReport | null): readonly PeerReport[] {
+function laggingPeers(now: NodeReport, before: NodeReport | null): readonly PeerReport[] {
   if (before?.term !== now.term) return [];
   return now.peers.filter(({ match, active }) => active && match < before.last_index);
 }
 
 /** Older builds do not report unavailable spaces. There, a space without a leader gets time for an election. */
 async function spacesAt(client: HttpClient, endpoint: string, { health }: NodeReport): Promise<readonly SpaceReport[]> {
-  const look = async (): Promise<readonly SpaceReport[]> => {
-    const answer = await client.ask(endpoint, { method: "GET", path: "/v1/spaces" }, machineMs);
-    const body = answer.kind === "answered" ? parseJson(answer.answer.body) : null;
+  const poll = async (): Promise<readonly SpaceReport[]> => {
+    const result = await client.ask(endpoint, { method: "GET", path: "/v1/spaces" }, reportTimeoutMs);
+    const body = result.kind === "answered" ? parseJson(result.response.body) : null;
     const spaces = isRecord(body) && Array.isArray(body["spaces"]) ? body["spaces"].filter(isRecord) : [];
     return spaces.filter(({ id }) => id !== 0).map(spaceReport);
   };
-  const first = await look();
+  const first = await poll();
   if (health !== undefined || first.every(({ leader }) => leader !== null)) return first;
-  await sleep(electionMs);
-  return look();
+  await sleep(electionWaitMs);
+  return poll();
 }
 
 function spaceReport(json: Readonly<Record<string, unknown>>): SpaceReport {
@@ -170,19 +171,19 @@ function spaceReport(json: Readonly<Record<string, unknown>>): SpaceReport {
 }
 
 async function hasUsers(client: HttpClient, endpoint: string): Promise<boolean | null> {
-  const answer = await client.ask(endpoint, { method: "GET", path: "/v1/auth" }, machineMs);
-  const auth = answer.kind === "answered" ? parseJson(answer.answer.body) : null;
+  const result = await client.ask(endpoint, { method: "GET", path: "/v1/auth" }, reportTimeoutMs);
+  const auth = result.kind === "answered" ? parseJson(result.response.body) : null;
   return isRecord(auth) && typeof auth["enabled"] === "boolean" ? auth["enabled"] : null;
 }
 
 async function backupAt(client: HttpClient, endpoint: string): Promise<BackupStatus | undefined> {
-  const result = await client.ask(endpoint, { method: "GET", path: "/v1/backup" }, machineMs);
-  return result.kind === "answered" ? backupStatusShape.safeParse(parseJson(result.answer.body)).data : undefined;
+  const result = await client.ask(endpoint, { method: "GET", path: "/v1/backup" }, reportTimeoutMs);
+  return result.kind === "answered" ? backupStatusShape.safeParse(parseJson(result.response.body)).data : undefined;
 }
 
-function roundTripsOf(...looks: readonly (readonly NodeReport[])[]): ReadonlyMap<number, number> {
+function roundTripsOf(...surveys: readonly (readonly NodeReport[])[]): ReadonlyMap<number, number> {
   const shortest = new Map<number, number>();
-  for (const { id, rtt_ms: millis } of looks.flat().flatMap(({ peers }) => peers))
+  for (const { id, rtt_ms: millis } of surveys.flat().flatMap(({ peers }) => peers))
     if (millis !== null) shortest.set(id, Math.min(millis, shortest.get(id) ?? Infinity));
   return shortest;
 }
@@ -191,7 +192,7 @@ async function machinesOf(
   client: HttpClient,
   { reports, endpointOf }: LocatedSurvey,
 ): Promise<ReadonlyMap<number, MachineReport>> {
-  const told = await Promise.all(
+  const entries = await Promise.all(
     reports.map(async (report) => {
       const endpoint = endpointOf.get(report);
       if (endpoint === undefined) return [];
@@ -201,14 +202,14 @@ async function machinesOf(
       return [[report.node_id, { ...machine, syncMs: await syncTimeAt(client, endpoint) }] as const];
     }),
   );
-  return new Map(told.flat());
+  return new Map(entries.flat());
 }
 
 /** Retries a slow measurement and returns the minimum, because other processes may have been using the disk. */
 async function syncTimeAt(client: HttpClient, endpoint: string): Promise<number | null> {
   let shortest: number | null = null;
-  for (let tries = 0; tries < syncTries && (shortest ?? Infinity) > syncMsMax; tries++) {
-    if (tries > 0) await sleep(syncPauseMs);
+  for (let attempts = 0; attempts < syncAttempts && (shortest ?? Infinity) > syncMsMax; attempts++) {
+    if (attempts > 0) await sleep(syncPauseMs);
     const { syncMs = null } = (await machineAt(client, endpoint, "?sync=true")) ?? {};
     if (syncMs === null) break;
     shortest = Math.min(syncMs, shortest ?? Infinity);
@@ -218,7 +219,7 @@ async function syncTimeAt(client: HttpClient, endpoint: string): Promise<number 
 
 async function machineAt(client: HttpClient, endpoint: string, query = ""): Promise<MachineReport | null> {
   const askedAt = Date.now();
-  const answer = await client.ask(endpoint, { method: "GET", path: `/v1/machine${query}` }, machineMs);
-  if (answer.kind !== "answered" || answer.answer.status !== 200) return null;
-  return parseMachineReport(answer.answer.body, { askedAt, answeredAt: Date.now() });
+  const result = await client.ask(endpoint, { method: "GET", path: `/v1/machine${query}` }, reportTimeoutMs);
+  if (result.kind !== "answered" || result.response.status !== 200) return null;
+  return parseMachineReport(result.response.body, { sentAt: askedAt, receivedAt: Date.now() });
 }

@@ -25,7 +25,7 @@ export interface Finding {
 const ranks: Record<Severity, number> = { critical: 0, warning: 1, advice: 2 };
 
 /** Sorts by descending severity. Equal findings keep the order of the checks. */
-export function ranked(findings: readonly Finding[]): readonly Finding[] {
+export function sortBySeverity(findings: readonly Finding[]): readonly Finding[] {
   return findings.toSorted((a, b) => ranks[a.severity] - ranks[b.severity]);
 }
 

@@ -3,15 +3,15 @@ import type { Examination } from "./examination.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
 /** The command that restarts `ids`. Outside a demo, the operator has to fill in the directory. */
-export function startAgain({ isDemo, isManaged, reports }: Examination, ids: readonly number[]): string {
+export function startCommand({ isDemo, isManaged, reports }: Examination, ids: readonly number[]): string {
   if (isDemo) return "proa demo up";
   if (isManaged) return "proa node start --data DIRECTORY …";
   return `proa node start --id ${ids.length === 1 ? ids.join() : "ID"} --servers ${serverList(reports)} --data DIRECTORY`;
 }
 
 /** The commands that stop a node and start it with `change` in its command line. */
-export function restartWith(found: Examination, id: number, change: string): string {
-  const directory = found.machines.get(id)?.start?.directory;
+export function restartCommandWith(examination: Examination, id: number, change: string): string {
+  const directory = examination.machines.get(id)?.start?.directory;
   const data = quoteLine([directory ?? "DIRECTORY"]);
   return `proa node stop --data ${data}; ${change.includes("&&") ? change : `proa node start --id ${id} ${change} --data ${data} …`}`;
 }

@@ -11,13 +11,13 @@ import { resourceFindings } from "./checks/resources.ts";
 import { settingFindings } from "./checks/settings.ts";
 import { spaceFindings } from "./checks/spaces.ts";
 import { examine, type Examination } from "./examination.ts";
-import { ranked, type Finding, type Severity } from "./finding.ts";
+import { sortBySeverity, type Finding, type Severity } from "./finding.ts";
 import type { Output, Style } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { alarmFindings } from "./checks/alarms.ts";
 
 /** Pure functions. Causes come before their symptoms. */
-const checks: readonly ((found: Examination) => readonly Finding[])[] = [
+const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   alarmFindings,
   agreementFindings,
   quorumFindings,
@@ -31,33 +31,33 @@ const checks: readonly ((found: Examination) => readonly Finding[])[] = [
 ];
 
 /** All findings, most severe first. */
-export function diagnose(found: Examination): readonly Finding[] {
-  return ranked(checks.flatMap((check) => check(found)));
+export function diagnose(examination: Examination): readonly Finding[] {
+  return sortBySeverity(checks.flatMap((check) => check(examination)));
 }
 
 /** Throws CHECK_FAILED when something is wrong. */
 export async function runDoctor(context: Context): Promise<void> {
   const { output } = context;
-  const found = await examine(context);
-  const findings = diagnose(found);
-  const wrong = findings.filter(({ severity }) => severity !== "advice");
-  const { view, reports } = found;
-  const facts = {
-    ok: wrong.length === 0,
+  const examination = await examine(context);
+  const findings = diagnose(examination);
+  const failures = findings.filter(({ severity }) => severity !== "advice");
+  const { view, reports } = examination;
+  const json = {
+    ok: failures.length === 0,
     cluster: view.cluster,
     leader: view.leader,
     nodes: view.nodes.map(({ id }) => id),
     answered: reports.map(({ node_id }) => node_id),
     findings,
   };
-  output.result(facts, () => findings.map((finding) => withConnection(lineOf(finding, output), context)).join(""));
-  const machines = [...found.machines.values()];
-  if (found.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
+  output.result(json, () => findings.map((finding) => withConnection(lineOf(finding, output), context)).join(""));
+  const machines = [...examination.machines.values()];
+  if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");
-  if (wrong.length > 0) {
+  if (failures.length > 0) {
     throw new ProaError(
       "CHECK_FAILED",
-      `The cluster is not healthy: ${wrong.length} finding${wrong.length === 1 ? "" : "s"}`,
+      `The cluster is not healthy: ${failures.length} finding${failures.length === 1 ? "" : "s"}`,
       {
         hint: "fix the first finding and run proa doctor again; it may be the cause of the others",
       },

@@ -15,8 +15,8 @@ const etcd = command({
   hasOwnParser: true,
   timeLimit: "served",
   examples: [
-    { command: "proa etcd", does: "one member on localhost:2379, with its data in default.etcd" },
-    { command: "proa etcd --config-file /etc/etcd/etcd.yaml", does: "with the configuration of an etcd member" },
+    { command: "proa etcd", description: "one member on localhost:2379, with its data in default.etcd" },
+    { command: "proa etcd --config-file /etc/etcd/etcd.yaml", description: "with the configuration of an etcd member" },
   ],
   run: async ({ args }, context) => (await import("./start.ts")).startAsEtcd(args.flags, context),
 });

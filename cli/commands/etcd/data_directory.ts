@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { writeStateFile } from "../../../src/server/state_files.ts";
-import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
+import { hasIdentity, rejectEtcdDirectory } from "../../../src/storage/mod.ts";
 
 /** etcd keeps all its data in a directory of this name. */
 const etcdEntry = "member";
 
 /** Throws DATA_FOREIGN if etcd has written to `data`. */
-export function refuseEtcdData(data: string): void {
-  if (!hasIdentity(data)) return refuseEtcdDirectory(data);
+export function rejectEtcdData(data: string): void {
+  if (!hasIdentity(data)) return rejectEtcdDirectory(data);
   const path = join(data, etcdEntry);
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
   throw new ProaError("DATA_FOREIGN", `${data} holds data of both proa and etcd, and was left unchanged`, {

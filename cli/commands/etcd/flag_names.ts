@@ -1,7 +1,7 @@
 /** The flags of etcd 3.4 to 3.6. A flag has the same meaning with the prefix `experimental-`. */
 
 /** Boolean flags, which take a value only after `=`. */
-export const switches = names(`
+export const booleanFlags = splitNames(`
   auto-tls client-cert-auth compact-hash-check-enabled debug discovery-insecure-skip-tls-verify
   discovery-insecure-transport enable-distributed-tracing enable-grpc-gateway enable-lease-checkpoint
   enable-lease-checkpoint-persist enable-log-rotation enable-pprof enable-v2 force-new-cluster initial-corrupt-check
@@ -10,7 +10,7 @@ export const switches = names(`
   txn-mode-write-with-shared-buffer unsafe-no-fsync next-cluster-version-compatible version
 `);
 
-const withValue = names(`
+const valueFlags = splitNames(`
   advertise-client-urls auth-token auth-token-ttl auto-compaction-mode auto-compaction-retention backend-batch-interval
   backend-batch-limit backend-bbolt-freelist-type bcrypt-cost bootstrap-defrag-threshold-megabytes cert-file
   cipher-suites client-cert-allowed-hostname client-cert-file client-crl-file client-key-file compact-hash-check-time
@@ -31,7 +31,7 @@ const withValue = names(`
   watch-progress-notify-interval
 `);
 
-export const flagNames: readonly string[] = [...switches, ...withValue];
+export const flagNames: readonly string[] = [...booleanFlags, ...valueFlags];
 
 /** The flag that `name` stands for; null if etcd has none. */
 export function flagNamed(name: string): string | null {
@@ -39,6 +39,6 @@ export function flagNamed(name: string): string | null {
   return flagNames.includes(stable) ? stable : null;
 }
 
-function names(text: string): readonly string[] {
+function splitNames(text: string): readonly string[] {
   return text.trim().split(/\s+/);
 }

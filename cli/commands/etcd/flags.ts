@@ -5,7 +5,7 @@ import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { flagNames } from "./flag_names.ts";
 
 /** A setting as it was given. `source` is the flag, the variable or the key in the file. */
-export interface Given {
+export interface RawSetting {
   readonly name: string | null;
   readonly text: string;
   readonly source: string;
@@ -14,10 +14,10 @@ export interface Given {
 export class EtcdFlags {
   /** Messages for the log about settings that were changed to fit. */
   readonly notes: string[] = [];
-  private readonly used = new Set<Given>();
+  private readonly used = new Set<RawSetting>();
 
   /** A later setting overrides an earlier one. */
-  constructor(private readonly given: readonly Given[]) {}
+  constructor(private readonly given: readonly RawSetting[]) {}
 
   /** The settings that nothing has read. */
   get unused(): readonly string[] {
@@ -35,7 +35,7 @@ export class EtcdFlags {
       return parse(given.text.trim());
     } catch (error) {
       if (!(error instanceof InvalidValueError)) throw error;
-      throw usage(`Invalid value ${JSON.stringify(given.text)} for ${given.source}: ${error.message}`);
+      throw etcdUsageError(`Invalid value ${JSON.stringify(given.text)} for ${given.source}: ${error.message}`);
     }
   }
 
@@ -53,7 +53,7 @@ export class EtcdFlags {
   }
 }
 
-export function usage(message: string, hint = "see docs/guides/migrating_from_etcd.md"): ProaError {
+export function etcdUsageError(message: string, hint = "see docs/guides/migrating_from_etcd.md"): ProaError {
   return new ProaError("USAGE", message, { hint });
 }
 

@@ -3,7 +3,7 @@ import { freeServiceAddress } from "../../../src/lib/member_url.ts";
 import { formatHostPort, parseServers, type ServerAddress } from "../../../src/api/server_list.ts";
 import type { Environment } from "../../context.ts";
 import { InvalidValueError } from "../../parser/command.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { defaultPeerUrl, type MemberUrl, memberUrl } from "./urls.ts";
 
 export interface InitialCluster {
@@ -32,13 +32,16 @@ export function initialClusterOf(flags: EtcdFlags, env: Environment): InitialClu
   const own = members.find((member) => member.name === name);
   if (own === undefined) {
     const names = members.map((member) => member.name).join(", ");
-    throw usage(`--initial-cluster has no member named ${JSON.stringify(name)}`, `set --name to one of ${names}`);
+    throw etcdUsageError(
+      `--initial-cluster has no member named ${JSON.stringify(name)}`,
+      `set --name to one of ${names}`,
+    );
   }
   // Host names are not compared, because etcd accepts different names for one address.
   if (advertised.length > 0 && !advertised.some(({ port }) => port === own.port))
-    throw usage(`--initial-cluster has ${name}=${own.text}, which is not in --initial-advertise-peer-urls`);
+    throw etcdUsageError(`--initial-cluster has ${name}=${own.text}, which is not in --initial-advertise-peer-urls`);
   if (members.some(({ isSecure }) => isSecure !== own.isSecure))
-    throw usage("--initial-cluster mixes http and https", "use the same scheme for all peer URLs");
+    throw etcdUsageError("--initial-cluster mixes http and https", "use the same scheme for all peer URLs");
 
   const taken = urls.map(formatHostPort);
   const derived = members.map(formatHostPort).map((replicate, at) => {
@@ -49,7 +52,7 @@ export function initialClusterOf(flags: EtcdFlags, env: Environment): InitialClu
   const { PROA_SERVERS: override = "" } = env;
   const servers = parseServers(override === "" ? derived.join(";") : override);
   const self = servers.find(({ replicate }) => formatHostPort(replicate) === formatHostPort(own));
-  if (self === undefined) throw usage(`PROA_SERVERS has no node with the peer address ${formatHostPort(own)}`);
+  if (self === undefined) throw etcdUsageError(`PROA_SERVERS has no node with the peer address ${formatHostPort(own)}`);
   return { self, servers, token: flags.text("initial-cluster-token") ?? "etcd-cluster" };
 }
 

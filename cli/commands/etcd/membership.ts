@@ -11,23 +11,27 @@ import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Environment } from "../../context.ts";
 import { choice } from "../../parser/values.ts";
 import { statusOf } from "../node/join.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { type InitialCluster, initialClusterOf, nameOf } from "./initial_cluster.ts";
 import { checkPeerHost } from "./security.ts";
 
-export interface Entry extends Partial<Pick<NodeSettingValues, "id" | "servers" | "join">> {
+export interface BootstrapSettings extends Partial<Pick<NodeSettingValues, "id" | "servers" | "join">> {
   readonly clusterId?: string;
 }
 
 /** The responding member may not have applied `member add` yet. */
-const lookup = { attempts: 5, pauseMs: 300 };
+const lookupRetry = { attempts: 5, pauseMs: 300 };
 /** How long a member of a new cluster waits to learn whether the cluster already runs. Milliseconds. */
-const surveyMs = 3000;
+const surveyTimeoutMs = 3000;
 
-export async function entryOf(flags: EtcdFlags, tls: NodeTlsSettings | null, env: Environment): Promise<Entry> {
+export async function bootstrapSettingsOf(
+  flags: EtcdFlags,
+  tls: NodeTlsSettings | null,
+  env: Environment,
+): Promise<BootstrapSettings> {
   for (const name of ["discovery", "discovery-srv", "discovery-endpoints", "discovery-token"])
     if (flags.text(name) !== undefined)
-      throw usage(`--${name} is not supported`, "list the members with --initial-cluster");
+      throw etcdUsageError(`--${name} is not supported`, "list the members with --initial-cluster");
   const cluster = initialClusterOf(flags, env);
   const { self, servers, token } = cluster;
   if (tls !== null && servers.length > 1) checkPeerHost(tls, self.replicate.host);
@@ -45,20 +49,22 @@ export async function entryOf(flags: EtcdFlags, tls: NodeTlsSettings | null, env
     const running = await statusIfRunning(cluster, keyFile);
     const id = running === null || running.cluster_id === clusterId ? undefined : idAt(address, running);
     if (id === undefined) return { id: self.id, servers, clusterId };
-    throw usage(
+    throw etcdUsageError(
       `The data directory is empty, but ${address} is a member of a running cluster that was restored or created with other --initial-* flags`,
       `restore the snapshot or use the flags of the other members; if the data is lost, ${replace(id)}`,
     );
   }
-  if (servers.length === 1) throw usage("--initial-cluster-state existing requires other members in --initial-cluster");
+  if (servers.length === 1)
+    throw etcdUsageError("--initial-cluster-state existing requires other members in --initial-cluster");
   const join = endpointsOf(cluster);
   for (let attempt = 1; ; attempt++) {
     const status = await statusOf(join, keyFile);
     const id = idAt(address, status);
     if (id !== undefined && !status.members.voters.includes(id)) return { id, join };
-    if (attempt < lookup.attempts) await sleep(lookup.pauseMs);
-    else if (id === undefined) throw usage(`The cluster has no member with the peer address ${address}`, `run ${add}`);
-    else throw usage(`The member at ${address} has run before, but its data directory is empty`, replace(id));
+    if (attempt < lookupRetry.attempts) await sleep(lookupRetry.pauseMs);
+    else if (id === undefined)
+      throw etcdUsageError(`The cluster has no member with the peer address ${address}`, `run ${add}`);
+    else throw etcdUsageError(`The member at ${address} has run before, but its data directory is empty`, replace(id));
   }
 }
 
@@ -74,11 +80,11 @@ function idAt(address: string, { servers, members }: Status): number | undefined
 async function statusIfRunning({ self, servers }: InitialCluster, keyFile: string | undefined): Promise<Status | null> {
   const endpoints = servers.filter((server) => server !== self).map(({ service }) => formatHostPort(service));
   if (endpoints.length === 0) return null;
-  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyMs, trace: () => undefined });
+  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyTimeoutMs, trace: () => undefined });
   try {
-    const results = await client.askEach(endpoints, { method: "GET", path: "/livez" }, surveyMs / 2);
+    const results = await client.queryEach(endpoints, { method: "GET", path: "/livez" }, surveyTimeoutMs / 2);
     const running = results.filter(({ kind }) => kind === "answered").map(({ endpoint }) => endpoint);
-    return running.length === 0 ? null : await statusOf(running, keyFile, surveyMs);
+    return running.length === 0 ? null : await statusOf(running, keyFile, surveyTimeoutMs);
   } catch (error) {
     if (error instanceof ProaError) return null; // The peer connections report a wrong certificate or key.
     throw error;

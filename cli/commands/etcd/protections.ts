@@ -1,11 +1,11 @@
 /** Keeps a restart of `proa etcd` from dropping TLS or a certificate check that the previous start had. */
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { EtcdListenAddress } from "../../../src/server/settings.ts";
-import { rememberedTls } from "../../config/remembered.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { readSavedTls } from "../../config/saved_settings.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 
 /** The flags that provide each protection. The names are stored in `security.json`. */
-const flagsOf = {
+const flagsByProtection = {
   "client TLS": "an https client URL",
   "client certificates": "--trusted-ca-file",
   "client names": "--client-cert-allowed-hostname",
@@ -15,8 +15,8 @@ const flagsOf = {
   "peer revocations": "--peer-crl-file",
 } as const;
 
-type Protection = keyof typeof flagsOf;
-const names = Object.keys(flagsOf) as readonly Protection[];
+type Protection = keyof typeof flagsByProtection;
+const names = Object.keys(flagsByProtection) as readonly Protection[];
 
 export interface SecuredPorts {
   readonly listeners: readonly EtcdListenAddress[];
@@ -42,15 +42,15 @@ export function protectionsOf(flags: EtcdFlags, { listeners, clientTls, peerTls 
 }
 
 /** Throws USAGE if the last start on `data` had a protection that this start does not have. */
-export function refuseWeakerRestart(data: string, flags: EtcdFlags, ports: SecuredPorts): void {
-  const { hasCert, protections } = rememberedTls(data);
+export function rejectWeakerRestart(data: string, flags: EtcdFlags, ports: SecuredPorts): void {
+  const { hasCert, protections } = readSavedTls(data);
   const current = protectionsOf(flags, ports);
   const dropped = names.filter((name) => protections.includes(name) && !current.includes(name));
   // `proa node start` records a certificate, but no protections.
   if (dropped.length === 0 && hasCert && ports.peerTls === null) dropped.push("peer TLS");
   if (dropped.length === 0) return;
-  throw usage(
+  throw etcdUsageError(
     `The flags omit protections that this member last ran with: ${dropped.join(", ")}`,
-    `add ${dropped.map((name) => flagsOf[name]).join("; ")}. To drop them, start once with PROA_INSECURE=true`,
+    `add ${dropped.map((name) => flagsByProtection[name]).join("; ")}. To drop them, start once with PROA_INSECURE=true`,
   );
 }

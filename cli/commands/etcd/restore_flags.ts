@@ -2,26 +2,31 @@
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Environment } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
-import { EtcdFlags, usage } from "./flags.ts";
+import { EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf, initialClusterOf } from "./initial_cluster.ts";
 
-const names = ["name", "dataDir", "initialCluster", "initialClusterToken", "initialAdvertisePeerUrls"] as const;
+const etcdutlFlagNames = [
+  "name",
+  "dataDir",
+  "initialCluster",
+  "initialClusterToken",
+  "initialAdvertisePeerUrls",
+] as const;
 
-type Target = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly token: string };
+type RestoreTarget = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly token: string };
 
 /** `isEtcdMember` in the result is true if `options` contain any of etcdutl's flags. */
-export function withEtcdutlFlags<T extends Target & Record<(typeof names)[number], string | undefined>>(
-  options: T,
-  env: Environment,
-): T & { readonly isEtcdMember: boolean } {
-  const given = names.flatMap((name) => {
+export function withEtcdutlFlags<
+  T extends RestoreTarget & Record<(typeof etcdutlFlagNames)[number], string | undefined>,
+>(options: T, env: Environment): T & { readonly isEtcdMember: boolean } {
+  const given = etcdutlFlagNames.flatMap((name) => {
     const text = options[name];
     return text === undefined ? [] : [{ name: kebabCase(name), text, source: `--${kebabCase(name)}` }];
   });
   const [first] = given;
   if (first === undefined) return { ...options, isEtcdMember: false };
   if ((options.id ?? options.servers ?? options.data) !== undefined || options.token !== "") {
-    throw usage(
+    throw etcdUsageError(
       `${first.source} cannot be combined with --id, --servers, --data or --token`,
       "use either those flags or --name, --initial-cluster, --data-dir and --initial-cluster-token",
     );

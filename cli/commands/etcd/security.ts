@@ -10,7 +10,7 @@ import type { TlsRestrictions } from "../../../src/net/tls/restrictions.ts";
 import { writeStateFile } from "../../../src/server/state_files.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { choice, integer } from "../../parser/values.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf } from "./initial_cluster.ts";
 import { memberUrl } from "./urls.ts";
 
@@ -20,12 +20,14 @@ export async function clientTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
     ? selfSignedPaths(flags)
     : { cert: flags.text("cert-file"), key: flags.text("key-file") };
   if (cert === undefined || key === undefined)
-    throw usage("An https client or metrics URL requires --cert-file and --key-file, or --auto-tls");
+    throw etcdUsageError("An https client or metrics URL requires --cert-file and --key-file, or --auto-tls");
   const ca = flags.text("trusted-ca-file") ?? null;
   const namesUser = flags.isOn("client-cert-auth");
-  const restrictions = { ...(await restrictionsOf(flags, "client")), namesUser };
-  if (ca === null && (namesUser || restrictions.hosts.length > 0 || restrictions.revocationProblem !== null))
-    throw usage("--client-cert-auth, --client-cert-allowed-hostname and --client-crl-file require --trusted-ca-file");
+  const restrictions = { ...(await restrictionsOf(flags, "client")), authenticatesUser: namesUser };
+  if (ca === null && (namesUser || restrictions.hosts.length > 0 || restrictions.checkRevocation !== null))
+    throw etcdUsageError(
+      "--client-cert-auth, --client-cert-allowed-hostname and --client-crl-file require --trusted-ca-file",
+    );
   return {
     cert,
     key,
@@ -33,7 +35,7 @@ export async function clientTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
     mode: "required",
     clientCertificates: ca === null ? "optional" : "required",
     restrictions,
-    hasForeignCa: true,
+    hasSeparateClientCa: true,
   };
 }
 
@@ -41,11 +43,14 @@ export async function clientTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
 export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
   const [cert, key, ca] = ["peer-cert-file", "peer-key-file", "peer-trusted-ca-file"].map((name) => flags.text(name));
   const hint = "members always verify each other; proa cert ca and proa cert node create certificates";
-  if (cert === undefined && flags.isOn("peer-auto-tls")) throw usage("--peer-auto-tls is not supported", hint);
+  if (cert === undefined && flags.isOn("peer-auto-tls")) throw etcdUsageError("--peer-auto-tls is not supported", hint);
   if (cert === undefined || key === undefined || ca === undefined)
-    throw usage("An https peer URL requires --peer-cert-file, --peer-key-file and --peer-trusted-ca-file", hint);
+    throw etcdUsageError(
+      "An https peer URL requires --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
+      hint,
+    );
   if ((flags.text("peer-client-cert-file") ?? cert) !== cert || (flags.text("peer-client-key-file") ?? key) !== key) {
-    throw usage(
+    throw etcdUsageError(
       "--peer-client-cert-file and --peer-client-key-file are not supported",
       "use one peer certificate with the key usages serverAuth and clientAuth",
     );
@@ -56,17 +61,17 @@ export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
 }
 
 /** Refuses flags that demand certificates on a side that has no TLS listener. */
-export function refuseUnenforced(flags: EtcdFlags, side: "client" | "peer"): void {
+export function rejectUnenforceable(flags: EtcdFlags, side: "client" | "peer"): void {
   const required = side === "client" ? "client-cert-auth" : "peer-client-cert-auth";
   if (flags.isOn(required))
-    throw usage(`--${required} cannot be enforced on http URLs`, `use https in --listen-${side}-urls`);
+    throw etcdUsageError(`--${required} cannot be enforced on http URLs`, `use https in --listen-${side}-urls`);
 }
 
 /** Throws USAGE unless other members would accept the certificate at `host`. */
 export function checkPeerHost(tls: NodeTlsSettings, host: string): void {
   const certificate = new X509Certificate(readMaterial(tls).cert ?? "");
   if ((isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined) return;
-  throw usage(
+  throw etcdUsageError(
     `The certificate ${tls.cert ?? ""} secures the peer port, but is not valid for ${host}`,
     "use https peer URLs, and a --peer-cert-file that names this host",
   );
@@ -81,14 +86,14 @@ export function selfSignerOf(flags: EtcdFlags): (() => Promise<void>) | null {
   return async () => {
     const known = existsSync(paths.cert) ? readMaterial({ ...paths, ca: null }).cert : undefined;
     if (known !== undefined && Date.parse(new X509Certificate(known).validTo) > Date.now()) return;
-    const { issueCertificate, makeAuthority } = await import("../../../src/net/tls/issue.ts");
+    const { issueCertificate, createCa } = await import("../../../src/net/tls/issue.ts");
     const validity = validFor(years * certificateLifetimeMsDefault);
-    const authority = await makeAuthority("etcd auto-tls", validity);
+    const ca = await createCa("etcd auto-tls", validity);
     const subject = { commonName: "etcd", hosts: [...new Set(urls.map(({ host }) => host))] };
-    const { cert, key } = await issueCertificate(authority, { kind: "node", subject, validity });
+    const { cert, key } = await issueCertificate(ca, { kind: "node", subject, validity });
     mkdirSync(dirname(paths.cert), { recursive: true, mode: 0o700 });
     writeStateFile(paths.key, key);
-    writeStateFile(paths.cert, `${cert.trim()}\n${authority.cert}`);
+    writeStateFile(paths.cert, `${cert.trim()}\n${ca.cert}`);
   };
 }
 
@@ -112,10 +117,9 @@ async function restrictionsOf(flags: EtcdFlags, side: "client" | "peer"): Promis
     handshake: handshakeOf(flags),
     commonNames: side === "peer" ? flags.list("peer-cert-allowed-cn", String) : [],
     hosts: flags.list(`${side}-cert-allowed-hostname`, String),
-    revocationProblem:
-      checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
+    checkRevocation: checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
     needsServerUsage: side === "peer",
-    namesUser: true,
+    authenticatesUser: true,
   };
 }
 
@@ -126,10 +130,10 @@ function handshakeOf(flags: EtcdFlags): TlsRestrictions["handshake"] {
   const needsTls13 = flags.get("tls-min-version", version) === "tls1.3" || (suites.length > 0 && ciphers === "");
   const maxVersion = flags.get("tls-max-version", version) === "tls1.2" ? "TLSv1.2" : "TLSv1.3";
   if (needsTls13 && maxVersion === "TLSv1.2")
-    throw usage("--tls-max-version excludes everything that --tls-min-version and --cipher-suites allow");
+    throw etcdUsageError("--tls-max-version excludes everything that --tls-min-version and --cipher-suites allow");
   const isRestricted = needsTls13 || maxVersion === "TLSv1.2" || ciphers !== "";
   if (isRestricted && "deno" in process.versions)
-    throw usage("TLS versions and cipher suites cannot be restricted on Deno", "use the proa executable");
+    throw etcdUsageError("TLS versions and cipher suites cannot be restricted on Deno", "use the proa executable");
   return { minVersion: needsTls13 ? "TLSv1.3" : "TLSv1.2", maxVersion, ...(ciphers !== "" && { ciphers }) };
 }
 

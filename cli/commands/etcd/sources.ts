@@ -1,8 +1,8 @@
 /** Reads etcd's settings from the command line, the environment and the configuration file. */
 import { nearest } from "../../../src/lib/suggestion.ts";
 import type { Environment } from "../../context.ts";
-import { flagNamed, flagNames, switches } from "./flag_names.ts";
-import { EtcdFlags, type Given, usage } from "./flags.ts";
+import { flagNamed, flagNames, booleanFlags } from "./flag_names.ts";
+import { EtcdFlags, type RawSetting, etcdUsageError } from "./flags.ts";
 
 /** A flag overrides a variable. As in etcd, a configuration file replaces both. */
 export async function readFlags(argv: readonly string[], env: Environment): Promise<EtcdFlags> {
@@ -15,7 +15,7 @@ export async function readFlags(argv: readonly string[], env: Environment): Prom
   return new EtcdFlags([...replaced, ...settingsInFile(path)]);
 }
 
-function variablesIn(env: Environment): readonly Given[] {
+function variablesIn(env: Environment): readonly RawSetting[] {
   return Object.entries(env)
     .filter(([variable]) => variable.startsWith("ETCD_") && variable !== "ETCD_VERSION") // images set their tag there
     .map(([source, text = ""]) => ({
@@ -26,22 +26,29 @@ function variablesIn(env: Environment): readonly Given[] {
 }
 
 /** Follows Go's flag package: one or two dashes, and the value after `=` or in the next argument. */
-function flagsIn(argv: readonly string[]): readonly Given[] {
+function flagsIn(argv: readonly string[]): readonly RawSetting[] {
   const words = argv.at(-1) === "--" ? argv.slice(0, -1) : [...argv];
-  const given: Given[] = [];
+  const given: RawSetting[] = [];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (word === "gateway" || word === "grpc-proxy")
-      throw usage(`etcd ${word} is not supported`, "connect clients to the members, or use a TCP load balancer");
+      throw etcdUsageError(
+        `etcd ${word} is not supported`,
+        "connect clients to the members, or use a TCP load balancer",
+      );
     const [, typed, value] = /^--?([^=]+)(?:=(.*))?$/s.exec(word) ?? [];
     if (typed === undefined)
-      throw usage(`${JSON.stringify(word)} is not a valid flag`, "write a boolean flag as --flag or --flag=false");
+      throw etcdUsageError(
+        `${JSON.stringify(word)} is not a valid flag`,
+        "write a boolean flag as --flag or --flag=false",
+      );
     const name = flagNamed(typed);
     if (name === null) {
       const similar = nearest(typed, flagNames);
-      throw usage(`etcd has no flag --${typed}`, similar === null ? undefined : `did you mean --${similar}?`);
+      throw etcdUsageError(`etcd has no flag --${typed}`, similar === null ? undefined : `did you mean --${similar}?`);
     }
-    const text = value ?? (switches.includes(name) ? "true" : words.shift());
-    if (text === undefined || (text === "" && switches.includes(name))) throw usage(`--${typed} requires a value`);
+    const text = value ?? (booleanFlags.includes(name) ? "true" : words.shift());
+    if (text === undefined || (text === "" && booleanFlags.includes(name)))
+      throw etcdUsageError(`--${typed} requires a value`);
     given.push({ name, text, source: `--${typed}` });
   }
   return given;

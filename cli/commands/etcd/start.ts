@@ -11,14 +11,14 @@ import { sourcedSettings } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
-import type { Variant } from "../node/run.ts";
+import type { StartVariant } from "../node/run.ts";
 import { startNodeWith } from "../node/start.ts";
-import { lockOutEtcd, refuseEtcdData } from "./data_directory.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { lockOutEtcd, rejectEtcdData } from "./data_directory.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf, nameOf } from "./initial_cluster.ts";
-import { entryOf } from "./membership.ts";
-import { protectionsOf, refuseWeakerRestart, type SecuredPorts } from "./protections.ts";
-import { clientTlsOf, peerTlsOf, refuseUnenforced, selfSignerOf } from "./security.ts";
+import { bootstrapSettingsOf } from "./membership.ts";
+import { protectionsOf, rejectWeakerRestart, type SecuredPorts } from "./protections.ts";
+import { clientTlsOf, peerTlsOf, rejectUnenforceable, selfSignerOf } from "./security.ts";
 import { readFlags } from "./sources.ts";
 import { logWriterOf, retentionOf, tuningOf } from "./tuning.ts";
 import { defaultClientUrl, listenersOf, type MemberUrl, memberUrl, peerListenerOf } from "./urls.ts";
@@ -35,12 +35,12 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
     return;
   }
   const data = dataDirectoryOf(flags);
-  refuseEtcdData(data);
-  refuseUnsupported(flags);
+  rejectEtcdData(data);
+  rejectUnsupported(flags);
   const ports = await portsOf(flags, context.env);
-  if (!isInsecure(context.env)) refuseWeakerRestart(data, flags, ports);
+  if (!isInsecure(context.env)) rejectWeakerRestart(data, flags, ports);
   const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
-  const { clusterId, ...entry } = hasIdentity(data) ? {} : await entryOf(flags, ports.peerTls, context.env);
+  const { clusterId, ...entry } = hasIdentity(data) ? {} : await bootstrapSettingsOf(flags, ports.peerTls, context.env);
   const variant = variantOf(flags, ports, clusterId);
   const unset = { config: undefined, allowFaults: undefined, token: undefined, tokenFile: undefined };
   try {
@@ -71,21 +71,25 @@ function hintFor({ code, hint }: ProaError): string | null {
   return "use https peer URLs, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
 }
 
-function refuseUnsupported(flags: EtcdFlags): void {
+function rejectUnsupported(flags: EtcdFlags): void {
   if (flags.isOn("force-new-cluster")) {
     const hint = `run proa node recover --data ${resolve(dataDirectoryOf(flags))} once, then start without the flag`;
-    throw usage("--force-new-cluster is not supported", hint);
+    throw etcdUsageError("--force-new-cluster is not supported", hint);
   }
-  if ((flags.text("proxy") ?? "off") !== "off") throw usage("--proxy is not supported, because there is no v2 API");
+  if ((flags.text("proxy") ?? "off") !== "off")
+    throw etcdUsageError("--proxy is not supported, because there is no v2 API");
   if ((flags.text("auth-token") ?? "simple") !== "simple")
-    throw usage("--auth-token supports only simple", "remove the flag: tokens are signed and valid on every member");
+    throw etcdUsageError(
+      "--auth-token supports only simple",
+      "remove the flag: tokens are signed and valid on every member",
+    );
 }
 
 /** The service port gives access to the data, so it must not admit clients that the client listeners exclude. */
 async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
   const [listeners, peer] = [listenersOf(flags), peerListenerOf(flags)];
   const clientTls = listeners.some(({ https }) => https) ? await clientTlsOf(flags) : null;
-  if (clientTls === null) refuseUnenforced(flags, "client");
+  if (clientTls === null) rejectUnenforceable(flags, "client");
   if (peer.isSecure) return { listeners, peer, clientTls, peerTls: await peerTlsOf(flags) };
   if (clientTls?.clientCertificates === "required") {
     flags.notes.push("the peer URL is http, so --cert-file and --trusted-ca-file secure the peer and service ports");
@@ -93,10 +97,10 @@ async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
   }
   // Packaged configurations often set peer flags for a single member that keeps the default peer URL.
   if (!isLoopbackName(peer.host)) {
-    refuseUnenforced(flags, "peer");
+    rejectUnenforceable(flags, "peer");
     const isLocalOnly = listeners.every(({ host, serves }) => serves === "metrics" || isLoopbackName(host));
     if (isLocalOnly && !isInsecure(env)) {
-      throw usage(
+      throw etcdUsageError(
         `Clients are limited to loopback, but the service port would accept any client on ${peer.host}`,
         "use https peer URLs, or accept this with PROA_INSECURE=true",
       );
@@ -126,14 +130,14 @@ function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Parti
   };
 }
 
-function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, clusterId?: string): Variant {
+function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, clusterId?: string): StartVariant {
   const retention = retentionOf(flags);
   const hosts = ["host-whitelist", "cors"].flatMap((name) => flags.list(name, String)).filter((host) => host !== "*");
   if (hosts.length > 0) hosts.push(...flags.list("advertise-client-urls", memberUrl).map(formatHostPort));
   const hasGateway = flags.isOn("enable-grpc-gateway", true);
   const selfSign = clientTls === null ? null : selfSignerOf(flags);
   if (selfSign !== null && peerTls === clientTls)
-    throw usage("--auto-tls with --trusted-ca-file requires https peer URLs");
+    throw etcdUsageError("--auto-tls with --trusted-ca-file requires https peer URLs");
   return {
     writeLog: logWriterOf(flags),
     stopStatus: 0, // etcd's systemd units treat 143 as a failure.

@@ -2,11 +2,11 @@
 import { openSync, writeSync } from "node:fs";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import type { Retention } from "../../../src/server/auto_compaction.ts";
-import { commandCeilings } from "../../../src/wire/limits.ts";
+import { commandHardLimits } from "../../../src/wire/limits.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { err, out } from "../../output/output.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";
-import { type EtcdFlags, goDuration, usage } from "./flags.ts";
+import { type EtcdFlags, goDuration, etcdUsageError } from "./flags.ts";
 
 /** Keeps one request well below the memory budget for all incoming requests. */
 const receivedBytesMax = 64 * 1024 * 1024;
@@ -40,7 +40,7 @@ export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
 /** The node also receives requests that are too large for a log entry, so that it can refuse them with etcd's error. */
 function requestBytesOf(flags: EtcdFlags): number | undefined {
   const bytes = flags.get("max-request-bytes", integer(0)) ?? 0;
-  const { valueBytesMax } = commandCeilings;
+  const { valueBytesMax } = commandHardLimits;
   if (bytes > valueBytesMax)
     flags.notes.push(`--max-request-bytes is lowered from ${bytes} to the maximum of ${valueBytesMax} for writes`);
   return bytes === 0 ? undefined : Math.min(bytes, receivedBytesMax);
@@ -73,7 +73,10 @@ function writerTo(target: string): (line: string) => void {
   try {
     file = openSync(target, "a", 0o640);
   } catch (error) {
-    throw usage(`Cannot open the log file ${target}: ${errorCode(error) ?? String(error)}`, "check --log-outputs");
+    throw etcdUsageError(
+      `Cannot open the log file ${target}: ${errorCode(error) ?? String(error)}`,
+      "check --log-outputs",
+    );
   }
   return (line) => {
     try {

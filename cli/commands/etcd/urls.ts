@@ -4,7 +4,7 @@ import { addressOfUrl } from "../../../src/lib/member_url.ts";
 import { formatHostPort, type HostPort } from "../../../src/api/server_list.ts";
 import type { EtcdListenAddress } from "../../../src/server/settings.ts";
 import { InvalidValueError } from "../../parser/command.ts";
-import { type EtcdFlags, usage } from "./flags.ts";
+import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 
 export interface MemberUrl extends HostPort {
   readonly text: string;
@@ -50,7 +50,7 @@ export function peerListenerOf(flags: EtcdFlags): MemberUrl {
   const [best = defaultPeerUrl] = urls;
   if (urls.length > 1) flags.notes.push(`of --listen-peer-urls, only ${best.text} is used`);
   if (advertised?.isSecure === true && !best.isSecure)
-    throw usage(`The peer URL ${advertised.text} uses TLS, but the listener ${best.text} does not`);
+    throw etcdUsageError(`The peer URL ${advertised.text} uses TLS, but the listener ${best.text} does not`);
   return { ...best, ...bindAddress(best, flags) };
 }
 

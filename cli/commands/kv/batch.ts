@@ -13,7 +13,7 @@ import { batchOperation, resultJson } from "../../../src/client/keys/batch_opera
 import type { BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { readJson, repeatedName } from "../../../src/lib/json.ts";
+import { readJson, findDuplicateKey } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError, invalidRequest } from "../../../src/lib/errors.ts";
@@ -41,7 +41,7 @@ export async function batch({ file, stopOnError }: BatchRequest, context: Contex
   for await (const lines of readLines(file)) {
     for (const group of stopOnError ? lines.map((line) => [line]) : [lines]) {
       for await (const outcomes of run(client, group)) {
-        out(outcomes.map((outcome) => shown(outcome, context)).join(""));
+        out(outcomes.map((outcome) => outcomeText(outcome, context)).join(""));
         tally.add(outcomes);
         const failure = stopOnError ? tally.failure("and the remaining lines were skipped") : null;
         if (failure !== null) throw failure;
@@ -94,7 +94,10 @@ function parseLine({ number, bytes }: Line): Item | Outcome | null {
   try {
     return { line: number, operation: batchOperation(isJson(bytes) ? jsonOf(bytes) : fieldsOf(bytes)) };
   } catch (error) {
-    return { line: number, result: resultOfError(error instanceof FieldError ? invalidLine(error.message) : error) };
+    return {
+      line: number,
+      result: resultOfError(error instanceof FieldError ? invalidLineError(error.message) : error),
+    };
   }
 }
 
@@ -103,32 +106,32 @@ function isJson(bytes: Uint8Array): boolean {
 }
 
 function jsonOf(bytes: Uint8Array): unknown {
-  const reading = readJson(bytes);
-  if (reading.ok) {
-    const repeated = repeatedName(utf8Text(bytes) ?? "");
-    if (repeated === null) return reading.value;
-    throw invalidLine(`it has the name ${repeated} twice in one object`);
+  const parseResult = readJson(bytes);
+  if (parseResult.ok) {
+    const repeated = findDuplicateKey(utf8Text(bytes) ?? "");
+    if (repeated === null) return parseResult.value;
+    throw invalidLineError(`it has the name ${repeated} twice in one object`);
   }
-  if (reading.cause === "encoding") throw invalidLine(`it ${notUtf8}`);
-  throw invalidLine(reading.cause === "syntax" ? "it begins with { and is not JSON" : reading.reason);
+  if (parseResult.cause === "encoding") throw invalidLineError(`it ${notUtf8}`);
+  throw invalidLineError(parseResult.cause === "syntax" ? "it begins with { and is not JSON" : parseResult.reason);
 }
 
 /** Converts a tab-separated `put KEY VALUE`, `get KEY` or `del KEY` to the equivalent JSON object. */
 function fieldsOf(bytes: Uint8Array): unknown {
   const text = utf8Text(bytes);
-  if (text === null) throw invalidLine(`it ${notUtf8}, and write bytes that are not text as \\xNN`);
+  if (text === null) throw invalidLineError(`it ${notUtf8}, and write bytes that are not text as \\xNN`);
   if (!text.includes("\t")) return wordsOf(text);
   const [op = "", ...fields] = text.split("\t");
   const names = op === "put" ? ["key", "value"] : ["key"];
-  if (!["put", "get", "del"].includes(op)) throw invalidLine(`it begins with ${JSON.stringify(op.slice(0, 20))}`);
+  if (!["put", "get", "del"].includes(op)) throw invalidLineError(`it begins with ${JSON.stringify(op.slice(0, 20))}`);
   // Spreadsheets pad all lines to the same number of fields.
   while (fields.length > names.length && fields.at(-1) === "") fields.pop();
   if (fields.length !== names.length) {
-    throw invalidLine(
+    throw invalidLineError(
       `${op} takes ${names.join(" and ")}, ${String(names.length)} fields, not ${String(fields.length)}`,
     );
   }
-  refuseQuotes(fields);
+  rejectCsvQuoting(fields);
   const record: Record<string, unknown> = { op };
   for (const [at, name] of names.entries()) {
     Object.assign(record, jsonBytes(name, escapedField(name, fields[at] ?? "")));
@@ -141,27 +144,27 @@ function wordsOf(text: string): unknown {
   const words = lineWords(text);
   const op = words.next();
   if (!["put", "get", "del"].includes(op))
-    throw invalidLine(`it begins with ${JSON.stringify(op.slice(0, 20))}, not put, get or del`);
+    throw invalidLineError(`it begins with ${JSON.stringify(op.slice(0, 20))}, not put, get or del`);
   const key = jsonBytes("key", escapedField("key", words.next()));
   if (op !== "put" && words.isAtEnd) return { op, ...key };
   if (op !== "put" || words.isAtEnd)
-    throw invalidLine(`${op} takes ${op === "put" ? "a key and a value" : "one key"}: put quotes around spaces`);
+    throw invalidLineError(`${op} takes ${op === "put" ? "a key and a value" : "one key"}: put quotes around spaces`);
   return { op, ...key, ...jsonBytes("value", escapedField("value", words.last())) };
 }
 
 /** Quotes are part of a field, unless a spreadsheet has enclosed the field in them. */
-function refuseQuotes([key = "", value = ""]: readonly string[]): void {
+function rejectCsvQuoting([key = "", value = ""]: readonly string[]): void {
   const remedy = "use proa kv import for CSV; write a literal quote as \\x22";
   if (/^".*"$/s.test(key)) throw new FieldError(`the key ${key} has quotes around it: ${remedy}`);
   if (/^"(?:[^"]|"")*""(?:[^"]|"")*"$/.test(value) && value !== '""')
     throw new FieldError(`the value has CSV-style quoting: ${remedy}`);
 }
 
-function invalidLine(reason: string): ProaError {
+function invalidLineError(reason: string): ProaError {
   return invalidRequest("read the line", reason, "see proa help kv batch");
 }
 
-function shown({ line, result }: Outcome, context: Context): string {
+function outcomeText({ line, result }: Outcome, context: Context): string {
   if (context.output.mode !== "table") return jsonLine({ line, ...resultJson(result) });
   if (!result.ok) return `error ${result.error.code} ${result.error.message}\n`;
   const { revision, deleted } = result.fields;
@@ -171,7 +174,7 @@ function shown({ line, result }: Outcome, context: Context): string {
 }
 
 /** Exit statuses, from the most severe to the least. */
-const severity: readonly number[] = [1, 4, 3, 8, 2, 6, 5];
+const exitsBySeverity: readonly number[] = [1, 4, 3, 8, 2, 6, 5];
 
 /** Counts what failed, and remembers the most serious failure. */
 class Tally {
@@ -201,6 +204,6 @@ class Tally {
 }
 
 function rank({ exit }: ProaError): number {
-  const at = severity.indexOf(exit);
+  const at = exitsBySeverity.indexOf(exit);
   return at === -1 ? 0 : at;
 }

@@ -52,9 +52,9 @@ function valueLines({ before, after }: Change): readonly string[] {
   const [older, newer] = [before && utf8Text(before.value), after && utf8Text(after.value)];
   if (older !== null && newer !== null && (older + newer).includes("\n")) {
     const patch = structuredPatch("", "", older, newer, "", "", { context: 2, maxEditLength: editsMax });
-    const shown = (line: string): string => line.charAt(0) + escapeText(line.slice(1));
+    const escapeLine = (line: string): string => line.charAt(0) + escapeText(line.slice(1));
     if (patch !== undefined)
-      return patch.hunks.flatMap(({ oldStart, lines }) => [`@ line ${oldStart}`, ...lines.map(shown)]);
+      return patch.hunks.flatMap(({ oldStart, lines }) => [`@ line ${oldStart}`, ...lines.map(escapeLine)]);
   }
   return [...allLines("-", before), ...allLines("+", after)];
 }

@@ -43,12 +43,12 @@ const put = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv put greeting hello", does: "one value" },
-    { command: "proa kv put config @app.toml", does: "the bytes of a file" },
-    { command: "date | proa kv put now -", does: "stdin, with its newline" },
-    { command: "proa kv put lock mine --if-absent", does: "only the first one wins; the others exit with 6" },
-    { command: "proa kv put session/ada here --ttl 30s", does: "gone after 30 seconds, unless it is put again" },
-    { command: "proa kv put -- offset -5", does: "a value that looks like an option" },
+    { command: "proa kv put greeting hello", description: "one value" },
+    { command: "proa kv put config @app.toml", description: "the bytes of a file" },
+    { command: "date | proa kv put now -", description: "stdin, with its newline" },
+    { command: "proa kv put lock mine --if-absent", description: "only the first one wins; the others exit with 6" },
+    { command: "proa kv put session/ada here --ttl 30s", description: "gone after 30 seconds, unless it is put again" },
+    { command: "proa kv put -- offset -5", description: "a value that looks like an option" },
   ],
   run: async ({ args, options }, context) => (await import("./put.ts")).put({ ...args, ...options }, context),
 });
@@ -70,19 +70,19 @@ const get = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv get greeting", does: "the value" },
-    { command: "proa kv get greeting --json", does: "with its revisions" },
-    { command: "proa kv get config/ --prefix", does: "all keys below config/, with their values" },
-    { command: "proa kv get greeting --rev 41", does: "an earlier value; exit 5 if it is compacted" },
-    { command: "proa kv get image > image.png", does: "any bytes" },
-    { command: "proa kv get workers --default 4", does: "the value, or 4 if the key is missing" },
+    { command: "proa kv get greeting", description: "the value" },
+    { command: "proa kv get greeting --json", description: "with its revisions" },
+    { command: "proa kv get config/ --prefix", description: "all keys below config/, with their values" },
+    { command: "proa kv get greeting --rev 41", description: "an earlier value; exit 5 if it is compacted" },
+    { command: "proa kv get image > image.png", description: "any bytes" },
+    { command: "proa kv get workers --default 4", description: "the value, or 4 if the key is missing" },
     {
       command: "proa kv get greeting --consistency lease",
-      does: "without a quorum round trip, while clock drift stays within its bound",
+      description: "without a quorum round trip, while clock drift stays within its bound",
     },
     {
       command: "proa kv get greeting --consistency stale -e 127.0.0.1:5002",
-      does: "the local state of one node",
+      description: "the local state of one node",
     },
   ],
   run: async ({ args, options }, context) =>
@@ -105,9 +105,9 @@ const incr = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv incr visits", does: "1 the first time, then 2" },
-    { command: "proa kv incr stock --by -3", does: "subtract three" },
-    { command: "id=$(proa kv incr next-id)", does: "a number that no other client gets" },
+    { command: "proa kv incr visits", description: "1 the first time, then 2" },
+    { command: "proa kv incr stock --by -3", description: "subtract three" },
+    { command: "id=$(proa kv incr next-id)", description: "a number that no other client gets" },
   ],
   run: async ({ args, options }, context) => (await import("./incr.ts")).incr({ ...args, ...options }, context),
 });
@@ -136,10 +136,10 @@ const del = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv del greeting", does: "one key" },
-    { command: "proa kv del greeting --if-rev 42", does: "only if it has not changed since" },
-    { command: "proa kv del --prefix session/", does: "all keys below session/" },
-    { command: "proa kv del --start a --end c", does: "from a (inclusive) to c (exclusive)" },
+    { command: "proa kv del greeting", description: "one key" },
+    { command: "proa kv del greeting --if-rev 42", description: "only if it has not changed since" },
+    { command: "proa kv del --prefix session/", description: "all keys below session/" },
+    { command: "proa kv del --start a --end c", description: "from a (inclusive) to c (exclusive)" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./del.ts")).del({ ...options, ...keyOrPrefix({ ...args, ...options }, "del") }, context),
@@ -170,16 +170,16 @@ const ls = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv ls", does: "every key" },
-    { command: "proa kv ls app/ --depth 1", does: "one level, like a directory" },
-    { command: "proa kv ls session/ --values", does: "keys below session/, with their values" },
-    { command: "proa kv ls session/ --count", does: "how many keys are below session/" },
+    { command: "proa kv ls", description: "every key" },
+    { command: "proa kv ls app/ --depth 1", description: "one level, like a directory" },
+    { command: "proa kv ls session/ --values", description: "keys below session/, with their values" },
+    { command: "proa kv ls session/ --count", description: "how many keys are below session/" },
     {
       command: "proa kv ls --limit 100 --json",
-      does: "the first hundred; the field next is the start key of the next page",
+      description: "the first hundred; the field next is the start key of the next page",
     },
-    { command: 'proa kv ls --start "$next" --key-encoding percent', does: "the next page" },
-    { command: "proa kv ls --output jsonl | jq -r .key", does: "one JSON object per line" },
+    { command: 'proa kv ls --start "$next" --key-encoding percent', description: "the next page" },
+    { command: "proa kv ls --output jsonl | jq -r .key", description: "one JSON object per line" },
   ],
   run: async ({ args, options }, context) => {
     const { ls } = await import("./ls.ts");
@@ -208,14 +208,14 @@ const batch = command({
   examples: [
     {
       command: "printf 'put\\ta\\t1\\nput\\tb\\t2\\nget\\ta\\n' | proa kv batch",
-      does: "two puts and a get, tab-separated",
+      description: "two puts and a get, tab-separated",
     },
-    { command: "proa kv batch -f changes.jsonl --json", does: "a result in JSON for every line" },
+    { command: "proa kv batch -f changes.jsonl --json", description: "a result in JSON for every line" },
     {
       command: `echo '{"op":"put","key":"a","value":"1","if_absent":true}' | proa kv batch`,
-      does: "with a condition; if_rev works too, and del takes prefix, start and end",
+      description: "with a condition; if_rev works too, and del takes prefix, start and end",
     },
-    { command: "proa kv batch -f steps.jsonl --stop-on-error", does: "stop at the first failure" },
+    { command: "proa kv batch -f steps.jsonl --stop-on-error", description: "stop at the first failure" },
   ],
   run: async ({ options }, context) => (await import("./batch.ts")).batch(options, context),
 });
@@ -235,9 +235,9 @@ const history = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv history greeting", does: "all retained versions" },
-    { command: "proa kv history greeting --limit 1", does: "the latest put or delete" },
-    { command: "proa kv history greeting --json", does: "with values, versions and revisions" },
+    { command: "proa kv history greeting", description: "all retained versions" },
+    { command: "proa kv history greeting --limit 1", description: "the latest put or delete" },
+    { command: "proa kv history greeting --json", description: "with values, versions and revisions" },
   ],
   run: async ({ args, options }, context) => (await import("./history.ts")).history({ ...args, ...options }, context),
 });
@@ -264,13 +264,13 @@ const txn = command({
   examples: [
     {
       command: "printf 'if value lock = free\\nthen put lock mine\\nelse get lock\\n' | proa kv txn",
-      does: "takes a lock, or shows its holder",
+      description: "takes a lock, or shows its holder",
     },
     {
       command: `printf 'if missing a\\nthen put a 1\\nthen put "b c" 1\\n' | proa kv txn --must`,
-      does: "both keys, or exit 6",
+      description: "both keys, or exit 6",
     },
-    { command: "proa kv txn -f move.json --json", does: "from a file, with every result" },
+    { command: "proa kv txn -f move.json --json", description: "from a file, with every result" },
   ],
   run: async ({ options }, context) => (await import("./txn.ts")).txn(options, context),
 });

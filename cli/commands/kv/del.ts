@@ -2,14 +2,14 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { deleteKey, deleteRange } from "../../../src/client/http/kv_requests.ts";
 import type { Condition, KeyRange } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { revisionCondition } from "./range.ts";
-import { typedRange } from "./range.ts";
+import { rangeFromOptions } from "./range.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
@@ -40,7 +40,7 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
     ? deleteKey(client, { ...target, requestId })
     : deleteRange(client, { ...target, requestId }));
   if (deletion.deleted === 0 && !request.ignoreMissing) {
-    throw new ProaError("NOT_FOUND", `Cannot delete ${target.shown}: there is nothing to delete`, {
+    throw new ProaError("NOT_FOUND", `Cannot delete ${target.label}: there is nothing to delete`, {
       hint: "use --ignore-missing to treat this as success",
       revision: deletion.revision,
     });
@@ -65,19 +65,19 @@ async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: C
 }
 
 type DeletionTarget =
-  | { readonly kind: "key"; readonly key: Uint8Array; readonly condition: Condition; readonly shown: string }
-  | { readonly kind: "range"; readonly range: KeyRange; readonly shown: string };
+  | { readonly kind: "key"; readonly key: Uint8Array; readonly condition: Condition; readonly label: string }
+  | { readonly kind: "range"; readonly range: KeyRange; readonly label: string };
 
 /** The key or range to delete. Rejects both together, and never defaults to all keys. */
 function deletionTarget(request: DelRequest): DeletionTarget {
   const { key: text, ifRev, keyEncoding: encoding } = request;
-  const range = typedRange(request, "del");
+  const range = rangeFromOptions(request, "del");
   if (text !== undefined && range !== null) throw usageError("kv del", "a key and a range are mutually exclusive");
   if (text !== undefined) {
-    const key = typedKey({ text, encoding, verb: "del" });
-    return { kind: "key", key, condition: revisionCondition(ifRev), shown: escapeBytes(key) };
+    const key = parseKey({ text, encoding, verb: "del" });
+    return { kind: "key", key, condition: revisionCondition(ifRev), label: escapeBytes(key) };
   }
   if (range === null) throw usageError("kv del", "specify a key, --prefix, or --start and --end");
   if (ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");
-  return { kind: "range", range, shown: "the range" };
+  return { kind: "range", range, label: "the range" };
 }

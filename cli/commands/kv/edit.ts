@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connectionFlags } from "../../client/connection_options.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
-import { typedKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
 import { replace } from "../../../src/client/keys/update.ts";
@@ -17,7 +17,7 @@ export async function edit(
   request: { readonly key: string; readonly keyEncoding: KeyEncoding },
   context: Context,
 ): Promise<void> {
-  const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "edit" });
+  const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "edit" });
   using client = libraryClient(context);
   const found = await client.get(key);
   const original = found?.value ?? new Uint8Array();

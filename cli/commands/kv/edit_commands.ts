@@ -15,7 +15,9 @@ const edit = command({
   args: { key: required(text, "the key") },
   options: { keyEncoding },
   timeLimit: "step",
-  examples: [{ command: "proa kv edit app/config.yaml", does: "the extension selects the editor's highlighting" }],
+  examples: [
+    { command: "proa kv edit app/config.yaml", description: "the extension selects the editor's highlighting" },
+  ],
   run: async ({ args, options }, context) => (await import("./edit.ts")).edit({ ...args, ...options }, context),
 });
 
@@ -39,8 +41,8 @@ const diff = command({
   args,
   options: { ...span, keysOnly: flag("omit the values"), exitCode: flag("exit with 7 if there are differences") },
   examples: [
-    { command: "proa kv diff app/port", does: "the last change of a key" },
-    { command: "proa kv diff --prefix app/ --rev 41", does: "all changes under app/ since revision 41" },
+    { command: "proa kv diff app/port", description: "the last change of a key" },
+    { command: "proa kv diff --prefix app/ --rev 41", description: "all changes under app/ since revision 41" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./revert.ts")).diff({ ...options, ...keyOrPrefix({ ...args, ...options }, "diff") }, context),
@@ -62,9 +64,12 @@ const revert = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa kv revert app/port", does: "undo the last put or delete of a key" },
-    { command: "proa kv revert --prefix app/ --rev 41", does: "make app/ what it was at revision 41" },
-    { command: "proa kv revert --prefix app/ --rev 41 --until 42", does: "undo revision 42 and keep later changes" },
+    { command: "proa kv revert app/port", description: "undo the last put or delete of a key" },
+    { command: "proa kv revert --prefix app/ --rev 41", description: "make app/ what it was at revision 41" },
+    {
+      command: "proa kv revert --prefix app/ --rev 41 --until 42",
+      description: "undo revision 42 and keep later changes",
+    },
   ],
   run: async ({ args, options }, context) =>
     (await import("./revert.ts")).revertKeys(

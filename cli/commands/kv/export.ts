@@ -1,13 +1,13 @@
 /** Implements `proa kv export`: the keys of one revision, to stdout, a file or a directory. */
 import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
-import { documentTooLarge, exportDirectory, exportText, type Exported } from "../../export/formats.ts";
+import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "../../export/formats.ts";
 import { documentBytesMax } from "../../import/documents.ts";
-import { formOfName } from "../../import/source.ts";
-import { WholeFile } from "../../output/whole_file.ts";
+import { formatOfFileName } from "../../import/source.ts";
+import { AtomicFile } from "../../output/atomic_file.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
-import { typedBound } from "../../input/key_encoding.ts";
+import { parseBound } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
 import { jsonLine, out } from "../../output/output.ts";
@@ -28,16 +28,16 @@ export interface ExportRequest {
 }
 
 export async function exportKeys(request: ExportRequest, context: Context): Promise<void> {
-  const prefix = typedBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
+  const prefix = parseBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
   const { path = "-" } = request;
   const format = request.format ?? formatOfPath(path);
   if (format === "dir" && path === "-") throw usageError("kv export", "--format dir needs the path of a directory");
-  const file = path === "-" || format === "dir" ? null : new WholeFile(path);
+  const file = path === "-" || format === "dir" ? null : new AtomicFile(path);
   const write = (text: string): void => (file === null ? out(text) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
   const scan = { items: client.scan({ prefix }, { revision }), prefix, revision };
-  const keys = await (format === "jsonl" ? writeLines(scan, write) : writeWhole(scan, { format, path }, write));
+  const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
   file?.commit();
   if (path !== "-")
     context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
@@ -53,17 +53,17 @@ interface Scan {
 function formatOfPath(path: string): Format {
   if (path === "-") return "jsonl";
   if (/[/\\]$/.test(path) || statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) return "dir";
-  const form = /\.(json|csv|tsv)$/i.exec(path)?.[1]?.toLowerCase() ?? formOfName(path) ?? "jsonl";
+  const form = /\.(json|csv|tsv)$/i.exec(path)?.[1]?.toLowerCase() ?? formatOfFileName(path) ?? "jsonl";
   if (form === "json" || form === "yaml" || form === "env" || form === "jsonl") return form;
   throw usageError("kv export", `it cannot write ${form}; the formats are jsonl, json, yaml, env and dir`);
 }
 
-async function writeWhole(
+async function writeDocument(
   { items, prefix }: Scan,
   { format, path }: { readonly format: Exclude<Format, "jsonl">; readonly path: string },
   write: (text: string) => void,
 ): Promise<number> {
-  const all: Exported[] = [];
+  const all: ExportItem[] = [];
   let bytes = 0;
   for await (const { key, value } of items) {
     all.push({ key, name: key.subarray(prefix.length), value });

@@ -2,11 +2,11 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { typedText } from "../../input/typed_text.ts";
+import { argumentBytes } from "../../input/argument_bytes.ts";
 import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
@@ -25,7 +25,7 @@ export interface GetRequest {
 }
 
 /** What `kv get --prefix` lists. */
-const wholeRange = {
+const prefixListDefaults = {
   start: undefined,
   end: undefined,
   limit: undefined,
@@ -37,14 +37,14 @@ const wholeRange = {
 export async function get(request: GetRequest, context: Context): Promise<void> {
   const { prefix } = request;
   if (prefix !== undefined && request.default !== undefined) throw usageError("kv get", "--default is for one key");
-  if (prefix !== undefined) return ls({ ...wholeRange, ...request, prefix }, context);
+  if (prefix !== undefined) return ls({ ...prefixListDefaults, ...request, prefix }, context);
   if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
-  const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
+  const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { value, facts } = await getKey(clientOf(context), {
     key,
     consistency: request.consistency,
     revision: request.rev ?? null,
-  }).catch(insteadOfNothing(request.default));
+  }).catch(defaultIfNotFound(request.default));
   if (context.output.mode !== "table") {
     out(jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value), ...facts }));
     return;
@@ -64,8 +64,9 @@ function isPrintable(value: Uint8Array): boolean {
 }
 
 /** An error handler that returns `text`, without revisions, for a missing key. Rethrows if `text` is undefined. */
-function insteadOfNothing(text: string | undefined) {
-  const value = text === undefined ? null : typedText(text, { cannot: "read the --default value", hint: "omit it" });
+function defaultIfNotFound(text: string | undefined) {
+  const value =
+    text === undefined ? null : argumentBytes(text, { action: "read the --default value", hint: "omit it" });
   return (error: unknown): { readonly value: Uint8Array; readonly facts: { readonly default: true } } => {
     if (value === null || !(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
     return { value, facts: { default: true } };

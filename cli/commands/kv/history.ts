@@ -2,7 +2,7 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
@@ -20,17 +20,17 @@ export interface HistoryRequest {
 }
 
 export async function history(request: HistoryRequest, context: Context): Promise<void> {
-  const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "history" });
+  const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "history" });
   const { consistency } = request;
   const versions: Readonly<Record<string, unknown>>[] = [];
-  let [below, left] = [request.below ?? null, request.limit ?? null];
+  let [below, remaining] = [request.below ?? null, request.limit ?? null];
   let page: HistoryPage;
   do {
-    page = await keyHistory(clientOf(context), { key, below, limit: left, consistency });
+    page = await keyHistory(clientOf(context), { key, below, limit: remaining, consistency });
     versions.push(...page.versions);
     below = page.below;
-    if (left !== null) left -= page.versions.length;
-  } while (below !== null && (left === null || left > 0));
+    if (remaining !== null) remaining -= page.versions.length;
+  } while (below !== null && (remaining === null || remaining > 0));
   if (versions.length === 0) {
     throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
       hint: `the history starts at revision ${page.compacted_revision}; proa cluster set shows the retention settings`,

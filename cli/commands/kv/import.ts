@@ -3,18 +3,18 @@ import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { directorySource } from "../../import/directory.ts";
-import { typedBound } from "../../input/key_encoding.ts";
+import { parseBound } from "../../input/key_encoding.ts";
 import { out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
-import { partsWithoutRepeats, RepeatedKeys } from "../../import/repeated_keys.ts";
-import { sourceOf, type Form, type Source, type SourceOptions } from "../../import/source.ts";
+import { splitAtDuplicates, RepeatedKeys } from "../../import/repeated_keys.ts";
+import { sourceOf, type ImportFormat, type Source, type SourceOptions } from "../../import/source.ts";
 import { libraryClient } from "../../client/library.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { jsonBytes, shownKey } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes, displayKey } from "../../../src/client/keys/key_text.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
@@ -28,7 +28,7 @@ import { isLockKey } from "../../../src/client/leases/lock.ts";
 
 export interface ImportRequest {
   readonly file: string;
-  readonly from: Form | undefined;
+  readonly from: ImportFormat | undefined;
   readonly ifAbsent: boolean;
   readonly dryRun: boolean;
 }
@@ -63,9 +63,9 @@ export async function importKeys(request: FileImportRequest, context: Context): 
       throw usageError("kv import", `${reason}, so --delete would include keys such as ${escapeText(prefix)}2/a`, hint);
     context.output.note(`warning: ${reason}, and none is added; ${hint}`);
   }
-  const opened = await open(request);
+  const opened = await openSource(request);
   const source =
-    prefix === undefined ? opened : underPrefix(opened, typedBound({ text: prefix, encoding: "text", verb: "import" }));
+    prefix === undefined ? opened : underPrefix(opened, parseBound({ text: prefix, encoding: "text", verb: "import" }));
   if (!request.delete || prefix === undefined) await importSource(source, request, context);
   else {
     const pairs = await readAll(source, request, context);
@@ -75,7 +75,7 @@ export async function importKeys(request: FileImportRequest, context: Context): 
         "the JSON has nested objects",
         "--flatten makes a key of each nested value, --from json stores each object as one value",
       );
-    if (request.dryRun) await show({ pairs, form: source.form, deletePrefix: prefix }, context);
+    if (request.dryRun) await showDryRun({ pairs, form: source.form, deletePrefix: prefix }, context);
     else await synchronize({ ...request, prefix, pairs, form: source.form }, context);
   }
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
@@ -83,7 +83,7 @@ export async function importKeys(request: FileImportRequest, context: Context): 
     context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
 }
 
-async function open(request: FileImportRequest): Promise<Source> {
+async function openSource(request: FileImportRequest): Promise<Source> {
   const { file, from, flatten, keyColumn, valueColumn } = request;
   const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
   if (isDirectory && from !== undefined) throw usageError("kv import", "--from does not apply to a directory");
@@ -97,7 +97,7 @@ async function open(request: FileImportRequest): Promise<Source> {
 
 /** Prepends `prefix` to each key. In a proa export it replaces the prefix of that export. */
 function underPrefix(source: Source, prefix: Uint8Array): Source {
-  const moved = ({ command, ...pair }: Pair): Pair => {
+  const rekey = ({ command, ...pair }: Pair): Pair => {
     const old = source.exportPrefix ?? new Uint8Array();
     const skipped = Buffer.compare(command.key.subarray(0, old.length), old) === 0 ? old.length : 0;
     if (command.key.length === 0 && pair.line > 0) throw badLine(pair.line, "the key is empty");
@@ -109,7 +109,7 @@ function underPrefix(source: Source, prefix: Uint8Array): Source {
     },
     titleLines: source.titleLines,
     async *pairs() {
-      for await (const pairs of source.pairs()) yield pairs.map(moved);
+      for await (const pairs of source.pairs()) yield pairs.map(rekey);
     },
   };
 }
@@ -118,16 +118,16 @@ function underPrefix(source: Source, prefix: Uint8Array): Source {
 export async function importSource(source: Source, request: ImportRequest, context: Context): Promise<void> {
   if (!request.dryRun) return report(await run(source, request, context), context);
   const pairs = await readAll(source, request, context);
-  await show({ pairs, form: source.form, deletePrefix: null }, context);
+  await showDryRun({ pairs, form: source.form, deletePrefix: null }, context);
 }
 
-function noteTitle({ titleLines }: Source, { output }: Context): void {
+function noteSkippedLines({ titleLines }: Source, { output }: Context): void {
   if (titleLines > 0) output.note(`the header is line ${titleLines + 1}: nothing above it is imported`);
 }
 
 /** Reads and validates the whole input. */
 async function readAll(source: Source, request: ImportRequest, context: Context): Promise<readonly Pair[]> {
-  noteTitle(source, context);
+  noteSkippedLines(source, context);
   const all: Pair[] = [];
   const repeated = new RepeatedKeys();
   for await (const pairs of source.pairs()) {
@@ -141,16 +141,16 @@ async function readAll(source: Source, request: ImportRequest, context: Context)
   return all;
 }
 
-interface Input {
+interface ImportInput {
   readonly pairs: readonly Pair[];
-  readonly form: Form;
+  readonly form: ImportFormat;
 }
 
 /** How many keys a dry run lists in `first`. */
 const shownMax = 10;
 
-async function show(
-  { pairs, form, deletePrefix }: Input & { readonly deletePrefix: string | null },
+async function showDryRun(
+  { pairs, form, deletePrefix }: ImportInput & { readonly deletePrefix: string | null },
   context: Context,
 ): Promise<void> {
   const { output } = context;
@@ -174,7 +174,7 @@ async function show(
 
 /** Makes the prefix equal to the input. Writes only the differences, and deletes last. */
 async function synchronize(
-  request: FileImportRequest & Input & { readonly prefix: string },
+  request: FileImportRequest & ImportInput & { readonly prefix: string },
   context: Context,
 ): Promise<void> {
   const { pairs, form, prefix, yes } = request;
@@ -208,7 +208,7 @@ async function synchronize(
 }
 
 async function run(source: Source, request: ImportRequest, context: Context): Promise<Progress> {
-  noteTitle(source, context);
+  noteSkippedLines(source, context);
   const progress: Progress = { imported: 0, skipped: 0, dropped: { lease: 0, flags: 0 }, revision: null };
   const repeated = new RepeatedKeys();
   using client = libraryClient(context);
@@ -216,7 +216,7 @@ async function run(source: Source, request: ImportRequest, context: Context): Pr
     for await (const pairs of source.pairs()) {
       for (const { dropped } of pairs) if (dropped !== null) progress.dropped[dropped]++;
       repeated.add(pairs);
-      for (const part of partsWithoutRepeats(pairs)) {
+      for (const part of splitAtDuplicates(pairs)) {
         for (const items of runsOf(part.map((pair) => itemOf(pair, request)))) await write(client, items, progress);
       }
     }
@@ -253,13 +253,13 @@ function itemOf(pair: Pair, request: ImportRequest): Item {
     return { operation: putOperation(commandOf(pair, request)) };
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    const place = pair.line === 0 ? `the key "${shownKey(pair.command.key)}"` : `line ${pair.line}`;
-    throw new ProaError(error.code, `Cannot import ${place}: ${error.message.replace(/^Cannot [^:]*: /, "")}`);
+    const location = pair.line === 0 ? `the key "${displayKey(pair.command.key)}"` : `line ${pair.line}`;
+    throw new ProaError(error.code, `Cannot import ${location}: ${error.message.replace(/^Cannot [^:]*: /, "")}`);
   }
 }
 
 async function write(client: Client, run: readonly Item[], progress: Progress): Promise<void> {
-  for (const result of await Promise.all(run.map(({ operation }) => putOnce(client, operation)))) {
+  for (const result of await Promise.all(run.map(({ operation }) => runWithRetries(client, operation)))) {
     progress.revision = Math.max(progress.revision ?? 0, result.revision);
     if (result.status === "ok") progress.imported++;
     else progress.skipped++;
@@ -269,14 +269,14 @@ async function write(client: Client, run: readonly Item[], progress: Progress): 
 /**
  * The maximum number of attempts for a put whose outcome is unknown. A retry is safe because it writes the same value.
  */
-const triesMax = 5;
+const attemptsMax = 5;
 
-export async function putOnce(client: Client, operation: Operation<CommandResult>): Promise<CommandResult> {
-  for (let tries = 1; ; tries++) {
+export async function runWithRetries(client: Client, operation: Operation<CommandResult>): Promise<CommandResult> {
+  for (let attempts = 1; ; attempts++) {
     try {
       return await client.run(operation);
     } catch (error) {
-      if (!(error instanceof UnknownOutcomeError) || tries === triesMax) throw error;
+      if (!(error instanceof UnknownOutcomeError) || attempts === attemptsMax) throw error;
     }
   }
 }
@@ -303,7 +303,7 @@ interface Plan {
   readonly changes: readonly Change[];
 }
 
-const getsMax = 500;
+const concurrentGetsMax = 500;
 
 /** `deletePrefix`: the prefix whose other keys are to be deleted; null for none. */
 async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: string | null): Promise<Plan> {
@@ -312,8 +312,8 @@ async function planImport(client: Client, pairs: readonly Pair[], deletePrefix: 
   if (deletePrefix !== null) {
     for await (const item of client.scan({ prefix: deletePrefix }, { revision })) stored.set(nameOf(item), item);
   } else {
-    for (let at = 0; at < pairs.length; at += getsMax) {
-      const gets = pairs.slice(at, at + getsMax).map(({ command }) => client.get(command.key, { revision }));
+    for (let at = 0; at < pairs.length; at += concurrentGetsMax) {
+      const gets = pairs.slice(at, at + concurrentGetsMax).map(({ command }) => client.get(command.key, { revision }));
       for (const item of await Promise.all(gets)) if (item !== null) stored.set(nameOf(item), item);
     }
   }

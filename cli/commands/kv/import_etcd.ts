@@ -2,11 +2,11 @@
 import type { Context } from "../../context.ts";
 import { type EtcdChange, EtcdSource } from "../../import/etcd_server.ts";
 import { libraryClient } from "../../client/library.ts";
-import { importSource, type ImportRequest, putOnce } from "./import.ts";
+import { importSource, type ImportRequest, runWithRetries } from "./import.ts";
 import { deleteOperation, putOperation, rangeOperation } from "../../../src/client/keys/operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
-import { isPassing } from "../../../src/client/watch/watch.ts";
+import { isTransient } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -16,7 +16,7 @@ import type { KeyRange } from "../../../src/wire/mod.ts";
 const pageKeys = 1000;
 
 /** The delay between write attempts. Milliseconds. */
-const pauseMs = 500;
+const retryDelayMs = 500;
 
 export interface EtcdImportRequest extends ImportRequest {
   readonly url: string;
@@ -56,25 +56,29 @@ async function importAndDelete(source: EtcdSource, request: ImportRequest, conte
       const last = page.at(-1)?.command.key;
       if (last !== undefined) {
         const end = successor(last);
-        deleted += await deleteOthers(client, { start, end }, new Set(page.map(({ command }) => textOf(command.key))));
+        deleted += await deleteExtraKeys(
+          client,
+          { start, end },
+          new Set(page.map(({ command }) => textOf(command.key))),
+        );
         start = end;
       }
       yield page;
     }
-    deleted += await deleteOthers(client, { start, end: source.bounds.end }, new Set());
+    deleted += await deleteExtraKeys(client, { start, end: source.bounds.end }, new Set());
   };
   await importSource({ form: source.form, titleLines: 0, pairs }, request, context);
   if (deleted > 0) context.output.note(`deleted ${String(deleted)} keys that ${source.address} does not have`);
 }
 
 /** Deletes the keys of `range` that are not among `kept`. Returns how many. */
-async function deleteOthers(client: Client, { start, end }: KeyRange, kept: ReadonlySet<string>): Promise<number> {
+async function deleteExtraKeys(client: Client, { start, end }: KeyRange, kept: ReadonlySet<string>): Promise<number> {
   let deleted = 0;
   for (let from = start; ;) {
     const query = { start: from, end, limit: pageKeys, keysOnly: true, revision: null };
     const { items, next } = await client.run(rangeOperation(query, "linearizable"));
     const others = items.filter(({ key }) => !kept.has(textOf(key)));
-    await Promise.all(others.map(({ key }) => putOnce(client, deleteOperation({ key, ifRevision: null }))));
+    await Promise.all(others.map(({ key }) => runWithRetries(client, deleteOperation({ key, ifRevision: null }))));
     deleted += others.length;
     if (next === null) return deleted;
     from = next;
@@ -88,33 +92,35 @@ function textOf(key: Uint8Array): string {
 async function followChanges(source: EtcdSource, context: Context): Promise<void> {
   context.output.note(`following ${source.address} from revision ${String(source.revision + 1)} on, until Ctrl-C`);
   using client = libraryClient(context);
-  let isTold = false;
-  const onAway = ({ message }: ProaError): void => {
-    if (!isTold) context.output.note(`${message}; retrying`);
-    isTold = true;
+  let isReported = false;
+  const onUnavailable = ({ message }: ProaError): void => {
+    if (!isReported) context.output.note(`${message}; retrying`);
+    isReported = true;
   };
-  for await (const changes of source.changes(onAway)) {
+  for await (const changes of source.changes(onUnavailable)) {
     // Only the last change of each key is written, so the writes can run concurrently.
     const last = new Map(changes.map((change) => [textOf(change.key), change]));
-    await Promise.all([...last.values()].map((change) => putUntilDone(client, operationOf(change), onAway)));
-    isTold = false;
+    await Promise.all(
+      [...last.values()].map((change) => retryUntilApplied(client, operationOf(change), onUnavailable)),
+    );
+    isReported = false;
   }
 }
 
 /** Retries while the cluster is unreachable or has no leader, or the outcome is unknown. */
-async function putUntilDone(
+async function retryUntilApplied(
   client: Client,
   operation: ReturnType<typeof operationOf>,
-  onAway: (reason: ProaError) => void,
+  onUnavailable: (reason: ProaError) => void,
 ): Promise<void> {
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     try {
-      await putOnce(client, operation);
+      await runWithRetries(client, operation);
       return;
     } catch (error) {
-      if (!(error instanceof ProaError) || !(isPassing(error) || error instanceof UnknownOutcomeError)) throw error;
-      if (tries === 1) onAway(error);
-      await sleep(pauseMs);
+      if (!(error instanceof ProaError) || !(isTransient(error) || error instanceof UnknownOutcomeError)) throw error;
+      if (attempts === 1) onUnavailable(error);
+      await sleep(retryDelayMs);
     }
   }
 }

@@ -5,11 +5,11 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import { bytesOfJson, jsonBytes, shownKey, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import { getKey, runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { counterValue } from "../../../src/client/keys/update.ts";
@@ -29,20 +29,25 @@ interface Counter {
   readonly lease: number;
 }
 
-const absent: Counter = { value: new TextEncoder().encode("0"), modRevision: 0, lease: 0 };
+const absentCounter: Counter = { value: new TextEncoder().encode("0"), modRevision: 0, lease: 0 };
 
 export async function incr({ by, requestId, ...typed }: IncrRequest, context: Context): Promise<void> {
-  const key = typedKey({ text: typed.key, encoding: typed.keyEncoding, verb: "incr" });
+  const key = parseKey({ text: typed.key, encoding: typed.keyEncoding, verb: "incr" });
   const client = clientOf(context);
   let counter = await read(client, key);
-  for (let tries = 1; ; tries++) {
+  for (let attempts = 1; ; attempts++) {
     const next = sum({ key, counter, by });
-    if (next instanceof ProaError && (requestId === undefined || tries > 1)) throw next;
-    const id = requestId === undefined ? undefined : idOfTry(requestId, tries);
+    if (next instanceof ProaError && (requestId === undefined || attempts > 1)) throw next;
+    const id = requestId === undefined ? undefined : attemptRequestId(requestId, attempts);
     const json = txnOf({ key, counter, next });
     // Not the sum, which can differ on a retry.
     const fingerprint = `incr ${Buffer.from(key).toString("hex")} ${String(by)}`;
-    const outcome = await runTxn(client, { json, requestId: id, fingerprint, doing: `add to ${shownKey(key)}` });
+    const outcome = await runTxn(client, {
+      json,
+      requestId: id,
+      fingerprint,
+      operationName: `add to ${displayKey(key)}`,
+    });
     const found = counterOf(outcome.results.at(-1));
     if (outcome.succeeded) {
       const text = utf8Text(found.value) ?? "";
@@ -51,8 +56,8 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
       return;
     }
     counter = found;
-    if (performance.now() > context.deadline) throw overtaken(key, tries);
-    await sleep(conflictPauseMs(tries));
+    if (performance.now() > context.deadline) throw contentionError(key, attempts);
+    await sleep(conflictPauseMs(attempts));
   }
 }
 
@@ -61,7 +66,7 @@ async function read(client: HttpClient, key: Uint8Array): Promise<Counter> {
     const { value, facts } = await getKey(client, { key, consistency: "linearizable", revision: null });
     return { value, modRevision: facts.mod_revision, lease: facts.lease };
   } catch (error) {
-    if (error instanceof ProaError && error.code === "NOT_FOUND") return absent;
+    if (error instanceof ProaError && error.code === "NOT_FOUND") return absentCounter;
     throw error;
   }
 }
@@ -82,7 +87,7 @@ function sum({
   if (isNumber && BigInt.asIntN(64, next) === next) return String(next);
   const shown = escapeBytes(counter.value.subarray(0, 40)) + (counter.value.length > 40 ? "…" : "");
   const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is not an integer: "${shown}"`;
-  return new ProaError("PRECONDITION_FAILED", `Cannot add to ${shownKey(key)}: ${reason}`, {
+  return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
     hint: "write a number first, without spaces or a newline: proa kv put KEY 0",
     revision: counter.modRevision,
   });
@@ -102,37 +107,37 @@ function txnOf({
   readonly next: string | ProaError;
 }): string {
   const name = jsonBytes("key", key);
-  const isNever = next instanceof ProaError;
+  const isNoop = next instanceof ProaError;
   const get = { op: "get", ...name };
   const lease = counter.lease === 0 ? {} : { lease: counter.lease };
   return JSON.stringify({
     compare: [
       { ...name, target: "mod_revision", number: counter.modRevision },
-      ...(isNever ? [{ ...name, target: "mod_revision", is: "!=", number: counter.modRevision }] : []),
+      ...(isNoop ? [{ ...name, target: "mod_revision", is: "!=", number: counter.modRevision }] : []),
     ],
-    then: [{ op: "put", ...name, value: isNever ? "" : next, ...lease }, get],
+    then: [{ op: "put", ...name, value: isNoop ? "" : next, ...lease }, get],
     else: [get],
   });
 }
 
 function counterOf(result: Readonly<Record<string, unknown>> | undefined): Counter {
-  if (result?.["found"] !== true) return absent;
+  if (result?.["found"] !== true) return absentCounter;
   const value = bytesOfJson("value", result) ?? new Uint8Array();
   return { value, modRevision: Number(result["mod_revision"]), lease: Number(result["lease"]) };
 }
 
 /** Derives the id of an attempt from the given request id, so that a repeated command uses the same ids. */
-function idOfTry(requestId: string, tries: number): string {
-  if (tries === 1) return requestId;
-  const [, born = "", name = "", number = ""] = /^(\d+)-(\w+)(\..*)?$/.exec(requestId) ?? [];
-  const suffix = `_${String(tries)}`;
-  return `${born}-${name.slice(0, 64 - suffix.length)}${suffix}${number}`;
+function attemptRequestId(requestId: string, attempts: number): string {
+  if (attempts === 1) return requestId;
+  const [, timestamp = "", name = "", number = ""] = /^(\d+)-(\w+)(\..*)?$/.exec(requestId) ?? [];
+  const suffix = `_${String(attempts)}`;
+  return `${timestamp}-${name.slice(0, 64 - suffix.length)}${suffix}${number}`;
 }
 
-function overtaken(key: Uint8Array, tries: number): ProaError {
+function contentionError(key: Uint8Array, attempts: number): ProaError {
   return new ProaError(
     "OVERLOADED",
-    `Cannot add to ${shownKey(key)}: the write conflicted with other clients ${String(tries)} times in a row`,
+    `Cannot add to ${displayKey(key)}: the write conflicted with other clients ${String(attempts)} times in a row`,
     { hint: "try again, perhaps with a longer --timeout" },
   );
 }

@@ -10,7 +10,7 @@ import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import type { KeyRange, ListPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { typedRange } from "./range.ts";
+import { rangeFromOptions } from "./range.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 
 export interface LsRequest {
@@ -71,7 +71,7 @@ const levelPageKeys = 256;
 
 function listingOf(request: LsRequest, keysOnly: boolean): Listing {
   const { depth } = request;
-  const typed = typedRange(request, "ls");
+  const typed = rangeFromOptions(request, "ls");
   const listing = { ...request, keysOnly, range: typed ?? { start: new Uint8Array(), end: null } };
   if (depth === undefined) return listing;
   if (typed !== null && request.prefix === undefined)
@@ -80,7 +80,7 @@ function listingOf(request: LsRequest, keysOnly: boolean): Listing {
 }
 
 /** Replaces the keys of each directory by one entry, and moves `next` past the last directory. */
-function collapsed(
+function collapseDirectories(
   page: ListPage,
   { prefixBytes, depth }: NonNullable<Listing["levels"]>,
   end: Uint8Array | null,
@@ -91,11 +91,11 @@ function collapsed(
     const key = bytesOfJson("key", kv) ?? new Uint8Array();
     let slashes = 0;
     const slash = key.findIndex((byte, at) => at >= prefixBytes && byte === 0x2f && ++slashes === depth);
-    const own = slash === -1 ? null : key.subarray(0, slash + 1);
-    if (own === null) kvs.push(kv);
-    else if (directory === null || Buffer.compare(own, directory) !== 0)
-      kvs.push({ ...jsonBytes("key", own), directory: true });
-    directory = own;
+    const parent = slash === -1 ? null : key.subarray(0, slash + 1);
+    if (parent === null) kvs.push(kv);
+    else if (directory === null || Buffer.compare(parent, directory) !== 0)
+      kvs.push({ ...jsonBytes("key", parent), directory: true });
+    directory = parent;
   }
   if (page.next === null || directory === null) return { ...page, kvs };
   const next = prefixEnd(directory);
@@ -109,17 +109,17 @@ function collapsed(
 /** Reads pages until the range or the limit is exhausted, all at the revision of the first page. */
 export async function* pages(request: Listing, context: Context): AsyncGenerator<ListPage> {
   let { range } = request;
-  let left = request.limit ?? null;
+  let remaining = request.limit ?? null;
   const { consistency, keysOnly, levels } = request;
   let revision = request.rev ?? null;
   for (;;) {
-    const limit = levels === undefined ? left : Math.min(left ?? Infinity, levelPageKeys);
+    const limit = levels === undefined ? remaining : Math.min(remaining ?? Infinity, levelPageKeys);
     const read = await listKeys(clientOf(context), { range, limit, keysOnly, consistency, revision });
-    const page = levels === undefined ? read : collapsed(read, levels, range.end);
+    const page = levels === undefined ? read : collapseDirectories(read, levels, range.end);
     yield page;
     revision ??= page.revision;
-    if (left !== null) left -= page.kvs.length;
-    if (page.next === null || (left !== null && left <= 0)) return;
+    if (remaining !== null) remaining -= page.kvs.length;
+    if (page.next === null || (remaining !== null && remaining <= 0)) return;
     const start = percentDecode(page.next);
     if (start === null) throw new ProaError("INTERNAL", `Cannot continue listing: ${page.next} is not percent-encoded`);
     range = { start, end: range.end };

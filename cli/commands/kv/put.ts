@@ -1,13 +1,13 @@
 /** Implements `proa kv put`: writes one value, optionally with a condition or a lease. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { typedKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { putKey, type Condition, type Hanging } from "../../../src/client/http/kv_requests.ts";
+import { putKey, type Condition, type LeaseChoice } from "../../../src/client/http/kv_requests.ts";
 import { revisionCondition } from "./range.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
-import { typedText } from "../../input/typed_text.ts";
+import { argumentBytes } from "../../input/argument_bytes.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../../src/wire/limits.ts";
 
@@ -27,21 +27,21 @@ export async function put(request: PutRequest, context: Context): Promise<void> 
     throw usageError("kv put", "--if-absent and --if-rev are mutually exclusive");
   if (request.ttl !== undefined && request.lease !== undefined)
     throw usageError("kv put", "--ttl and --lease are mutually exclusive");
-  const key = typedKey({ text: request.key, encoding: request.keyEncoding, verb: "put" });
+  const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "put" });
   const condition: Condition = request.ifAbsent ? { kind: "absent" } : revisionCondition(request.ifRev);
-  const value = typedValue(request.value);
+  const value = readValueArgument(request.value);
   const written = await putKey(clientOf(context), {
     key,
     value,
     condition,
-    hanging: hangingOf(request),
+    leaseChoice: leaseOptionsOf(request),
     requestId: request.requestId,
   });
   const granted = written.lease === undefined ? "" : ` lease=${written.lease}`;
   context.output.confirmation(written, `ok rev=${written.revision}${granted}`);
 }
 
-function hangingOf({ ttl, lease }: Pick<PutRequest, "ttl" | "lease">): Hanging {
+function leaseOptionsOf({ ttl, lease }: Pick<PutRequest, "ttl" | "lease">): LeaseChoice {
   if (ttl !== undefined) return { kind: "ttl", ttl: `${ttl}ms` };
   return lease === undefined ? null : { kind: "lease", id: lease };
 }
@@ -50,21 +50,21 @@ const stdin = 0;
 const { valueBytesMax } = defaultCommandLimits;
 
 /** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
-export function typedValue(text: string): Uint8Array<ArrayBuffer> {
+export function readValueArgument(text: string): Uint8Array<ArrayBuffer> {
   const value =
     text === "-"
       ? readFully(stdin, valueBytesMax)
       : text.startsWith("@")
         ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
-        : typedText(text, notText);
+        : argumentBytes(text, notTextMessage);
   if (value !== null && value.length <= valueBytesMax) return value;
   throw new ProaError("TOO_LARGE", `Cannot put: the value has more than ${valueBytesMax} bytes`, {
     hint: "split it over several keys",
   });
 }
 
-const notText = {
-  cannot: "read the value argument",
+const notTextMessage = {
+  action: "read the value argument",
   hint: "pass bytes through stdin or a file: proa kv put KEY - or proa kv put KEY @FILE",
 };
 

@@ -1,5 +1,5 @@
 /** The key range that the options select: a prefix, or a start and an end. */
-import { typedBound, type KeyEncoding } from "../../input/key_encoding.ts";
+import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { prefixRange, type KeyRange, type Condition } from "../../../src/client/http/kv_requests.ts";
 
@@ -11,16 +11,16 @@ export interface RangeOptions {
 }
 
 /** The selected range; null if the options select none. */
-export function typedRange(request: RangeOptions, verb: string): KeyRange | null {
+export function rangeFromOptions(request: RangeOptions, subcommand: string): KeyRange | null {
   const { prefix, start, end, keyEncoding: encoding } = request;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
-    throw usageError(`kv ${verb}`, "a prefix cannot be combined with --start and --end");
+    throw usageError(`kv ${subcommand}`, "a prefix cannot be combined with --start and --end");
   }
-  if (prefix !== undefined) return prefixRange(typedBound({ text: prefix, encoding, verb }));
+  if (prefix !== undefined) return prefixRange(parseBound({ text: prefix, encoding, verb: subcommand }));
   if (start === undefined && end === undefined) return null;
   return {
-    start: typedBound({ text: start ?? "", encoding, verb }),
-    end: end === undefined ? null : typedBound({ text: end, encoding, verb }),
+    start: parseBound({ text: start ?? "", encoding, verb: subcommand }),
+    end: end === undefined ? null : parseBound({ text: end, encoding, verb: subcommand }),
   };
 }
 

@@ -1,12 +1,12 @@
 /** Implements `proa kv diff` and `proa kv revert`. */
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
-import { typedRange, type RangeOptions } from "./range.ts";
+import { rangeFromOptions, type RangeOptions } from "./range.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
@@ -20,7 +20,7 @@ interface SpanRequest extends RangeOptions {
   readonly until: number | undefined;
 }
 
-const reasons = {
+const skipReasons = {
   conflict: "it has been changed since",
   lease_expired: "its lease has ended",
   lock: "it belongs to a lock",
@@ -49,8 +49,8 @@ export async function revertKeys(
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert");
   if (request.dryRun) {
-    const backwards = differences(client, selection, { from: span.until, until: span.from });
-    await printChanges(backwards, { output, fields: { dry_run: true, ...span } });
+    const reverseChanges = differences(client, selection, { from: span.until, until: span.from });
+    await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
     return;
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
@@ -63,7 +63,7 @@ export async function revertKeys(
       if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
       else {
         skipped.push({ ...jsonBytes("key", key), reason: outcome });
-        if (output.mode === "table") err(`not reverted: ${escapeBytes(key)}: ${reasons[outcome]}\n`);
+        if (output.mode === "table") err(`not reverted: ${escapeBytes(key)}: ${skipReasons[outcome]}\n`);
       }
     }
   } catch (error) {
@@ -87,16 +87,18 @@ export async function revertKeys(
 }
 
 /** The keys and the two revisions. Without --rev, a single key is compared with its previous version. */
-async function spanOf(client: Client, request: SpanRequest, verb: string) {
-  const key = request.key === undefined ? null : typedKey({ text: request.key, encoding: request.keyEncoding, verb });
-  const typed = typedRange(request, verb);
+async function spanOf(client: Client, request: SpanRequest, subcommand: string) {
+  const key =
+    request.key === undefined ? null : parseKey({ text: request.key, encoding: request.keyEncoding, verb: subcommand });
+  const typed = rangeFromOptions(request, subcommand);
   const range = key === null ? typed : { start: key, end: successor(key) };
   if (range === null || (key !== null && typed !== null))
-    throw usageError(`kv ${verb}`, "give one of a key, --prefix, or --start and --end");
-  if (range.end?.length === 0) throw usageError(`kv ${verb}`, "--end is empty");
-  if ((request.rev ?? 0) > (request.until ?? Infinity)) throw usageError(`kv ${verb}`, "--until is older than --rev");
+    throw usageError(`kv ${subcommand}`, "give one of a key, --prefix, or --start and --end");
+  if (range.end?.length === 0) throw usageError(`kv ${subcommand}`, "--end is empty");
+  if ((request.rev ?? 0) > (request.until ?? Infinity))
+    throw usageError(`kv ${subcommand}`, "--until is older than --rev");
   if (key === null && request.rev === undefined)
-    throw usageError(`kv ${verb}`, "a range needs --rev", "proa kv history KEY lists the revisions of a key");
+    throw usageError(`kv ${subcommand}`, "a range needs --rev", "proa kv history KEY lists the revisions of a key");
   const until = request.until ?? (await client.revision());
   if (key !== null) await rejectPrefixAsKey(client, key, [request.rev ?? until, until]);
   const from = request.rev ?? (await latestChange(client, range.start, until)) - 1;

@@ -38,20 +38,20 @@ const watch = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa kv watch --prefix config/", does: "new changes under config/" },
+    { command: "proa kv watch --prefix config/", description: "new changes under config/" },
     {
       command: "proa kv watch greeting --from 1 --count 1",
-      does: "the oldest retained change of a key, or the next change",
+      description: "the oldest retained change of a key, or the next change",
     },
-    { command: "proa kv watch --prefix config/ --initial", does: "the keys under config/, then their changes" },
-    { command: "proa kv watch --prev --output jsonl | jq -c .", does: "JSON, with previous values" },
+    { command: "proa kv watch --prefix config/ --initial", description: "the keys under config/, then their changes" },
+    { command: "proa kv watch --prev --output jsonl | jq -c .", description: "JSON, with previous values" },
     {
       command: "proa kv watch --prefix jobs/ --only put --cursor ./jobs.cursor --exec './run-job'",
-      does: "run a command at least once for each put, across restarts",
+      description: "run a command at least once for each put, across restarts",
     },
     {
       command: `proa kv watch app.toml --initial --retries 5 --exec 'install -m 644 "$PROA_VALUE_FILE" /etc/app.toml'`,
-      does: "mirror a value of any size to a file",
+      description: "mirror a value of any size to a file",
     },
   ],
   run: async ({ args, options }, context) =>
@@ -76,12 +76,12 @@ const exportKeys = command({
     keyEncoding,
   },
   examples: [
-    { command: "proa kv export > backup.jsonl", does: "every key" },
-    { command: "proa kv export --prefix app/ --format yaml", does: "a nested document" },
-    { command: "proa kv export --prefix app/ config/", does: "one file for each key" },
+    { command: "proa kv export > backup.jsonl", description: "every key" },
+    { command: "proa kv export --prefix app/ --format yaml", description: "a nested document" },
+    { command: "proa kv export --prefix app/ config/", description: "one file for each key" },
     {
       command: "proa kv export --prefix config/ | proa kv import -e 10.0.0.1:5001",
-      does: "from one cluster into another",
+      description: "from one cluster into another",
     },
   ],
   run: async ({ args, options }, context) => {
@@ -122,15 +122,18 @@ const importKeys = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa kv import app.yaml --prefix app/ --delete", does: "make app/ equal to the file" },
-    { command: "proa kv import -f backup.jsonl", does: "every key of an export" },
-    { command: `etcdctl get --prefix "" -w json | proa kv import`, does: "every key of etcd" },
+    { command: "proa kv import app.yaml --prefix app/ --delete", description: "make app/ equal to the file" },
+    { command: "proa kv import -f backup.jsonl", description: "every key of an export" },
+    { command: `etcdctl get --prefix "" -w json | proa kv import`, description: "every key of etcd" },
     {
       command: "proa kv import --from etcd http://10.0.0.1:2379 --follow",
-      does: "a running etcd and its later changes",
+      description: "a running etcd and its later changes",
     },
-    { command: "proa kv import -f prices.csv --dry-run", does: "a spreadsheet export" },
-    { command: `echo '{"key":"a","value":"1"}' | proa kv import --if-absent`, does: "one key, unless it exists" },
+    { command: "proa kv import -f prices.csv --dry-run", description: "a spreadsheet export" },
+    {
+      command: `echo '{"key":"a","value":"1"}' | proa kv import --if-absent`,
+      description: "one key, unless it exists",
+    },
   ],
   run: async ({ args: { path }, options: { prefix, ...options } }, context) => {
     if (path !== undefined && options.file !== "-") throw usageError("kv import", "give either a path or --file");

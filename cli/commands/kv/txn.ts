@@ -6,7 +6,7 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords } from "../../input/line_words.ts";
 import type { LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
-import { isRecord, readJsonText, repeatedName } from "../../../src/lib/json.ts";
+import { isRecord, readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -37,13 +37,13 @@ export async function txn({ file, must, requestId }: TxnRequest, context: Contex
 }
 
 function jsonOf(text: string): unknown {
-  const reading = readJsonText(text);
-  if (reading.ok) {
-    const repeated = repeatedName(text);
-    if (repeated === null) return reading.value;
+  const parsed = readJsonText(text);
+  if (parsed.ok) {
+    const repeated = findDuplicateKey(text);
+    if (repeated === null) return parsed.value;
     throw usage(`it has the name ${repeated} twice in one object`);
   }
-  throw usage(reading.cause === "syntax" ? `it begins with {, and ${reading.reason}` : reading.reason);
+  throw usage(parsed.cause === "syntax" ? `it begins with {, and ${parsed.reason}` : parsed.reason);
 }
 
 /**
@@ -60,7 +60,7 @@ export function txnOfLines(text: string): Fields {
       const first = typed.toLowerCase();
       if (first === "if") lists.compare.push(comparisonOf(words));
       else if (first === "then" || first === "else") lists[first].push(operationOf(words));
-      else throw new FieldError(`it begins with ${JSON.stringify(typed)}, not if, then or else${etcdRemedy(line)}`);
+      else throw new FieldError(`it begins with ${JSON.stringify(typed)}, not if, then or else${etcdSyntaxHint(line)}`);
     } catch (error) {
       if (!(error instanceof FieldError)) throw error;
       throw usage(`line ${at + 1}: ${error.message}`);
@@ -73,7 +73,7 @@ const targets = ["value", "version", "create_revision", "mod_revision", "lease"]
 const relations = ["=", "!=", "<", ">"];
 
 /** The proa equivalent of `line`, if it is a comparison in etcdctl's syntax. */
-function etcdRemedy(line: string): string {
+function etcdSyntaxHint(line: string): string {
   const [, name = "", key = "", relation = "", operand = ""] =
     /^\s*(\w+)\("(.*)"\)\s*([=<>!]+)\s*"?(.*?)"?\s*$/.exec(line) ?? [];
   const target = targets.find((known) => name !== "" && known.startsWith(name));
@@ -85,31 +85,31 @@ function comparisonOf(words: LineWords): Fields {
   if (first === "any" || first === "none") {
     const prefix = words.next();
     if (!words.isAtEnd) throw new FieldError(`expected only a prefix after ${first}; quote a prefix that has spaces`);
-    return { ...bytes("prefix", prefix), exists: first === "any" };
+    return { ...bytesField("prefix", prefix), exists: first === "any" };
   }
   const isEvery = first === "every";
   const target = isEvery ? words.next() : first;
   const key = words.next();
   if (isEvery) {
     if (!targets.includes(target)) throw new FieldError("expected: if every TARGET PREFIX RELATION OPERAND");
-    return { ...bytes("prefix", key), ...comparedWith(target, words) };
+    return { ...bytesField("prefix", key), ...relationOf(target, words) };
   }
   if (key === "") throw new FieldError("a comparison is: if TARGET KEY RELATION OPERAND");
   if (target === "exists" || target === "missing") {
     if (!words.isAtEnd) throw new FieldError(`expected only a key after ${target}; quote a key that has spaces`);
-    return { ...bytes("key", key), exists: target === "exists" };
+    return { ...bytesField("key", key), exists: target === "exists" };
   }
   if (!targets.includes(target))
     throw new FieldError(`${JSON.stringify(target)} is not exists, missing, ${targets.join(", ")}, every, any, none`);
-  return { ...bytes("key", key), ...comparedWith(target, words) };
+  return { ...bytesField("key", key), ...relationOf(target, words) };
 }
 
-function comparedWith(target: string, words: LineWords): Fields {
+function relationOf(target: string, words: LineWords): Fields {
   const relation = words.next();
   const is = relation === "==" ? "=" : relation;
   if (!relations.includes(is)) throw new FieldError(`${JSON.stringify(relation)} is not ${relations.join(" or ")}`);
   const operand = words.last();
-  if (target === "value") return { target, is, ...bytes("value", operand) };
+  if (target === "value") return { target, is, ...bytesField("value", operand) };
   return { target, is, number: numberOf(operand, `${target} must be compared with an integer`) };
 }
 
@@ -121,25 +121,25 @@ function operationOf(words: LineWords): Fields {
   const lease = isLeased ? words.next() : "";
   const key = words.next();
   if (isLeased || (op === "put" && key !== "")) {
-    const wrongLease = "expected put-lease ID KEY VALUE, with a numeric id";
-    if (isLeased && key === "") throw new FieldError(wrongLease);
-    const hanging = isLeased ? { lease: numberOf(lease, wrongLease) } : {};
-    return { op: "put", ...hanging, ...bytes("key", key), ...bytes("value", words.last()) };
+    const leaseUsage = "expected put-lease ID KEY VALUE, with a numeric id";
+    if (isLeased && key === "") throw new FieldError(leaseUsage);
+    const leaseField = isLeased ? { lease: numberOf(lease, leaseUsage) } : {};
+    return { op: "put", ...leaseField, ...bytesField("key", key), ...bytesField("value", words.last()) };
   }
-  if ((op === "get" || op === "del") && key !== "" && words.isAtEnd) return { op, ...bytes("key", key) };
+  if ((op === "get" || op === "del") && key !== "" && words.isAtEnd) return { op, ...bytesField("key", key) };
   if ((op === "range" || op === "del-prefix") && words.isAtEnd)
-    return { op: op === "range" ? op : "del", ...bytes("prefix", key) };
+    return { op: op === "range" ? op : "del", ...bytesField("prefix", key) };
   throw new FieldError(
     "an operation is: put KEY VALUE, put-lease ID KEY VALUE, get KEY, del KEY, del-prefix PREFIX, or range PREFIX",
   );
 }
 
-function numberOf(text: string, otherwise: string): number {
+function numberOf(text: string, errorMessage: string): number {
   if (/^\d{1,16}$/.test(text)) return Number(text);
-  throw new FieldError(otherwise);
+  throw new FieldError(errorMessage);
 }
 
-function bytes(name: string, text: string): Fields {
+function bytesField(name: string, text: string): Fields {
   return jsonBytes(name, escapedField(name, text));
 }
 

@@ -5,15 +5,15 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import type { RangeOptions } from "./range.ts";
-import { readRules } from "../../../src/client/http/user_requests.ts";
+import { readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
-  const { canAsk, isYes } = await import("../../input/yes.ts");
-  const place = `the space ${context.globals.space ?? "default"} at ${endpointsOf(context).join(",")}`;
-  if (!canAsk({ mode: "table" }) || (await isYes(`${action} of ${place}?`))) return;
+  const { isInteractive, askConfirmation } = await import("../../input/confirmation.ts");
+  const scope = `the space ${context.globals.space ?? "default"} at ${endpointsOf(context).join(",")}`;
+  if (!isInteractive({ mode: "table" }) || (await askConfirmation(`${action} of ${scope}?`))) return;
   throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });
 }
 
@@ -37,14 +37,14 @@ export function printUndo(
 /** The approximate size of a version in the history, in addition to its key and value. Bytes. */
 const versionOverheadBytes = 200;
 /** The time limit of a request that only serves the warning. Milliseconds. */
-const lookupMs = 1000;
+const lookupTimeoutMs = 1000;
 
 /** The size of the space's keys and values; null if it is unavailable, or if no undo command will be printed. */
 export async function spaceBytes(context: Context): Promise<number | null> {
   const { globals, output } = context;
   if (!stdoutIsTerminal() || globals.quiet || output.mode !== "table") return null;
   const clusterWide = { ...context, globals: { ...globals, space: null } };
-  return lookUp(`/v1/spaces/${globals.space ?? "default"}`, "bytes", clusterWide);
+  return fetchNumber(`/v1/spaces/${globals.space ?? "default"}`, "bytes", clusterWide);
 }
 
 /** Warns if the deleted data does not fit in the history. The size is an estimate, which concurrent writes distort. */
@@ -52,7 +52,10 @@ export async function warnIfUndoExpires(
   { bytesBefore, deleted }: { readonly bytesBefore: number; readonly deleted: number },
   context: Context,
 ): Promise<void> {
-  const [after, limit] = await Promise.all([spaceBytes(context), lookUp("/v1/settings", "history_bytes", context)]);
+  const [after, limit] = await Promise.all([
+    spaceBytes(context),
+    fetchNumber("/v1/settings", "history_bytes", context),
+  ]);
   if (after === null || limit === null || bytesBefore - after + deleted * versionOverheadBytes <= limit) return;
   context.output.note(
     `proa: warning: the deleted data exceeds history_bytes (${limit}), so the undo command may already have expired`,
@@ -60,12 +63,12 @@ export async function warnIfUndoExpires(
 }
 
 /** A numeric field of a response; null if the request fails, because a warning must not fail the command. */
-async function lookUp(path: string, field: string, context: Context): Promise<number | null> {
+async function fetchNumber(path: string, field: string, context: Context): Promise<number | null> {
   const now = performance.now();
-  const shareMs = context.globals.timeoutMs === null ? lookupMs : (context.deadline - now) / 4;
+  const budgetMs = context.globals.timeoutMs === null ? lookupTimeoutMs : (context.deadline - now) / 4;
   try {
-    const client = clientOf(context, { deadline: now + Math.min(lookupMs, shareMs) });
-    const value = (await readRules(client, path, `read ${field}`))[field];
+    const client = clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, budgetMs) });
+    const value = (await readAccessPolicy(client, path, `read ${field}`))[field];
     return typeof value === "number" ? value : null;
   } catch (error) {
     if (error instanceof ProaError) return null;

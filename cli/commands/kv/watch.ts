@@ -1,13 +1,13 @@
 /** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { typedRange } from "./range.ts";
+import { rangeFromOptions } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
 import type { WatchSelection } from "../../../src/client/calls.ts";
@@ -40,13 +40,13 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
   const { timeoutMs } = context.globals;
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);
   const timeout = timeoutMs === null ? undefined : AbortSignal.timeout(timeoutMs);
-  const isOver = new ProaError("WAIT_TIMEOUT", `The watch timed out after ${String(timeoutMs)} ms (--timeout)`);
+  const timeoutError = new ProaError("WAIT_TIMEOUT", `The watch timed out after ${String(timeoutMs)} ms (--timeout)`);
   // Signals are not handled while a write to a pipe blocks.
-  if (timeoutMs !== null) limitBlocking(context.deadline, isOver);
+  if (timeoutMs !== null) limitBlocking(context.deadline, timeoutError);
   const handler = await handlerOf(request, context, timeout);
   using client = libraryClient(context);
   const from = cursor?.next ?? request.from ?? (request.initial ? null : (await client.revision()) + 1);
-  if (from !== null) begin(from, cursor, context);
+  if (from !== null) noteStart(from, cursor, context);
   const signals = [timeout, handler?.stopped].filter((signal) => signal !== undefined);
   const signal = AbortSignal.any(signals);
   try {
@@ -55,15 +55,15 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
     if (!signal.aborted || error !== signal.reason) throw error;
     cursor?.save();
     handler?.exitIfStopped();
-    throw isOver;
+    throw timeoutError;
   } finally {
     cursor?.save();
   }
 }
 
 /** Records that the watch starts at revision `from`: all earlier revisions are done. */
-function begin(from: number, cursor: Cursor | null, context: Context): void {
-  cursor?.reached(from - 1);
+function noteStart(from: number, cursor: Cursor | null, context: Context): void {
+  cursor?.advanceTo(from - 1);
   context.output.note(`watching from revision ${String(from)}`);
 }
 
@@ -82,7 +82,7 @@ async function handlerOf(
 
 async function follow(
   client: Client,
-  watched: {
+  session: {
     readonly request: WatchRequest;
     readonly selection: WatchSelection;
     /** Null to start with the existing keys. */
@@ -93,30 +93,30 @@ async function follow(
   },
   context: Context,
 ): Promise<void> {
-  const { request, selection, from, signal, cursor, handler } = watched;
+  const { request, selection, from, signal, cursor, handler } = session;
   const { only, prev: previous } = request;
-  let left = request.count ?? Infinity;
+  let remaining = request.count ?? Infinity;
   const start = from === null ? { initial: true } : { from };
   let isInitial = from === null;
   const options = { ...start, only, previous, progress: cursor !== null, signal };
   for await (const { revision, events, initial } of client.watch(selection, options)) {
     if (isInitial && initial !== true) {
       isInitial = false;
-      begin(revision + 1, cursor, context);
+      noteStart(revision + 1, cursor, context);
     }
     const wanted = events
-      .slice(0, Math.min(left, events.length))
+      .slice(0, Math.min(remaining, events.length))
       .map((event) => ({ event, revision, initial: isInitial }));
-    if (handler === null) out(wanted.map((event) => shown(event, context)).join(""));
+    if (handler === null) out(wanted.map((event) => eventText(event, context)).join(""));
     else for (const each of wanted) await handler.handle({ ...each, json: jsonOf(each) });
-    left -= wanted.length;
-    if (!isInitial && wanted.length === events.length) cursor?.reached(revision);
-    if (left === 0) return;
+    remaining -= wanted.length;
+    if (!isInitial && wanted.length === events.length) cursor?.advanceTo(revision);
+    if (remaining === 0) return;
   }
 }
 
 function selectionOf(request: WatchRequest): WatchSelection {
-  const range = typedRange(request, "watch");
+  const range = rangeFromOptions(request, "watch");
   if (request.key === undefined) {
     if (range === null) return {};
     return range.end === null ? { start: range.start } : { start: range.start, end: range.end };
@@ -124,23 +124,23 @@ function selectionOf(request: WatchRequest): WatchSelection {
   if (range !== null) {
     throw usageError("kv watch", "a key and a range are mutually exclusive");
   }
-  return { key: typedKey({ text: request.key, encoding: request.keyEncoding, verb: "watch" }) };
+  return { key: parseKey({ text: request.key, encoding: request.keyEncoding, verb: "watch" }) };
 }
 
 /** An event as it is printed. `initial` marks a key that existed before the watch. */
-interface ShownEvent {
+interface OutputEvent {
   readonly event: WatchEvent;
   readonly revision: number;
   readonly initial: boolean;
 }
 
-function jsonOf({ event, revision, initial }: ShownEvent): string {
+function jsonOf({ event, revision, initial }: OutputEvent): string {
   return jsonLine({ revision, ...(initial && { initial }), ...eventJson({ ...event, modRevision: revision }) });
 }
 
-function shown(seen: ShownEvent, context: Context): string {
-  if (context.output.mode !== "table") return jsonOf(seen);
-  const { event, revision } = seen;
+function eventText(outputEvent: OutputEvent, context: Context): string {
+  if (context.output.mode !== "table") return jsonOf(outputEvent);
+  const { event, revision } = outputEvent;
   const columns = [String(revision), event.kind, escapeBytes(event.key)];
   if (event.kind === "put") columns.push(escapeBytes(event.now.value));
   if (event.previous !== null) columns.push(`was ${escapeBytes(event.previous.value)}`);

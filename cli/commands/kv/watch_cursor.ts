@@ -5,13 +5,13 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { readJsonObject, replaceFile } from "../../../src/host/state_file.ts";
 
 /** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
-const saveMs = 100;
+const saveIntervalMs = 100;
 
 export class Cursor {
   private readonly path: string;
   private revision: number | null;
   private isDirty = false;
-  private isTimed = false;
+  private isSaveScheduled = false;
 
   /** Throws USAGE if the file is not a cursor. */
   constructor(path: string) {
@@ -28,18 +28,18 @@ export class Cursor {
   }
 
   /** Records that all events up to `revision` have been handled. */
-  reached(revision: number): void {
+  advanceTo(revision: number): void {
     if (revision === this.revision) return;
     this.isDirty = true;
     const isFirst = this.revision === null;
     this.revision = revision;
     if (isFirst) this.save(); // so that nothing is missed if this run ends before its first event
-    else if (!this.isTimed) {
-      this.isTimed = true;
+    else if (!this.isSaveScheduled) {
+      this.isSaveScheduled = true;
       setTimeout(() => {
-        this.isTimed = false;
+        this.isSaveScheduled = false;
         this.save();
-      }, saveMs).unref();
+      }, saveIntervalMs).unref();
     }
   }
 

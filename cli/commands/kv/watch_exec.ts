@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
 import { HandlerProcesses, variableBytesMax } from "../../process/handler_processes.ts";
-import { shownKey, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { inheritedEnvironment } from "../../process/proxy_variables.ts";
@@ -32,7 +32,7 @@ const stopSignals = { SIGHUP: 129, SIGINT: 130, SIGTERM: 143 } as const;
 type StopSignal = keyof typeof stopSignals;
 
 /** The variables that are set for the command. They are never inherited. */
-const ownVariables = ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => `PROA_${name}`);
+const eventVariables = ["EVENT", "REVISION", "KEY", "VALUE", "KEY_FILE", "VALUE_FILE"].map((name) => `PROA_${name}`);
 
 /** How long a command may take to exit after --timeout expires, in milliseconds. */
 const graceMs = 2000;
@@ -44,14 +44,14 @@ export class EventHandler {
 
   private constructor(
     private readonly request: ExecRequest,
-    private readonly around: {
+    private readonly dependencies: {
       readonly context: Context;
       readonly timeout: AbortSignal | undefined;
-      readonly folder: string;
+      readonly directory: string;
       readonly processes: HandlerProcesses;
     },
   ) {
-    const { processes, timeout } = around;
+    const { processes, timeout } = dependencies;
     for (const signal of Object.keys(stopSignals) as StopSignal[]) {
       process.on(signal, () => {
         this.stoppedBy ??= signal;
@@ -69,12 +69,12 @@ export class EventHandler {
 
   /** `timeout` also stops a running command. */
   static async start(request: ExecRequest, context: Context, timeout: AbortSignal | undefined): Promise<EventHandler> {
-    const folder = explaining(() => mkdtempSync(join(tmpdir(), "proa-watch-")));
+    const directory = withFileErrors(() => mkdtempSync(join(tmpdir(), "proa-watch-")));
     process.once("exit", () => {
-      rmSync(folder, { recursive: true, force: true });
+      rmSync(directory, { recursive: true, force: true });
     });
-    const processes = await HandlerProcesses.start(folder);
-    return new EventHandler(request, { context, timeout, folder, processes });
+    const processes = await HandlerProcesses.start(directory);
+    return new EventHandler(request, { context, timeout, directory, processes });
   }
 
   /** Aborted when this process receives a stop signal. */
@@ -96,20 +96,20 @@ export class EventHandler {
     const env = this.environmentOf(handled, files);
     const { command, retries, pauseMs } = this.request;
     try {
-      for (let tries = 1; ; tries++) {
+      for (let attempts = 1; ; attempts++) {
         this.throwIfEnding();
         const status = await this.runOnce({ command, env, event: files.event });
         if (status === 0) return;
         this.throwIfEnding(); // the command was interrupted, so the event is not done
         const failure = `the command exited with ${String(status)} on revision ${String(handled.revision)}`;
-        if (tries > retries) {
-          const all = tries === 1 ? "" : `, after ${String(tries)} attempts`;
-          throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${all}`, {
+        if (attempts > retries) {
+          const attemptsText = attempts === 1 ? "" : `, after ${String(attempts)} attempts`;
+          throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${attemptsText}`, {
             hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
           });
         }
-        this.around.context.output.note(
-          `${failure}: trying again in ${String(pauseMs)} ms (${String(tries)} of ${String(retries)})`,
+        this.dependencies.context.output.note(
+          `${failure}: trying again in ${String(pauseMs)} ms (${String(attempts)} of ${String(retries)})`,
         );
         await this.pause(pauseMs);
       }
@@ -123,9 +123,9 @@ export class EventHandler {
     readonly env: NodeJS.ProcessEnv;
     readonly event: string;
   }): Promise<number> {
-    const stdin = explaining(() => openSync(start.event, "r"));
+    const stdin = withFileErrors(() => openSync(start.event, "r"));
     try {
-      return await this.around.processes.run({ ...start, stdin });
+      return await this.dependencies.processes.run({ ...start, stdin });
     } finally {
       closeSync(stdin);
     }
@@ -137,9 +137,9 @@ export class EventHandler {
     readonly key: string;
     readonly value?: string;
   } {
-    const path = join(this.around.folder, String(++this.handled));
+    const path = join(this.dependencies.directory, String(++this.handled));
     const file = (name: string, content: string | Uint8Array): string => {
-      explaining(() => {
+      withFileErrors(() => {
         writeFileSync(`${path}.${name}`, content, { mode: 0o600 });
       });
       return `${path}.${name}`;
@@ -153,7 +153,7 @@ export class EventHandler {
     files: { readonly key: string; readonly value?: string },
   ): NodeJS.ProcessEnv {
     const env = inheritedEnvironment();
-    for (const name of ownVariables) Reflect.deleteProperty(env, name);
+    for (const name of eventVariables) Reflect.deleteProperty(env, name);
     env["PROA_EVENT"] = event.kind;
     env["PROA_REVISION"] = String(revision);
     const parts = [
@@ -165,18 +165,18 @@ export class EventHandler {
       env[`${name}_FILE`] = file;
       const text = bytes.length > variableBytesMax ? null : utf8Text(bytes);
       if (text !== null && !text.includes("\0")) env[name] = text;
-      else if (relyOn(this.request.command, name)) throw doesNotFit({ name, bytes, event, revision });
+      else if (reliesOn(this.request.command, name)) throw variableUnfitError({ name, bytes, event, revision });
     }
     return env;
   }
 
   private throwIfEnding(): void {
     this.stopped.throwIfAborted();
-    this.around.timeout?.throwIfAborted();
+    this.dependencies.timeout?.throwIfAborted();
   }
 
   private pause(delayMs: number): Promise<void> {
-    const { timeout } = this.around;
+    const { timeout } = this.dependencies;
     const signals = [this.stopped, ...(timeout === undefined ? [] : [timeout])];
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, delayMs);
@@ -189,12 +189,12 @@ export class EventHandler {
 }
 
 /** Whether the command would treat an unset variable as empty: it has no fallback and does not use the file. */
-function relyOn(command: string, name: string): boolean {
+function reliesOn(command: string, name: string): boolean {
   if (command.includes(`${name}_FILE`)) return false;
   return new RegExp(`(?<!\\{)\\b${name}\\b|\\{${name}\\b(?!:?[-+=?])`).test(command);
 }
 
-function doesNotFit(part: {
+function variableUnfitError(part: {
   readonly name: string;
   readonly bytes: Uint8Array;
   readonly event: WatchEvent;
@@ -205,12 +205,12 @@ function doesNotFit(part: {
   const what = name === "PROA_KEY" ? "key" : "value";
   return new ProaError(
     "CHECK_FAILED",
-    `Cannot run the command on revision ${String(revision)}: the ${what} of ${shownKey(event.key)} ${reason}, and ${name} cannot hold it`,
+    `Cannot run the command on revision ${String(revision)}: the ${what} of ${displayKey(event.key)} ${reason}, and ${name} cannot hold it`,
     { hint: `read it from the file "$${name}_FILE", or from the JSON on stdin` },
   );
 }
 
-function explaining<T>(work: () => T): T {
+function withFileErrors<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {

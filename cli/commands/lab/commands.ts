@@ -7,7 +7,7 @@ const ls = command({
   summary: "List the experiments",
   args: {},
   options: {},
-  examples: [{ command: "proa lab ls", does: "their names, and what they show" }],
+  examples: [{ command: "proa lab ls", description: "their names, and what they show" }],
   run: async (_input, context) => {
     (await import("./ls.ts")).listExperiments(context);
   },
@@ -26,9 +26,9 @@ const run = command({
     keep: flag("keep the cluster running, and print how to inspect it"),
   },
   examples: [
-    { command: "proa lab run all", does: "every experiment" },
-    { command: "proa lab run leader-dies --step", does: "one, at your own pace" },
-    { command: "proa lab run 9 --json | jq .experiments[0].verdict", does: "for scripts" },
+    { command: "proa lab run all", description: "every experiment" },
+    { command: "proa lab run leader-dies --step", description: "one, at your own pace" },
+    { command: "proa lab run 9 --json | jq .experiments[0].verdict", description: "for scripts" },
   ],
   run: async ({ args, options }, context) => {
     await (await import("./run.ts")).runLab({ names: args.names, ...options }, context);

@@ -1,6 +1,6 @@
 /** Experiments about leader election: §5.2 of the paper. */
-import { electionStory, type Experiment, threeNodes } from "./experiment.ts";
-import { Disturbed, FailedCheck } from "./lab.ts";
+import { electionEvents, type Experiment, startThreeNodes } from "./experiment.ts";
+import { InconclusiveError, CheckFailedError } from "./lab.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { Client } from "../../../src/client/client.ts";
 
@@ -9,16 +9,16 @@ const loneNode: Experiment = {
   title: "A lone node keeps requesting votes and cannot win",
   question:
     "It needs 2 of 3 votes and has its own. Why must it not lead even if the others stay silent for a day? And why does its term stay the same?",
-  shows: electionStory,
-  prepare: (lab) => lab.cluster.have([]),
+  eventKinds: electionEvents,
+  prepare: (lab) => lab.cluster.runOnly([]),
   run: async (lab) => {
     await lab.step("start node 1 alone: the cluster has three nodes", () => lab.cluster.start([1]));
-    const asks = await lab.until(() => {
+    const preVoteRequests = await lab.until(() => {
       const all = lab.all("pre-votes-asked", ({ node }) => node === 1);
       return all.length < 3 ? null : all;
     }, "node 1 did not request pre-votes three times");
     lab.check(lab.all("elected").length === 0, "a node was elected without a majority");
-    return `node 1 requested pre-votes ${String(asks.length)} times, and no leader was elected`;
+    return `node 1 requested pre-votes ${String(preVoteRequests.length)} times, and no leader was elected`;
   },
 };
 
@@ -26,8 +26,8 @@ const election: Experiment = {
   name: "election",
   title: "A second node starts: two of three are a majority and elect a leader",
   question: "Why does a new leader append an empty entry before anything else? (§5.4.2, §8)",
-  shows: [...electionStory, "entries-sent", "entries-stored", "committed"],
-  prepare: (lab) => lab.cluster.have([1]),
+  eventKinds: [...electionEvents, "entries-sent", "entries-stored", "committed"],
+  prepare: (lab) => lab.cluster.runOnly([1]),
   run: async (lab) => {
     await lab.step("start node 2", () => lab.cluster.start([2]));
     const { node, term, facts } = await lab.event("elected", () => true, "no node was elected");
@@ -43,9 +43,9 @@ const join: Experiment = {
   name: "join",
   title: "A third node starts and follows the existing leader",
   question: "How does node 3 know whom to follow, and why does it not ask for votes itself?",
-  shows: [...electionStory, "entries-sent", "entries-stored", "append-refused", "follower-behind"],
+  eventKinds: [...electionEvents, "entries-sent", "entries-stored", "append-refused", "follower-behind"],
   prepare: async (lab) => {
-    await lab.cluster.have([1, 2]);
+    await lab.cluster.runOnly([1, 2]);
     await lab.cluster.leader([1, 2]);
   },
   run: async (lab) => {
@@ -60,8 +60,8 @@ const leaderDies: Experiment = {
   name: "leader-dies",
   title: "The leader dies, and the others elect another",
   question: "How long was there no leader, and what would go wrong with a much shorter election timeout?",
-  shows: [...electionStory, "peer-lost"],
-  prepare: threeNodes,
+  eventKinds: [...electionEvents, "peer-lost"],
+  prepare: startThreeNodes,
   run: async (lab) => {
     const dead = await lab.cluster.leader();
     const before = Date.now();
@@ -72,10 +72,10 @@ const leaderDies: Experiment = {
       (event) => event.node !== dead,
       "no other node was elected",
     );
-    if (time < before) throw new Disturbed(`node ${String(node)} had already taken over`);
-    const withoutMs = Math.max(0, Math.round(time - killedAt));
+    if (time < before) throw new InconclusiveError(`node ${String(node)} had already taken over`);
+    const leaderlessMs = Math.max(0, Math.round(time - killedAt));
     return (
-      `node ${String(node)} leads term ${String(term)}, ${String(withoutMs)} ms after node ${String(dead)} ` +
+      `node ${String(node)} leads term ${String(term)}, ${String(leaderlessMs)} ms after node ${String(dead)} ` +
       "was killed"
     );
   },
@@ -85,9 +85,9 @@ const oldLeader: Experiment = {
   name: "old-leader",
   title: "The old leader comes back, as a follower",
   question: "The node was the leader when it crashed. How does it learn that it has been replaced?",
-  shows: [...electionStory, "entries-sent", "entries-stored", "peer-back"],
+  eventKinds: [...electionEvents, "entries-sent", "entries-stored", "peer-back"],
   prepare: async (lab) => {
-    await threeNodes(lab);
+    await startThreeNodes(lab);
     const dead = await lab.cluster.leader();
     await lab.cluster.kill([dead]);
     await lab.cluster.leader(lab.cluster.ids.filter((id) => id !== dead));
@@ -109,25 +109,25 @@ const cutOffFollower: Experiment = {
   title: "A partitioned follower rejoins without causing an election",
   question:
     "Without pre-votes it would have raised its term with every election timeout. What would the leader have done when it came back? (thesis §9.6)",
-  shows: [...electionStory, "faults-set", "peer-lost", "peer-back", "entries-sent"],
-  prepare: threeNodes,
+  eventKinds: [...electionEvents, "faults-set", "peer-lost", "peer-back", "entries-sent"],
+  prepare: startThreeNodes,
   run: async (lab) => {
     const leader = await lab.cluster.leader();
     const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
     const name = `node ${String(follower)}`;
     lab.expectOneLeader();
     await lab.step(`cut ${name} off from the others for ${String(cutOffMs / 1000)} s, 15 election timeouts`, () =>
-      lab.cluster.cutOff(follower),
+      lab.cluster.isolate(follower),
     );
     await sleep(cutOffMs);
     await lab.step("heal the links", () => lab.cluster.heal());
     await lab.event("peer-back", ({ facts }) => facts.peer === follower, `the leader did not hear from ${name} again`);
     await lab.event("leader-followed", ({ node }) => node === follower, `${name} followed no leader`);
-    const raised = lab.all("votes-asked", ({ node }) => node === follower);
-    lab.check(raised.length === 0, `${name} began a term of its own`);
-    const asks = lab.all("pre-votes-asked", ({ node }) => node === follower).length;
+    const voteRequests = lab.all("votes-asked", ({ node }) => node === follower);
+    lab.check(voteRequests.length === 0, `${name} began a term of its own`);
+    const preVoteRequests = lab.all("pre-votes-asked", ({ node }) => node === follower).length;
     return (
-      `${name} requested pre-votes ${String(asks)} times without starting a term, and node ${String(leader)} ` +
+      `${name} requested pre-votes ${String(preVoteRequests)} times without starting a term, and node ${String(leader)} ` +
       "is still the leader"
     );
   },
@@ -139,7 +139,7 @@ const transfer: Experiment = {
   question:
     "Why does the old leader stop accepting entries before it tells the target to start an election? (thesis " +
     "§3.10)",
-  shows: [
+  eventKinds: [
     "transfer-started",
     "transfer-ordered",
     "transfer-failed",
@@ -149,19 +149,19 @@ const transfer: Experiment = {
     "stepped-down",
     "leader-followed",
   ],
-  prepare: threeNodes,
+  prepare: startThreeNodes,
   run: async (lab) => {
     const leader = await lab.cluster.leader();
     const next = lab.cluster.ids.find((id) => id !== leader) ?? 0;
     const load = new Load(lab.cluster.client);
     try {
-      await load.written(100);
+      await load.waitForWrites(100);
       await lab.step(
         `transfer leadership from node ${String(leader)} to node ${String(next)}, while 16 clients write`,
         () => lab.cluster.transfer(next),
       );
       await lab.event("elected", ({ node }) => node === next, `node ${String(next)} did not take over`);
-      await load.written(100);
+      await load.waitForWrites(100);
       const { acknowledged, lost } = await load.end();
       lab.check(lost === 0, `${String(lost)} acknowledged writes are lost`);
       return `node ${String(next)} leads, and all ${String(acknowledged)} writes were acknowledged and stored`;
@@ -181,7 +181,7 @@ const pauseMs = 10;
 class Load {
   private readonly acknowledged: string[] = [];
   private readonly writers: readonly Promise<void>[];
-  private isOver = false;
+  private isStopped = false;
 
   constructor(private readonly client: Client) {
     this.writers = Array.from({ length: clientsMax }, (_, writer) => this.write(writer));
@@ -189,9 +189,9 @@ class Load {
   }
 
   /** Resolves when `count` more writes were acknowledged. Rejects where one failed. */
-  async written(count: number): Promise<void> {
-    const enough = this.acknowledged.length + count;
-    while (this.acknowledged.length < enough) await Promise.race([sleep(pauseMs), ...this.writers]);
+  async waitForWrites(count: number): Promise<void> {
+    const target = this.acknowledged.length + count;
+    while (this.acknowledged.length < target) await Promise.race([sleep(pauseMs), ...this.writers]);
   }
 
   /** Stops, and counts the acknowledged writes and the lost ones among them. Rejects if a write failed. */
@@ -203,14 +203,14 @@ class Load {
   }
 
   stop(): void {
-    this.isOver = true;
+    this.isStopped = true;
   }
 
   private async write(writer: number): Promise<void> {
-    for (let count = 0; !this.isOver; count++) {
+    for (let count = 0; !this.isStopped; count++) {
       const key = `load/${String(writer)}/${String(count)}`;
       await this.client.put(key, "1").catch((error: unknown) => {
-        throw new FailedCheck(`a write failed: ${error instanceof Error ? error.message : String(error)}`);
+        throw new CheckFailedError(`a write failed: ${error instanceof Error ? error.message : String(error)}`);
       });
       this.acknowledged.push(key);
       await sleep(pauseMs);

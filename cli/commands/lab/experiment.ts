@@ -10,14 +10,14 @@ export interface Experiment {
   /** A study question. */
   readonly question: string;
   /** The kinds of events to print. */
-  readonly shows: readonly EventKind[];
+  readonly eventKinds: readonly EventKind[];
   /** Puts the cluster into the initial state of the experiment. */
   readonly prepare: (lab: Lab) => Promise<void>;
-  /** Returns the verdict, as a sentence without a full stop. Throws a `FailedCheck` if a check fails. */
+  /** Returns the verdict, as a sentence without a full stop. Throws a `CheckFailedError` if a check fails. */
   readonly run: (lab: Lab) => Promise<string>;
 }
 
-export const electionStory = [
+export const electionEvents = [
   "started",
   "election-timeout",
   "pre-votes-asked",
@@ -32,7 +32,7 @@ export const electionStory = [
   "leader-followed",
 ] as const;
 
-export const entryStory = [
+export const replicationEvents = [
   "entries-sent",
   "entries-stored",
   "append-refused",
@@ -43,7 +43,7 @@ export const entryStory = [
 ] as const;
 
 /** Three nodes with a leader, from which most experiments begin. */
-export async function threeNodes(lab: Lab): Promise<void> {
-  await lab.cluster.have(lab.cluster.ids);
+export async function startThreeNodes(lab: Lab): Promise<void> {
+  await lab.cluster.runOnly(lab.cluster.ids);
   await lab.cluster.leader();
 }

@@ -6,19 +6,19 @@ import { sleep } from "../../../src/lib/sleep.ts";
 import type { LabCluster } from "./lab_cluster.ts";
 
 /** How many milliseconds an event may take on a busy machine. */
-const patienceMs = 20_000;
-const lookMs = 30;
+const eventTimeoutMs = 20_000;
+const pollIntervalMs = 30;
 /** Exceeds the node's batching delay plus the timeline's reordering delay. Milliseconds. */
 const settleMs = 450;
 
 /** A check of an experiment failed. The message is a sentence without a full stop. */
-export class FailedCheck extends Error {}
+export class CheckFailedError extends Error {}
 
 /** A busy machine caused unplanned events, so the experiment is inconclusive and is repeated. */
-export class Disturbed extends Error {}
+export class InconclusiveError extends Error {}
 
 /** Receives the output of an experiment. */
-export interface Audience {
+export interface LabObserver {
   /** Announces the next step. Resolves when the step may run. */
   step(text: string): Promise<void>;
   event(event: ReceivedEvent, time: number): void;
@@ -31,8 +31,8 @@ export class Lab {
   private isWatching = true;
   /** What happened since the experiment began. */
   seen: ReceivedEvent[] = [];
-  private audience: Audience | null = null;
-  private isSteady = false;
+  private observer: LabObserver | null = null;
+  private expectsStableLeader = false;
 
   constructor(
     readonly cluster: LabCluster,
@@ -45,7 +45,7 @@ export class Lab {
   async listen(): Promise<void> {
     await this.events.read(this.cluster.servers);
     this.events.follow();
-    void this.pass();
+    void this.forwardEvents();
   }
 
   close(): void {
@@ -53,24 +53,24 @@ export class Lab {
     this.events.stop();
   }
 
-  /** Starts an experiment, whose events go to `audience`. */
-  async begin(audience: Audience): Promise<void> {
+  /** Starts an experiment, whose events go to `observer`. */
+  async begin(observer: LabObserver): Promise<void> {
     await this.settle(); // flush the events of the previous experiment
     this.seen = [];
-    this.isSteady = false;
-    this.audience = audience;
+    this.expectsStableLeader = false;
+    this.observer = observer;
   }
 
   /** From now on, the election of another leader ends all waits and makes the experiment inconclusive. */
   expectOneLeader(): void {
-    this.isSteady = true;
+    this.expectsStableLeader = true;
   }
 
-  private checkSteadiness(): void {
-    if (!this.isSteady) return;
+  private checkStableLeader(): void {
+    if (!this.expectsStableLeader) return;
     const hasLostLeader = this.all("stepped-down", ({ facts }) => facts.role === "leader").length > 0;
     if (hasLostLeader || this.all("elected").length > 0)
-      throw new Disturbed("late heartbeats caused an unplanned election");
+      throw new InconclusiveError("late heartbeats caused an unplanned election");
   }
 
   /** Waits for recent events to arrive. */
@@ -79,57 +79,60 @@ export class Lab {
   }
 
   end(): void {
-    this.audience = null;
+    this.observer = null;
   }
 
-  private async pass(): Promise<void> {
+  private async forwardEvents(): Promise<void> {
     while (this.isWatching) {
       for (const event of this.events.takeSettled()) {
         this.seen.push(event);
-        this.audience?.event(event, this.events.timeOf(event));
+        this.observer?.event(event, this.events.timeOf(event));
       }
-      await sleep(lookMs);
+      await sleep(pollIntervalMs);
     }
   }
 
   /** Announces a step and runs it. */
   async step<T>(text: string, work: () => Promise<T>): Promise<T> {
-    await this.audience?.step(text);
+    await this.observer?.step(text);
     return work();
   }
 
   /** All events of a kind since the experiment began that `isWanted`. */
   all<K extends EventKind>(kind: K, isWanted: (event: EventOf<K>) => boolean = () => true): readonly EventOf<K>[] {
-    return this.seen.flatMap(({ known }) => (known !== null && isOf(known, kind) && isWanted(known) ? [known] : []));
+    return this.seen.flatMap(({ known }) =>
+      known !== null && isOfKind(known, kind) && isWanted(known) ? [known] : [],
+    );
   }
 
-  /** Waits for the first matching event. `what` is the failure message on a timeout. */
+  /** Waits for the first matching event. `failureMessage` is the failure message on a timeout. */
   async event<K extends EventKind>(
     kind: K,
     isWanted: (event: EventOf<K>) => boolean,
-    what: string,
+    failureMessage: string,
   ): Promise<EventOf<K>> {
-    return this.until(() => this.all(kind, isWanted)[0] ?? null, what);
+    return this.until(() => this.all(kind, isWanted)[0] ?? null, failureMessage);
   }
 
-  /** Polls `look` until it returns a value. */
-  async until<T>(look: () => T | null, what: string): Promise<T> {
-    const deadline = performance.now() + patienceMs;
+  /** Polls `poll` until it returns a value. */
+  async until<T>(poll: () => T | null, failureMessage: string): Promise<T> {
+    const deadline = performance.now() + eventTimeoutMs;
     for (;;) {
-      this.checkSteadiness();
-      const found = look();
+      this.checkStableLeader();
+      const found = poll();
       if (found !== null) return found;
-      if (performance.now() > deadline) throw new FailedCheck(`${what} within ${String(patienceMs / 1000)} s`);
-      await sleep(lookMs);
+      if (performance.now() > deadline)
+        throw new CheckFailedError(`${failureMessage} within ${String(eventTimeoutMs / 1000)} s`);
+      await sleep(pollIntervalMs);
     }
   }
 
-  check(holds: boolean, otherwise: string): void {
-    this.checkSteadiness();
-    if (!holds) throw new FailedCheck(otherwise);
+  check(condition: boolean, failureMessage: string): void {
+    this.checkStableLeader();
+    if (!condition) throw new CheckFailedError(failureMessage);
   }
 }
 
-function isOf<K extends EventKind>(event: NodeEvent, kind: K): event is EventOf<K> {
+function isOfKind<K extends EventKind>(event: NodeEvent, kind: K): event is EventOf<K> {
   return event.kind === kind;
 }

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import type { EventServer } from "../../client/cluster_events.ts";
-import { changeFaults } from "../demo/fault_orders.ts";
+import { changeFaults } from "../demo/fault_updates.ts";
 import { clientOf } from "../../client/client.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { getKey, putKey } from "../../../src/client/http/kv_requests.ts";
 import { Client } from "../../../src/client/client.ts";
-import { withTrouble } from "../../../src/faults/link_faults.ts";
+import { withImpairment } from "../../../src/faults/link_faults.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { leaderOf, LocalCluster, type StartFailure } from "../../../src/demo/cluster.ts";
 import { type ClusterFile, writeClusterFile } from "../../../src/demo/cluster_file.ts";
@@ -20,10 +20,10 @@ import { waitFor } from "../../../src/host/wait.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 
 /** How many milliseconds nodes may take to start, stop or agree on a busy machine. */
-const patienceMs = 30_000;
+const clusterTimeoutMs = 30_000;
 
 /** How long a client waits for a leader that cannot commit. Milliseconds. */
-const putMs = 5000;
+const putTimeoutMs = 5000;
 
 function utf8(text: string): Uint8Array<ArrayBuffer> {
   return new TextEncoder().encode(text);
@@ -39,7 +39,7 @@ export class LabCluster {
     private readonly context: Context,
   ) {
     const directory = mkdtempSync(join(tmpdir(), "proa-lab-"));
-    this.cluster = new LocalCluster(directory, context.runtime, { isBreakable: true });
+    this.cluster = new LocalCluster(directory, context.runtime, { allowsFaults: true });
     writeClusterFile(this.cluster.layout, file);
   }
 
@@ -69,7 +69,7 @@ export class LabCluster {
   }
 
   /** Heals all links, and starts or stops nodes so that exactly these run. */
-  async have(ids: readonly number[]): Promise<void> {
+  async runOnly(ids: readonly number[]): Promise<void> {
     await this.heal();
     await this.kill(this.ids.filter((id) => !ids.includes(id)));
     await this.start(ids);
@@ -82,9 +82,9 @@ export class LabCluster {
       if (this.removed) return;
       await this.cluster.startNode(id, this.file);
     }
-    const deadline = performance.now() + patienceMs;
-    const failures = await Promise.all(starting.map((server) => this.cluster.nodeServes(server, deadline)));
-    const failure = failures.find((one): one is StartFailure => one !== null);
+    const deadline = performance.now() + clusterTimeoutMs;
+    const failures = await Promise.all(starting.map((server) => this.cluster.waitUntilServing(server, deadline)));
+    const failure = failures.find((result): result is StartFailure => result !== null);
     if (failure === undefined || this.removed) return;
     throw new ProaError("LOCAL_RESOURCE", `Cannot start node ${String(failure.id)} of the lab: it ${failure.reason}`, {
       hint: "check the node's log",
@@ -95,38 +95,42 @@ export class LabCluster {
   /** Kills nodes with SIGKILL. */
   async kill(ids: readonly number[]): Promise<void> {
     const running = ids.flatMap((id) => this.cluster.process(id) ?? []);
-    await this.cluster.kill(running, performance.now() + patienceMs);
+    await this.cluster.kill(running, performance.now() + clusterTimeoutMs);
   }
 
   /** Cuts a node off from all others. */
-  async cutOff(id: number): Promise<void> {
+  async isolate(id: number): Promise<void> {
     const others = this.ids.filter((other) => other !== id);
     const directions = others.flatMap((other) => [
       { from: id, to: other },
       { from: other, to: id },
     ]);
-    await this.breakLinks(() => withTrouble([], directions, { cut: true }));
+    await this.changeLinkFaults(() => withImpairment([], directions, { cut: true }));
   }
 
   async heal(): Promise<void> {
-    await this.breakLinks(() => []);
+    await this.changeLinkFaults(() => []);
   }
 
-  private async breakLinks(change: Parameters<typeof changeFaults>[1]): Promise<void> {
+  private async changeLinkFaults(change: Parameters<typeof changeFaults>[1]): Promise<void> {
     const { cluster, file } = this;
-    await changeFaults({ cluster, file }, change, { ...this.context, deadline: performance.now() + patienceMs });
+    await changeFaults({ cluster, file }, change, { ...this.context, deadline: performance.now() + clusterTimeoutMs });
   }
 
   /** The leader, once each of `ids` is ready. */
   async leader(ids: readonly number[] = this.ids): Promise<number> {
-    const found = await waitFor(performance.now() + patienceMs, async () => {
+    const found = await waitFor(performance.now() + clusterTimeoutMs, async () => {
       const ready = await Promise.all(ids.map((id) => nodeIsReady(this.endpoint(id))));
       return ready.every(Boolean) ? leaderOf(await this.cluster.states()) : null;
     });
     if (found !== null) return found;
-    throw new ProaError("NO_LEADER", `Cannot start the lab: no leader was elected within ${patienceMs / 1000} s`, {
-      hint: "the machine may be too busy: try again",
-    });
+    throw new ProaError(
+      "NO_LEADER",
+      `Cannot start the lab: no leader was elected within ${clusterTimeoutMs / 1000} s`,
+      {
+        hint: "the machine may be too busy: try again",
+      },
+    );
   }
 
   /** The nodes that do not run. */
@@ -137,7 +141,7 @@ export class LabCluster {
   /** Transfers leadership to node `to`. */
   async transfer(to: number): Promise<void> {
     const request = { method: "POST", path: "/v1/leader/transfer", body: JSON.stringify({ to }) } as const;
-    await this.http(this.ids).write({ ...request, doing: `transfer leadership to node ${String(to)}` });
+    await this.http(this.ids).write({ ...request, operationName: `transfer leadership to node ${String(to)}` });
   }
 
   /** Reads from node `id` alone. */
@@ -148,10 +152,15 @@ export class LabCluster {
 
   /** Sends a write to node `id` alone, and only once. */
   async put(id: number, key: string, value: string): Promise<void> {
-    await putKey(this.http([id], putMs), { key: utf8(key), value: utf8(value), condition: null, requestId: null });
+    await putKey(this.http([id], putTimeoutMs), {
+      key: utf8(key),
+      value: utf8(value),
+      condition: null,
+      requestId: null,
+    });
   }
 
-  private http(ids: readonly number[], timeoutMs = patienceMs): HttpClient {
+  private http(ids: readonly number[], timeoutMs = clusterTimeoutMs): HttpClient {
     const endpoints = ids.map((id) => this.endpoint(id));
     return clientOf(this.context, { endpoints, deadline: performance.now() + timeoutMs });
   }
@@ -159,7 +168,7 @@ export class LabCluster {
   /** A client of the whole cluster, which finds the leader. */
   get client(): Client {
     const endpoints = this.servers.map(({ service }) => service);
-    this.openClient ??= new Client({ endpoints, timeoutMs: patienceMs }, systemClock);
+    this.openClient ??= new Client({ endpoints, timeoutMs: clusterTimeoutMs }, systemClock);
     return this.openClient;
   }
 
@@ -174,7 +183,7 @@ export class LabCluster {
   }
 
   /** Closes this process's connections, and leaves the nodes running. */
-  leave(): void {
+  disconnect(): void {
     this.openClient?.close();
     this.openClient = null;
   }
@@ -182,7 +191,7 @@ export class LabCluster {
   /** Stops the nodes and deletes their data, even during a start. */
   async remove(): Promise<void> {
     this.removed = true;
-    this.leave();
+    this.disconnect();
     await this.cluster.stop(this.cluster.running());
     await this.cluster.stopChildren();
     rmSync(this.directory, { recursive: true, force: true });

@@ -1,14 +1,14 @@
 /** Experiments about log replication: §5.3 and §5.4 of the paper. */
-import { electionStory, entryStory, type Experiment, threeNodes } from "./experiment.ts";
-import { Disturbed, type Lab } from "./lab.ts";
+import { electionEvents, replicationEvents, type Experiment, startThreeNodes } from "./experiment.ts";
+import { InconclusiveError, type Lab } from "./lab.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 const replicate: Experiment = {
   name: "replicate",
   title: "A put is replicated, committed and applied",
   question: "After which of these events can the put be acknowledged to the client?",
-  shows: entryStory,
-  prepare: threeNodes,
+  eventKinds: replicationEvents,
+  prepare: startThreeNodes,
   run: async (lab) => {
     const { client } = lab.cluster;
     await lab.step("put colour blue", () => client.put("colour", "blue"));
@@ -26,16 +26,16 @@ const sameAnswer: Experiment = {
   name: "same-answer",
   title: "All three nodes return the same value",
   question: "A follower may lag. How can it serve a read without returning stale data? (§8, thesis §6.4)",
-  shows: entryStory,
-  prepare: threeNodes,
+  eventKinds: replicationEvents,
+  prepare: startThreeNodes,
   run: async (lab) => {
     const value = `at ${new Date().toISOString()}`;
     await lab.step(`put time "${value}"`, () => lab.cluster.client.put("time", value));
-    const answers = await lab.step("get time from each node", () =>
+    const values = await lab.step("get time from each node", () =>
       Promise.all(lab.cluster.ids.map((id) => lab.cluster.get(id, "time"))),
     );
-    const wrong = answers.findIndex((answer) => answer !== value);
-    lab.check(wrong === -1, `node ${String(wrong + 1)} answered "${answers[wrong] ?? ""}"`);
+    const mismatch = values.findIndex((result) => result !== value);
+    lab.check(mismatch === -1, `node ${String(mismatch + 1)} answered "${values[mismatch] ?? ""}"`);
     return `nodes 1, 2 and 3 answered "${value}"`;
   },
 };
@@ -46,33 +46,33 @@ const catchUp: Experiment = {
   name: "catch-up",
   title: "A restarted node catches up in one message",
   question: "How does the leader know where to begin, and what if the two logs differed there? (§5.3)",
-  shows: ["started", "leader-followed", "peer-back", ...entryStory],
-  prepare: threeNodes,
+  eventKinds: ["started", "leader-followed", "peer-back", ...replicationEvents],
+  prepare: startThreeNodes,
   run: async (lab) => {
     const leader = await lab.cluster.leader();
-    const away = lab.cluster.ids.find((id) => id !== leader) ?? 0;
-    const name = `node ${String(away)}`;
+    const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
+    const name = `node ${String(follower)}`;
     lab.expectOneLeader();
-    await lab.step(`kill ${name}, a follower`, () => lab.cluster.kill([away]));
+    await lab.step(`kill ${name}, a follower`, () => lab.cluster.kill([follower]));
     const { client } = lab.cluster;
     await lab.step(`put ${String(missedPuts)} keys, one after another`, async () => {
       for (let at = 1; at <= missedPuts; at++) await client.put(`missed/${String(at)}`, "1");
     });
     const last = Math.max(...lab.all("committed").map(({ facts }) => facts.last));
-    await lab.step(`start ${name}`, () => lab.cluster.start([away]));
-    const back = await lab.event("started", ({ node }) => node === away, `${name} did not start`);
-    const first = back.facts.lastIndex + 1;
+    await lab.step(`start ${name}`, () => lab.cluster.start([follower]));
+    const restarted = await lab.event("started", ({ node }) => node === follower, `${name} did not start`);
+    const first = restarted.facts.lastIndex + 1;
     const all = await lab.event(
       "entries-sent",
-      ({ facts }) => facts.to === away && facts.first <= first && facts.last >= last,
+      ({ facts }) => facts.to === follower && facts.first <= first && facts.last >= last,
       `no message had all entries from ${String(first)} to ${String(last)}`,
     );
     await lab.event(
       "entries-stored",
-      ({ node, facts }) => node === away && facts.last >= last,
+      ({ node, facts }) => node === follower && facts.last >= last,
       `${name} did not store them`,
     );
-    return `${name} had entries up to ${String(back.facts.lastIndex)}, and one message brought ${String(all.facts.first)} to ${String(all.facts.last)}`;
+    return `${name} had entries up to ${String(restarted.facts.lastIndex)}, and one message brought ${String(all.facts.first)} to ${String(all.facts.last)}`;
   },
 };
 
@@ -80,15 +80,15 @@ const cutOffLeader: Experiment = {
   name: "cut-off-leader",
   title: "A leader that is cut off cannot commit, and its entry is replaced",
   question: "The client is told that the outcome is unknown. Why would both yes and no be wrong?",
-  shows: [...electionStory, "faults-set", "peer-lost", ...entryStory],
-  prepare: threeNodes,
+  eventKinds: [...electionEvents, "faults-set", "peer-lost", ...replicationEvents],
+  prepare: startThreeNodes,
   run: async (lab) => {
     const old = await lab.cluster.leader();
     const name = `node ${String(old)}`;
-    await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.cutOff(old));
-    const answer = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
-    if (answer === "refused") throw new Disturbed(`${name} noticed the partition before the put arrived`);
-    lab.check(answer === "unknown", `${name} acknowledged a write that no majority has stored`);
+    await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.isolate(old));
+    const result = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
+    if (result === "refused") throw new InconclusiveError(`${name} noticed the partition before the put arrived`);
+    lab.check(result === "unknown", `${name} acknowledged a write that no majority has stored`);
     const next = await lab.event("elected", ({ node }) => node !== old, "the others elected no leader");
     await lab.step(`put shared yes, at node ${String(next.node)}`, () => lab.cluster.put(next.node, "shared", "yes"));
     await lab.step("heal the links", () => lab.cluster.heal());
@@ -118,25 +118,25 @@ function checkLeaders(lab: Lab): void {
   }
 }
 
-const keysKept = 50;
+const restartKeyCount = 50;
 
 const restartAll: Experiment = {
   name: "restart-all",
   title: "All nodes are killed and started again, and nothing is lost",
   question: "What has to be on disk before a node responds, besides the entries? (figure 2)",
-  shows: electionStory,
-  prepare: threeNodes,
+  eventKinds: electionEvents,
+  prepare: startThreeNodes,
   run: async (lab) => {
     const { client } = lab.cluster;
-    const keys = Array.from({ length: keysKept }, (_, at) => `kept/${String(at)}`);
-    await lab.step(`put ${String(keysKept)} keys`, () => Promise.all(keys.map((key) => client.put(key, key))));
+    const keys = Array.from({ length: restartKeyCount }, (_, at) => `kept/${String(at)}`);
+    await lab.step(`put ${String(restartKeyCount)} keys`, () => Promise.all(keys.map((key) => client.put(key, key))));
     await lab.step("kill all nodes at once", () => lab.cluster.kill(lab.cluster.ids));
     await lab.step("start all nodes", () => lab.cluster.start(lab.cluster.ids));
     await lab.event("elected", () => true, "no node was elected");
     const found = await lab.step("get all keys", () => Promise.all(keys.map((key) => lab.cluster.client.get(key))));
-    const missing = found.filter((answer) => answer === null).length;
+    const missing = found.filter((result) => result === null).length;
     lab.check(missing === 0, `${String(missing)} acknowledged keys are lost`);
-    return `all ${String(keysKept)} keys are present`;
+    return `all ${String(restartKeyCount)} keys are present`;
   },
 };
 

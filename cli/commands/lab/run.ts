@@ -4,12 +4,12 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { Context } from "../../context.ts";
 import { eventLine } from "../../output/event_line.ts";
 import { jsonLine, out, err } from "../../output/output.ts";
-import { RunEnd } from "../../process/run_end.ts";
+import { StopCondition } from "../../process/stop_condition.ts";
 import type { EventJson } from "../../../src/events/mod.ts";
 import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import { experiments, experimentsNamed } from "./experiments.ts";
 import type { Experiment } from "./experiment.ts";
-import { type Audience, Disturbed, FailedCheck, Lab } from "./lab.ts";
+import { type LabObserver, InconclusiveError, CheckFailedError, Lab } from "./lab.ts";
 import { LabCluster } from "./lab_cluster.ts";
 
 export interface LabRequest {
@@ -19,7 +19,7 @@ export interface LabRequest {
 }
 
 /** The limit of attempts for an experiment that a busy machine makes inconclusive. */
-const triesMax = 5;
+const attemptsMax = 5;
 
 interface Report {
   readonly name: string;
@@ -34,7 +34,7 @@ interface Report {
 
 export async function runLab(request: LabRequest, context: Context): Promise<void> {
   const chosen = experimentsNamed(request.names);
-  const end = new RunEnd(context);
+  const end = new StopCondition(context);
   const cluster = await LabCluster.plan(context, { isKept: request.keep });
   const lab = new Lab(cluster, context);
   let isKept = false;
@@ -66,7 +66,7 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
   } finally {
     lab.close();
     if (isKept) {
-      cluster.leave();
+      cluster.disconnect();
       const dir = `--dir ${quoteWord(cluster.directory)}`;
       context.output.note(
         `the cluster is still running: proa demo status ${dir}\nstop it with: proa demo down --wipe ${dir}`,
@@ -76,57 +76,58 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
   }
 }
 
-interface Room {
+interface LabSession {
   readonly lab: Lab;
   readonly request: LabRequest;
   readonly context: Context;
 }
 
-async function runAll(chosen: readonly Experiment[], room: Room): Promise<readonly Report[]> {
-  await room.lab.listen();
+async function runAll(chosen: readonly Experiment[], session: LabSession): Promise<readonly Report[]> {
+  await session.lab.listen();
   const reports: Report[] = [];
   for (const experiment of chosen) {
-    const report = await runOne(experiment, room);
+    const report = await runOne(experiment, session);
     reports.push(report);
-    if (room.context.output.mode === "jsonl") out(jsonLine(report));
+    if (session.context.output.mode === "jsonl") out(jsonLine(report));
   }
   return reports;
 }
 
-async function runOne(experiment: Experiment, { lab, request, context }: Room): Promise<Report> {
+async function runOne(experiment: Experiment, { lab, request, context }: LabSession): Promise<Report> {
   const { output } = context;
   const { name, title, question } = experiment;
-  const tell = (text: string): void => {
+  const print = (text: string): void => {
     if (output.mode === "table") out(text);
   };
-  tell(`${output.paint("bold", `${String(experiments.indexOf(experiment) + 1)}. ${title}`)}\n`);
-  for (let tries = 1; ; tries++) {
+  print(`${output.paint("bold", `${String(experiments.indexOf(experiment) + 1)}. ${title}`)}\n`);
+  for (let attempts = 1; ; attempts++) {
     const startedAt = performance.now();
     const steps: string[] = [];
-    const audience: Audience = {
+    const observer: LabObserver = {
       step: async (text) => {
         steps.push(text);
-        tell(`\n${output.paint("bold", `→ ${text}`)}\n`);
-        if (request.step) await enter();
+        print(`\n${output.paint("bold", `→ ${text}`)}\n`);
+        if (request.step) await waitForEnter();
       },
       event: (event, time) => {
-        if (experiment.shows.some((kind) => kind === event.json.kind)) tell(`  ${eventLine(event, time, output)}`);
+        if (experiment.eventKinds.some((kind) => kind === event.json.kind))
+          print(`  ${eventLine(event, time, output)}`);
       },
     };
     await experiment.prepare(lab);
-    await lab.begin(audience);
+    await lab.begin(observer);
     const outcome = await outcomeOf(experiment, lab);
     await lab.settle();
     lab.end();
-    if (outcome.isDisturbed && tries < triesMax) {
-      tell(`\n  retrying: ${outcome.verdict}\n`);
+    if (outcome.isInconclusive && attempts < attemptsMax) {
+      print(`\n  retrying: ${outcome.verdict}\n`);
       continue;
     }
     const { passed, verdict } = outcome;
-    tell(`\n${output.paint(passed ? "green" : "red", passed ? "✓" : "✗")} ${verdict}\n? ${question}\n\n`);
+    print(`\n${output.paint(passed ? "green" : "red", passed ? "✓" : "✗")} ${verdict}\n? ${question}\n\n`);
     const events = lab.seen
       .map(({ json }) => json)
-      .filter(({ kind }) => experiment.shows.some((shown) => shown === kind));
+      .filter(({ kind }) => experiment.eventKinds.some((shown) => shown === kind));
     const elapsed = Math.round(performance.now() - startedAt);
     return { name, title, passed, verdict, question, steps, events, elapsed_ms: elapsed };
   }
@@ -135,26 +136,27 @@ async function runOne(experiment: Experiment, { lab, request, context }: Room): 
 interface Outcome {
   readonly passed: boolean;
   readonly verdict: string;
-  readonly isDisturbed: boolean;
+  readonly isInconclusive: boolean;
 }
 
 /** The exit statuses of timeouts, after which a retry may succeed. */
-const mayPass: ReadonlySet<number> = new Set([exitOfCode.UNREACHABLE, exitOfCode.OUTCOME_UNKNOWN]);
+const retryableExits: ReadonlySet<number> = new Set([exitOfCode.UNREACHABLE, exitOfCode.OUTCOME_UNKNOWN]);
 
 async function outcomeOf({ run }: Experiment, lab: Lab): Promise<Outcome> {
   try {
-    return { passed: true, verdict: await run(lab), isDisturbed: false };
+    return { passed: true, verdict: await run(lab), isInconclusive: false };
   } catch (error) {
-    const isOurs = error instanceof FailedCheck || error instanceof Disturbed || error instanceof ProaError;
-    if (!isOurs) throw error;
-    const isDisturbed =
-      error instanceof Disturbed || (error instanceof ProaError && mayPass.has(exitOfCode[error.code]));
-    return { passed: false, verdict: error.message, isDisturbed };
+    const isExpected =
+      error instanceof CheckFailedError || error instanceof InconclusiveError || error instanceof ProaError;
+    if (!isExpected) throw error;
+    const isInconclusive =
+      error instanceof InconclusiveError || (error instanceof ProaError && retryableExits.has(exitOfCode[error.code]));
+    return { passed: false, verdict: error.message, isInconclusive };
   }
 }
 
 /** Waits for Enter. Continues immediately if there is no input. */
-async function enter(): Promise<void> {
+async function waitForEnter(): Promise<void> {
   err("  press Enter ");
   const lines = createInterface({ input: process.stdin });
   await Promise.race([

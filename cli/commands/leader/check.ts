@@ -9,7 +9,7 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { knownLeader } from "../../client/cluster_view.ts";
-import { askAll, survey } from "../../client/survey.ts";
+import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
@@ -17,20 +17,21 @@ import { ProaError } from "../../../src/lib/errors.ts";
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
   const client = clientOf(context);
   const { reports } = await survey(client, endpointsOf(context));
-  const places = [...new Set([...endpointsOf(context), ...reports.flatMap(servicesOf)])];
-  const replies = await askAll(client, node === undefined ? await endpointsHere(places) : places);
-  const ours = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
+  const candidates = [...new Set([...endpointsOf(context), ...reports.flatMap(servicesOf)])];
+  const replies = await queryAll(client, node === undefined ? await localEndpoints(candidates) : candidates);
+  const matching = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
   const subject = node === undefined ? "this machine" : `node ${String(node)}`;
   const leader = knownLeader(reports)?.leader ?? null;
-  const isElsewhere = leader !== null && leader !== node && !ours.some(({ report }) => report?.node_id === leader);
-  if (ours.length === 0 && (node === undefined || !isElsewhere)) {
+  const isOtherLeader =
+    leader !== null && leader !== node && !matching.some(({ report }) => report?.node_id === leader);
+  if (matching.length === 0 && (node === undefined || !isOtherLeader)) {
     const reason = node === undefined ? "no local node responds" : "it does not respond";
     throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${reason}`, {
       hint: "start it, or specify its service port with --endpoints, or its id with --node",
       tried: replies.flatMap(({ endpoint, report, reason }) => (report === null ? [`${endpoint}: ${reason}`] : [])),
     });
   }
-  for (const { endpoint, report } of ours) {
+  for (const { endpoint, report } of matching) {
     if (report?.role !== "leader" || !(await isConfirmed(endpoint, report, context))) continue;
     const { node_id: id, term, servers } = report;
     const service = servers.find((server) => server.id === id)?.service ?? null;
@@ -38,7 +39,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
     context.output.confirmation({ leader: id, term, service }, text);
     return;
   }
-  const reason = isElsewhere ? `node ${String(leader)} leads` : "no leader is confirmed by a majority";
+  const reason = isOtherLeader ? `node ${String(leader)} leads` : "no leader is confirmed by a majority";
   throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
     hint: "see all nodes: proa cluster status",
   });
@@ -51,7 +52,7 @@ function servicesOf({ servers }: NodeReport): readonly string[] {
 /** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */
 async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, context: Context): Promise<boolean> {
   const client = clientOf(context, { endpoints: [endpoint], deadline: context.deadline });
-  const request = { method: "GET", path: "/v1/kv?limit=1&keys_only=true", doing: "ask the leader" } as const;
+  const request = { method: "GET", path: "/v1/kv?limit=1&keys_only=true", operationName: "ask the leader" } as const;
   try {
     const { headers } = await client.read(request);
     return headers.get("X-Proa-Leader") === String(id) && headers.get("X-Proa-Node") === String(id);
@@ -62,20 +63,20 @@ async function isConfirmed(endpoint: string, { node_id: id }: NodeReport, contex
 }
 
 /** The `endpoints` (`host:port`) that resolve to a loopback address or to a network interface of this machine. */
-export async function endpointsHere(endpoints: readonly string[]): Promise<readonly string[]> {
-  const own = new BlockList();
-  own.addSubnet("127.0.0.0", 8, "ipv4");
-  for (const address of ["0.0.0.0", "::", "::1"]) own.addAddress(address, familyOf(address));
+export async function localEndpoints(endpoints: readonly string[]): Promise<readonly string[]> {
+  const localAddresses = new BlockList();
+  localAddresses.addSubnet("127.0.0.0", 8, "ipv4");
+  for (const address of ["0.0.0.0", "::", "::1"]) localAddresses.addAddress(address, familyOf(address));
   for (const { address } of Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []))
-    own.addAddress(address.replace(/%.*/, ""), familyOf(address));
-  const areHere = await Promise.all(
+    localAddresses.addAddress(address.replace(/%.*/, ""), familyOf(address));
+  const areLocal = await Promise.all(
     endpoints.map(async (endpoint) => {
       const host = endpoint.slice(0, endpoint.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1");
       const addresses = await lookup(host, { all: true }).catch(() => []); // a name that does not resolve is not local
-      return addresses.some(({ address }) => own.check(address, familyOf(address)));
+      return addresses.some(({ address }) => localAddresses.check(address, familyOf(address)));
     }),
   );
-  return endpoints.filter((_, at) => areHere[at]);
+  return endpoints.filter((_, at) => areLocal[at]);
 }
 
 function familyOf(address: string): "ipv4" | "ipv6" {

@@ -18,11 +18,11 @@ const show = command({
     node: option("id", integer(1), "with --check: this node, wherever it runs"),
   },
   examples: [
-    { command: "proa leader show", does: "its id, term and service port" },
-    { command: "proa leader show --json | jq .leader", does: "the id alone" },
-    { command: "proa leader show --check -q && ./nightly-report", does: "in the crontab of every machine" },
+    { command: "proa leader show", description: "its id, term and service port" },
+    { command: "proa leader show --json | jq .leader", description: "the id alone" },
+    { command: "proa leader show --check -q && ./nightly-report", description: "in the crontab of every machine" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).show(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).show(options, context),
 });
 
 const transfer = command({
@@ -37,10 +37,10 @@ const transfer = command({
     to: option("id", integer(1), "the target node", { defaultText: "the most caught-up node" }),
   },
   examples: [
-    { command: "proa leader transfer --to 3", does: "to node 3" },
-    { command: "proa leader transfer", does: "to the most caught-up node, before maintenance of the leader" },
+    { command: "proa leader transfer --to 3", description: "to node 3" },
+    { command: "proa leader transfer", description: "to the most caught-up node, before maintenance of the leader" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).transfer(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).transfer(options, context),
 });
 
 export const leaderCommands = [show, transfer];

@@ -26,11 +26,11 @@ const grant = command({
     requestId,
   },
   examples: [
-    { command: "proa lease grant 30s", does: "prints the id; in a script: lease=$(proa lease grant 30s)" },
-    { command: "proa kv put worker/1 here --lease 1042", does: "attach a key to the lease" },
-    { command: "proa lease grant 12h --id 7 --json", does: "with an explicit id" },
+    { command: "proa lease grant 30s", description: "prints the id; in a script: lease=$(proa lease grant 30s)" },
+    { command: "proa kv put worker/1 here --lease 1042", description: "attach a key to the lease" },
+    { command: "proa lease grant 12h --id 7 --json", description: "with an explicit id" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).grant({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).grant({ ...args, ...options }, context),
 });
 
 const keepalive = command({
@@ -43,8 +43,8 @@ const keepalive = command({
   args: { id },
   options: { once: flag("renew once and exit") },
   examples: [
-    { command: "proa lease keepalive 1042 --once", does: "reset the TTL once" },
-    { command: "proa lease keepalive 1042", does: "renew until interrupted" },
+    { command: "proa lease keepalive 1042 --once", description: "reset the TTL once" },
+    { command: "proa lease keepalive 1042", description: "renew until interrupted" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./keepalive.ts")).keepalive({ ...args, ...options }, context),
@@ -57,8 +57,9 @@ const revoke = command({
   description: "Exits with 5 when there is no such lease.",
   args: { id },
   options: { requestId },
-  examples: [{ command: "proa lease revoke 1042", does: "without waiting for it to expire" }],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).revoke({ ...args, ...options }, context),
+  examples: [{ command: "proa lease revoke 1042", description: "without waiting for it to expire" }],
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -70,10 +71,13 @@ const ls = command({
   args: {},
   options: { limit: option("number", integer(1), "at most this many; a note reports if there are more") },
   examples: [
-    { command: "proa lease ls", does: "every lease" },
-    { command: "proa lease ls --output jsonl | jq 'select(.remaining_ms < 5000).id'", does: "leases that expire soon" },
+    { command: "proa lease ls", description: "every lease" },
+    {
+      command: "proa lease ls --output jsonl | jq 'select(.remaining_ms < 5000).id'",
+      description: "leases that expire soon",
+    },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).ls(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).ls(options, context),
 });
 
 const ttl = command({
@@ -84,10 +88,10 @@ const ttl = command({
   args: { id },
   options: { keys: flag("list its keys, one per line") },
   examples: [
-    { command: "proa lease ttl 1042", does: "granted TTL, remaining TTL and key count" },
-    { command: "proa lease ttl 1042 --json | jq .remaining_ms", does: "milliseconds" },
+    { command: "proa lease ttl 1042", description: "granted TTL, remaining TTL and key count" },
+    { command: "proa lease ttl 1042 --json | jq .remaining_ms", description: "milliseconds" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).ttl({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).ttl({ ...args, ...options }, context),
 });
 
 export const leaseCommands = [grant, keepalive, revoke, ls, ttl];

@@ -26,9 +26,9 @@ const lock = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa lock nightly -- ./backup.sh", does: "one at a time across all machines" },
-    { command: "proa lock deploy --timeout 10s -- make deploy", does: "gives up after ten seconds with 124" },
-    { command: "proa lock -n 3 workers -- ./work", does: "a semaphore: three at a time" },
+    { command: "proa lock nightly -- ./backup.sh", description: "one at a time across all machines" },
+    { command: "proa lock deploy --timeout 10s -- make deploy", description: "gives up after ten seconds with 124" },
+    { command: "proa lock -n 3 workers -- ./work", description: "a semaphore: three at a time" },
   ],
   run: async ({ args, options }, context) => (await import("./run.ts")).runLocked({ ...args, ...options }, context),
 });

@@ -21,7 +21,7 @@ export interface LockRequest {
   readonly holders: number | undefined;
 }
 
-const forwarded = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const forwardedSignals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /** Ends the process with the status of the program. */
 export async function runLocked(request: LockRequest, context: Context): Promise<void> {
@@ -32,7 +32,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
     throw usageError("lock", "the program is missing", hint);
   }
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
-  const signals = new Signals();
+  const signals = new SignalForwarder();
   using client = libraryClient(context);
   let child: GuardedChild | null = null;
   const lock = await client
@@ -42,7 +42,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
       timeoutMs: context.globals.timeoutMs ?? undefined,
       signal: signals.stop.signal,
       value: JSON.stringify({ host: hostname(), pid: process.pid }),
-      onRenewed: ({ heldUntil }) => void child?.mayRunUntil(heldUntil),
+      onRenewed: ({ heldUntil }) => void child?.setDeadline(heldUntil),
     })
     .catch((error: unknown) => {
       signals.exitIfStopped();
@@ -68,10 +68,10 @@ export async function runLocked(request: LockRequest, context: Context): Promise
 /** The status to exit with. Throws LOCK_LOST. */
 async function supervise(
   lock: Lock,
-  { child, signals }: { readonly child: GuardedChild; readonly signals: Signals },
+  { child, signals }: { readonly child: GuardedChild; readonly signals: SignalForwarder },
   context: Context,
 ): Promise<number> {
-  signals.handTo((signal) => {
+  signals.forwardTo((signal) => {
     child.signal(signal);
   });
   const onLost = (): void => {
@@ -95,24 +95,24 @@ async function release(lock: Lock, context: Context): Promise<void> {
 }
 
 /** A signal ends the wait for the lock. Once the program runs, signals are forwarded to it. */
-class Signals {
+class SignalForwarder {
   readonly stop = new AbortController();
-  private signal: (typeof forwarded)[number] | null = null;
-  private hand: ((signal: (typeof forwarded)[number]) => void) | null = null;
+  private signal: (typeof forwardedSignals)[number] | null = null;
+  private forward: ((signal: (typeof forwardedSignals)[number]) => void) | null = null;
 
   constructor() {
-    for (const signal of forwarded) {
+    for (const signal of forwardedSignals) {
       process.on(signal, () => {
-        if (this.hand !== null) return this.hand(signal);
+        if (this.forward !== null) return this.forward(signal);
         this.signal ??= signal;
         this.stop.abort(new Error(signal));
       });
     }
   }
 
-  handTo(hand: (signal: (typeof forwarded)[number]) => void): void {
-    this.hand = hand;
-    if (this.signal !== null) hand(this.signal); // it came while the program was being started
+  forwardTo(forward: (signal: (typeof forwardedSignals)[number]) => void): void {
+    this.forward = forward;
+    if (this.signal !== null) forward(this.signal); // it came while the program was being started
   }
 
   exitIfStopped(): void {

@@ -18,11 +18,15 @@ const show = command({
     limit: option("number", integer(1), "at most this many entries; a note reports if there are more"),
   },
   examples: [
-    { command: "proa log show ./n1", does: "every entry" },
-    { command: "proa log show ./n1 --from 100 --limit 20", does: "twenty entries" },
-    { command: "proa log show ./n1 --output jsonl | jq -c 'select(.term == 7)'", does: "the entries of one term" },
+    { command: "proa log show ./n1", description: "every entry" },
+    { command: "proa log show ./n1 --from 100 --limit 20", description: "twenty entries" },
+    {
+      command: "proa log show ./n1 --output jsonl | jq -c 'select(.term == 7)'",
+      description: "the entries of one term",
+    },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).showLog({ ...args, ...options }, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).showLog({ ...args, ...options }, context),
 });
 
 const verify = command({
@@ -34,10 +38,10 @@ const verify = command({
   args: { directory },
   options: {},
   examples: [
-    { command: "proa log verify ./n1", does: "before a node is started on a disk that was repaired" },
-    { command: "proa log verify ./n1 --json | jq -r '.problems[]'", does: "one problem per line" },
+    { command: "proa log verify ./n1", description: "before a node is started on a disk that was repaired" },
+    { command: "proa log verify ./n1 --json | jq -r '.problems[]'", description: "one problem per line" },
   ],
-  run: async ({ args }, context) => (await import("./verbs.ts")).verifyLog(args, context),
+  run: async ({ args }, context) => (await import("./subcommands.ts")).verifyLog(args, context),
 });
 
 const other = required(text, "the data directory of another node of the same cluster");
@@ -53,8 +57,8 @@ const diff = command({
   args: { directory, other },
   options: {},
   examples: [
-    { command: "proa log diff ./n1 ./n2", does: "after a failure, before anything is deleted" },
-    { command: "proa log diff ./n1 ./n2 --json | jq .parts_at", does: "the first entry that differs, or null" },
+    { command: "proa log diff ./n1 ./n2", description: "after a failure, before anything is deleted" },
+    { command: "proa log diff ./n1 ./n2 --json | jq .parts_at", description: "the first entry that differs, or null" },
   ],
   run: async ({ args }, context) => {
     (await import("./diff.ts")).diffLogs([args.directory, args.other], context);

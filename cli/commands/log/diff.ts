@@ -7,10 +7,10 @@ import type { GroupId, Index, Term } from "../../../src/raft/mod.ts";
 import { inspectDirectory, readIdentity, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { groupOfSpace } from "../snapshot/survivor.ts";
-import { contentText } from "./verbs.ts";
+import { contentText } from "./subcommands.ts";
 
 /** One of the two logs. */
-interface Side {
+interface LogSide {
   /** As it was typed. */
   readonly directory: string;
   readonly nodeId: number | null;
@@ -24,7 +24,7 @@ interface Side {
 }
 
 /** The first index at which the logs have different entries. */
-interface Parting {
+interface Divergence {
   readonly index: Index;
   readonly entries: readonly [InspectedEntry, InspectedEntry];
 }
@@ -42,8 +42,8 @@ export function diffLogs(directories: readonly [string, string], context: Contex
   const { runtime, globals } = context;
   const space = globals.space ?? defaultSpace;
   checkSameCluster(directories);
-  const open = <T>(directory: string, look: (log: StoredLog) => T): T =>
-    inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, look);
+  const open = <T>(directory: string, inspect: (log: StoredLog) => T): T =>
+    inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, inspect);
   const [left, right] = directories;
   open(left, (leftLog) => {
     open(right, (rightLog) => {
@@ -52,14 +52,15 @@ export function diffLogs(directories: readonly [string, string], context: Contex
   });
 }
 
-function compare(sides: readonly [Side, Side], { output }: Context): void {
+function compare(sides: readonly [LogSide, LogSide], { output }: Context): void {
   const from = Math.max(...sides.map(({ first }) => first));
   const to = Math.min(...sides.map(({ last }) => last));
-  const parting = partingOf(sides, { from, to });
-  const verdict = parting === null ? verdictOnEnds(sides, { from, to }) : verdictOnParting(sides, parting);
+  const divergence = findDivergence(sides, { from, to });
+  const verdict = divergence === null ? verdictOnLength(sides, { from, to }) : verdictOnDivergence(sides, divergence);
   const { right, certain, reason } = verdict;
-  const sameTo = parting === null ? (from > to ? null : to) : parting.index > from ? parting.index - 1 : null;
-  const facts = {
+  const commonEnd =
+    divergence === null ? (from > to ? null : to) : divergence.index > from ? divergence.index - 1 : null;
+  const json = {
     logs: sides.map((side) => ({
       directory: side.directory,
       node_id: side.nodeId,
@@ -68,18 +69,18 @@ function compare(sides: readonly [Side, Side], { output }: Context): void {
       last_term: side.lastTerm,
       committed_index: side.committed,
     })),
-    same_to: sameTo,
-    parts_at: parting?.index ?? null,
+    same_to: commonEnd,
+    parts_at: divergence?.index ?? null,
     right: right === null ? null : sides[right].directory,
     certain,
     reason,
   };
-  output.result(facts, () => {
+  output.result(json, () => {
     const lines = sides.map(sideText);
-    if (sameTo !== null) lines.push(`same from ${from} to ${sameTo}`);
-    if (parting !== null) {
-      lines.push(`diverge at ${parting.index}:`);
-      parting.entries.forEach((entry, at) => lines.push(`  ${sides[at]?.directory ?? ""}: ${entryText(entry)}`));
+    if (commonEnd !== null) lines.push(`same from ${from} to ${commonEnd}`);
+    if (divergence !== null) {
+      lines.push(`diverge at ${divergence.index}:`);
+      divergence.entries.forEach((entry, at) => lines.push(`  ${sides[at]?.directory ?? ""}: ${entryText(entry)}`));
     }
     lines.push(
       right === null
@@ -88,9 +89,9 @@ function compare(sides: readonly [Side, Side], { output }: Context): void {
     );
     return lines.map((line) => `${line}\n`).join("");
   });
-  if (parting === null) return;
-  throw new ProaError("CHECK_FAILED", `The logs diverge at entry ${parting.index}`, {
-    hint: hintFor(verdict, sides, parting),
+  if (divergence === null) return;
+  throw new ProaError("CHECK_FAILED", `The logs diverge at entry ${divergence.index}`, {
+    hint: hintFor(verdict, sides, divergence),
   });
 }
 
@@ -104,7 +105,7 @@ function checkSameCluster(directories: readonly [string, string]): void {
   );
 }
 
-function sideOf(directory: string, log: StoredLog, space: string): Side {
+function sideOf(directory: string, log: StoredLog, space: string): LogSide {
   const group = groupOfSpace(log, resolve(directory), space);
   const { first, last } = log.bounds(group);
   const newest = last < first ? null : [...log.entries(group, { from: last, to: last })][0]?.entry;
@@ -121,31 +122,31 @@ function sideOf(directory: string, log: StoredLog, space: string): Side {
 }
 
 /** The first divergence; null if all common entries are equal. */
-function partingOf(
-  [left, right]: readonly [Side, Side],
+function findDivergence(
+  [left, right]: readonly [LogSide, LogSide],
   range: { readonly from: Index; readonly to: Index },
-): Parting | null {
+): Divergence | null {
   const others = right.log.entries(right.group, range)[Symbol.iterator]();
-  for (const mine of left.log.entries(left.group, range)) {
+  for (const leftEntry of left.log.entries(left.group, range)) {
     const next = others.next();
     if (next.done === true) return null;
-    if (!isSame(mine, next.value)) return { index: mine.index, entries: [mine, next.value] };
+    if (!isSameEntry(leftEntry, next.value)) return { index: leftEntry.index, entries: [leftEntry, next.value] };
   }
   return null;
 }
 
-function isSame({ entry: a }: InspectedEntry, { entry: b }: InspectedEntry): boolean {
+function isSameEntry({ entry: a }: InspectedEntry, { entry: b }: InspectedEntry): boolean {
   return (
     a !== null && b !== null && a.term === b.term && a.kind === b.kind && Buffer.compare(a.payload, b.payload) === 0
   );
 }
 
-function verdictOnParting(sides: readonly [Side, Side], { index, entries }: Parting): Verdict {
-  const whole = entries.map(({ entry }) => entry !== null);
-  if (whole[0] !== whole[1]) {
-    return { right: whole[0] === true ? 0 : 1, certain: true, reason: "because the other node's entry is corrupt" };
+function verdictOnDivergence(sides: readonly [LogSide, LogSide], { index, entries }: Divergence): Verdict {
+  const intact = entries.map(({ entry }) => entry !== null);
+  if (intact[0] !== intact[1]) {
+    return { right: intact[0] === true ? 0 : 1, certain: true, reason: "because the other node's entry is corrupt" };
   }
-  if (whole[0] !== true) return { right: null, certain: false, reason: "both entries are corrupt" };
+  if (intact[0] !== true) return { right: null, certain: false, reason: "both entries are corrupt" };
   const [left, right] = sides.map(({ committed }) => committed >= index);
   if (left && right)
     return {
@@ -167,8 +168,8 @@ function verdictOnParting(sides: readonly [Side, Side], { index, entries }: Part
 }
 
 /** The verdict for logs that do not diverge. */
-function verdictOnEnds(
-  sides: readonly [Side, Side],
+function verdictOnLength(
+  sides: readonly [LogSide, LogSide],
   { from, to }: { readonly from: Index; readonly to: Index },
 ): Verdict {
   const longer = sides[0].last === sides[1].last ? null : sides[0].last > sides[1].last ? 0 : 1;
@@ -183,12 +184,16 @@ function verdictOnEnds(
 }
 
 /** The more up-to-date log (§5.4.1); null if both end at the same index and term. */
-function newerOf([left, right]: readonly [Side, Side]): 0 | 1 | null {
+function newerOf([left, right]: readonly [LogSide, LogSide]): 0 | 1 | null {
   const difference = left.lastTerm - right.lastTerm || left.last - right.last;
   return difference === 0 ? null : difference > 0 ? 0 : 1;
 }
 
-function hintFor({ right, certain }: Verdict, sides: readonly [Side, Side], { index, entries }: Parting): string {
+function hintFor(
+  { right, certain }: Verdict,
+  sides: readonly [LogSide, LogSide],
+  { index, entries }: Divergence,
+): string {
   if (right === null) return "compare each with the log of a third node, and keep both directories";
   const other = sides[right === 0 ? 1 : 0];
   if (entries[right === 0 ? 1 : 0].entry === null)
@@ -196,19 +201,19 @@ function hintFor({ right, certain }: Verdict, sides: readonly [Side, Side], { in
       "keep both directories. With a quorum of other voters, replace the corrupt node by one with a new id and an " +
       "empty directory. Otherwise, save the data of the correct node: proa snapshot save FILE --data DIR"
     );
-  const leaves = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
+  const truncationText = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain
-    ? `start the nodes: ${leaves}`
-    : `compare with the log of a third node; if it matches ${sides[right].directory}, ${leaves}`;
+    ? `start the nodes: ${truncationText}`
+    : `compare with the log of a third node; if it matches ${sides[right].directory}, ${truncationText}`;
 }
 
-function sideText({ directory, nodeId, first, last, committed, lastTerm }: Side): string {
+function sideText({ directory, nodeId, first, last, committed, lastTerm }: LogSide): string {
   const range = last < first ? "no entries" : `entries ${first} to ${last}, last term ${lastTerm}`;
   return `${directory}: node ${nodeId ?? "?"}, ${range}, committed to at least ${committed}`;
 }
 
-function entryText(place: InspectedEntry): string {
-  if (place.entry === null) return `corrupt: ${place.problem}`;
-  const { term, kind } = place.entry;
-  return `term ${term}, ${kind} ${contentText(place.entry)}`.trimEnd();
+function entryText(inspected: InspectedEntry): string {
+  if (inspected.entry === null) return `corrupt: ${inspected.problem}`;
+  const { term, kind } = inspected.entry;
+  return `term ${term}, ${kind} ${contentText(inspected.entry)}`.trimEnd();
 }

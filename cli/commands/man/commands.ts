@@ -10,8 +10,8 @@ const man = command({
   args: { command: rest(text, "the command, such as kv put (default: the main page)") },
   options: { dir: option("directory", text, "write all pages to this directory, created if missing") },
   examples: [
-    { command: "proa man kv put | man -l -", does: "read one page" },
-    { command: "proa man --dir ~/.local/share/man/man1", does: "then man proa-kv-put finds them" },
+    { command: "proa man kv put | man -l -", description: "read one page" },
+    { command: "proa man --dir ~/.local/share/man/man1", description: "then man proa-kv-put finds them" },
   ],
   run: async ({ args, options }, context) => {
     const { printPage, writePages } = await import("./run.ts");

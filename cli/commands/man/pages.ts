@@ -1,6 +1,6 @@
 /** The table of commands as manual pages, in the macros of man(7): one of proa itself, and one for each command and group. */
 import type { CommandOutline } from "../../context.ts";
-import { environmentTwin, globalOptions } from "../../parser/global_options.ts";
+import { environmentVariableOf, globalOptions } from "../../parser/global_options.ts";
 import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../../parser/help.ts";
 import type { Row } from "../../parser/help_layout.ts";
 
@@ -12,16 +12,16 @@ export function pageName(path: readonly string[]): string {
 /** All pages by their names. */
 export function manualPages(commands: readonly CommandOutline[], version: string): ReadonlyMap<string, string> {
   const pages = new Map([
-    [pageName([]), page({ path: [], version, summary: about, sections: rootSections(commands) })],
+    [pageName([]), page({ path: [], version, summary: productSummary, sections: rootSections(commands) })],
   ]);
   for (const [group, summary] of Object.entries(groupSummaries)) {
     const path = [group];
     if (commands.some((command) => command.path.length === 1 && command.path[0] === group)) continue;
-    const verbs = commands.filter((command) => command.path[0] === group);
+    const subcommands = commands.filter((command) => command.path[0] === group);
     const usage: Section = ["SYNOPSIS", line(`proa ${group} <subcommand> [arguments] [options]`)];
     pages.set(
       pageName(path),
-      page({ path, version, summary, sections: [usage, ["COMMANDS", rows(verbs.map(linkTo))], seeAlso] }),
+      page({ path, version, summary, sections: [usage, ["COMMANDS", rows(subcommands.map(linkTo))], seeAlso] }),
     );
   }
   for (const command of commands) {
@@ -31,7 +31,7 @@ export function manualPages(commands: readonly CommandOutline[], version: string
   return pages;
 }
 
-const about = "A distributed key-value store, replicated with Raft";
+const productSummary = "A distributed key-value store, replicated with Raft";
 
 type Section = readonly [title: string, text: string];
 
@@ -40,12 +40,12 @@ const seeAlso: Section = ["SEE ALSO", ".BR proa (1)\nfor global options and exit
 function rootSections(commands: readonly CommandOutline[]): readonly Section[] {
   const groups = [...new Set(commands.map(({ path }) => path[0] ?? ""))];
   const listed = groups.flatMap((group) => {
-    const verbs = commands.filter(({ path }) => path[0] === group);
+    const subcommands = commands.filter(({ path }) => path[0] === group);
     const title = groupSummaries[group];
-    return [...(title === undefined ? [] : [`.SS ${quoted(title)}`]), rows(verbs.map(linkTo))];
+    return [...(title === undefined ? [] : [`.SS ${quoted(title)}`]), rows(subcommands.map(linkTo))];
   });
   const variables = Object.keys(globalOptions).flatMap((name): readonly Row[] => {
-    const variable = environmentTwin(name);
+    const variable = environmentVariableOf(name);
     return variable === null ? [] : [[variable, `the default for --${name}`]];
   });
   return [
@@ -73,16 +73,18 @@ const exitStatus: readonly Row[] = [
 ];
 
 function sectionsOf(command: CommandOutline, commands: readonly CommandOutline[]): readonly Section[] {
-  const below = commands.filter(
+  const subcommands = commands.filter(
     ({ path }) => path.length > command.path.length && command.path.every((word, at) => path[at] === word),
   );
-  const examples = command.examples.map((example) => `${line(example.does)}\n.PP\n.EX\n${line(example.command)}\n.EE`);
+  const examples = command.examples.map(
+    (example) => `${line(example.description)}\n.PP\n.EX\n${line(example.command)}\n.EE`,
+  );
   return [
     ["SYNOPSIS", line(usageLine(command))],
     ["DESCRIPTION", line(command.description ?? `${command.summary}.`)],
     ["ARGUMENTS", rows(argumentRows(command))],
     ["OPTIONS", rows(optionRows(command.options))],
-    ["COMMANDS", rows(below.map(linkTo))],
+    ["COMMANDS", rows(subcommands.map(linkTo))],
     ["EXAMPLES", examples.join("\n.PP\n")],
     seeAlso,
   ];
@@ -124,7 +126,7 @@ function quoted(text: string): string {
 
 /** Escapes backslashes, and keeps hyphens and quotes in a form that can be pasted into a shell. */
 function escape(text: string): string {
-  const signs: Readonly<Record<string, string>> = {
+  const escapes: Readonly<Record<string, string>> = {
     "\\": "\\e",
     "-": "\\-",
     "'": "\\(aq",
@@ -134,6 +136,7 @@ function escape(text: string): string {
   };
   return text.replace(
     /[\\\-'`^~]|[^\0-\x7f]/gu,
-    (sign) => signs[sign] ?? `\\[u${sign.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0") ?? ""}]`,
+    (character) =>
+      escapes[character] ?? `\\[u${character.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0") ?? ""}]`,
   );
 }

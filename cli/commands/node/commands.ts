@@ -37,30 +37,33 @@ const start = command({
   },
   timeLimit: "served",
   examples: [
-    { command: "proa node start", does: "one node on 127.0.0.1:5001" },
-    { command: "proa node start --init --advertise host-a", does: "the first host of a secure cluster" },
+    { command: "proa node start", description: "one node on 127.0.0.1:5001" },
+    { command: "proa node start --init --advertise host-a", description: "the first host of a secure cluster" },
     {
       command: "proa node start --join host-a --token-file token.txt",
-      does: "each further host, or a host that lost its disk",
+      description: "each further host, or a host that lost its disk",
     },
     {
       command: "proa node start --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
-      does: "the first of three nodes on this machine; clients use port 5001",
+      description: "the first of three nodes on this machine; clients use port 5001",
     },
     {
       command: "proa node start --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
-      does: "a cluster of one node",
+      description: "a cluster of one node",
     },
     {
       command:
         "proa node start --id 2 --servers '1,10.0.0.1:4001,10.0.0.1:80;2,10.0.0.2:4001,10.0.0.2:80;3,10.0.0.3:4001,10.0.0.3:80' --data /var/lib/proa",
-      does: "one of three machines, with service ports of your choice",
+      description: "one of three machines, with service ports of your choice",
     },
     {
       command: "proa node start --data ./n1",
-      does: "restart a node; its id and peers are read from the data directory",
+      description: "restart a node; its id and peers are read from the data directory",
     },
-    { command: "proa node start --config node.toml --id 2", does: "a shared file, with flags for per-node settings" },
+    {
+      command: "proa node start --config node.toml --id 2",
+      description: "a shared file, with flags for per-node settings",
+    },
   ],
   run: async ({ options }, context) => (await import("./start.ts")).startNodeWith(options, context),
 });
@@ -76,10 +79,10 @@ const stop = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa node stop --data ./n1", does: "a graceful shutdown" },
-    { command: "proa node stop --data ./n1 --force", does: "for an unresponsive node" },
+    { command: "proa node stop --data ./n1", description: "a graceful shutdown" },
+    { command: "proa node stop --data ./n1 --force", description: "for an unresponsive node" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).stopNodeOf(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).stopNodeOf(options, context),
 });
 
 const status = command({
@@ -92,10 +95,10 @@ const status = command({
     data: option("directory", text, "ask the node that serves this data directory"),
   },
   examples: [
-    { command: "proa node status -e 127.0.0.1:5002", does: "one node by its service port" },
-    { command: "proa node status --data ./n1 --json", does: "one node by its data directory, for a script" },
+    { command: "proa node status -e 127.0.0.1:5002", description: "one node by its service port" },
+    { command: "proa node status --data ./n1 --json", description: "one node by its data directory, for a script" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).showNode(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).showNode(options, context),
 });
 
 const recover = command({
@@ -109,7 +112,7 @@ const recover = command({
     "2. Add the other nodes with empty directories and new ids.",
   args: {},
   options: {
-    data: needed("data", "directory", pathText, "the data directory of the survivor"),
+    data: requiredOption("data", "directory", pathText, "the data directory of the survivor"),
     servers: option(
       "list",
       parseServers,
@@ -118,11 +121,11 @@ const recover = command({
     yes: flag("skip the confirmation, even if data may be lost", "y"),
   },
   examples: [
-    { command: "proa node recover --data ./n3", does: "see what may be lost, and decide" },
-    { command: "proa node recover --data ./n3 --yes --json", does: "in a script" },
+    { command: "proa node recover --data ./n3", description: "see what may be lost, and decide" },
+    { command: "proa node recover --data ./n3 --yes --json", description: "in a script" },
     {
       command: "proa node recover --data ./n3 --servers '3,10.0.0.9:4003'",
-      does: "on a machine with another address",
+      description: "on a machine with another address",
     },
   ],
   run: async ({ options }, context) => (await import("./recover.ts")).recoverNode(options, context),
@@ -136,7 +139,9 @@ const resetPassword = command({
   args: {},
   options: { data },
   timeLimit: "step",
-  examples: [{ command: "proa node reset-password --data /var/lib/proa", does: "as root or as the user of the node" }],
+  examples: [
+    { command: "proa node reset-password --data /var/lib/proa", description: "as root or as the user of the node" },
+  ],
   run: async ({ options }, context) => (await import("./reset_password.ts")).resetPassword(options, context),
 });
 
@@ -148,10 +153,13 @@ const repair = command({
     "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
     "Every other voter must respond. Start the node afterwards.",
   args: {},
-  options: { data: needed("data", "directory", pathText, "the data directory of the node to repair") },
+  options: { data: requiredOption("data", "directory", pathText, "the data directory of the node to repair") },
   examples: [
-    { command: "proa node repair --data ./n3", does: "after a CORRUPT or ROLLBACK alarm" },
-    { command: "proa node repair --data /var/lib/proa -e 10.0.0.1:5001", does: "with the address of a healthy node" },
+    { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },
+    {
+      command: "proa node repair --data /var/lib/proa -e 10.0.0.1:5001",
+      description: "with the address of a healthy node",
+    },
   ],
   run: async ({ options }, context) => (await import("./repair.ts")).repairNode(options, context),
 });
@@ -159,7 +167,7 @@ const repair = command({
 export const nodeCommands = [start, stop, status, repair, recover, resetPassword] as const;
 
 /** An option that must be given. */
-function needed<T>(name: string, placeholder: string, parse: Parse<T>, description: string): OptionSpec<T> {
+function requiredOption<T>(name: string, placeholder: string, parse: Parse<T>, description: string): OptionSpec<T> {
   const spec = option(placeholder, parse, description);
   const read = (texts: readonly string[]): T => {
     const value = spec.read(texts);

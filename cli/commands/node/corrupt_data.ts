@@ -8,7 +8,7 @@ import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.
 
 /** DATA_FOREIGN for the directory of an application's replica, otherwise DATA_CORRUPT. */
 export function explainCorruption(error: CorruptError, data: string): ProaError {
-  if (isOfReplica(error, data)) {
+  if (isReplicaData(error, data)) {
     return new ProaError(
       "DATA_FOREIGN",
       `Cannot use the data in ${data}: it belongs to a proa/raft replica, not to a key-value node`,
@@ -31,7 +31,7 @@ export function recoveryHint(data: string): string {
 }
 
 /** The snapshots and log entries of a replica begin with a version byte that the key-value store never uses. */
-function isOfReplica(error: CorruptError, data: string): boolean {
+function isReplicaData(error: CorruptError, data: string): boolean {
   const rejected = /unknown payload version (\d+)$/.exec(error.message)?.[1];
   const version = snapshotVersion(join(data, snapshotsDirectory)) ?? Number(rejected);
   return commandsOfPayload(Uint8Array.of(version)) !== null;

@@ -20,7 +20,7 @@ export interface RunningCluster {
 
 /** The timeout for `proa etcd`, which has no --timeout flag. Milliseconds. */
 const timeoutMsDefault = 30_000;
-const retryMs = 200;
+const retryDelayMs = 200;
 
 /**
  * The cluster at `endpoints`. If no endpoint responds and the node has joined before, uses the cluster recorded in
@@ -47,10 +47,10 @@ export async function runningCluster(
     status = await statusOf(endpoints, clusterKeyFile, timeoutMs);
   } catch (error) {
     if (known === null || !(error instanceof ProaError)) throw error;
-    return rememberedJoin(data) ?? { cluster: known.cluster, clusterId: known.clusterId, servers: [] };
+    return storedJoin(data) ?? { cluster: known.cluster, clusterId: known.clusterId, servers: [] };
   }
   const { cluster, cluster_id: clusterId, servers, members } = status;
-  if (known === null) refuseForgotten(id, members, data);
+  if (known === null) rejectReusedId(id, members, data);
   else if (known.clusterId !== clusterId) {
     throw new ProaError("DATA_FOREIGN", `Cannot join the cluster "${cluster}": ${data} belongs to another cluster`, {
       hint: "join the cluster that the directory belongs to, or use an empty directory",
@@ -60,7 +60,7 @@ export async function runningCluster(
 }
 
 /** The members that a node learned when it joined, if it stopped before its own log listed them. */
-export function rememberedJoin(data: string): RunningCluster | null {
+export function storedJoin(data: string): RunningCluster | null {
   const stored = readStateJson(
     join(data, "joining.json"),
     joinMembers.pick({ cluster: true, cluster_id: true, servers: true }),
@@ -70,7 +70,7 @@ export function rememberedJoin(data: string): RunningCluster | null {
 }
 
 /** Stores the members until a start finds this node in its own log. After that, the addresses would only go stale. */
-export function keepJoinedServers(
+export function storeJoinedServers(
   data: string,
   { cluster, clusterId, servers }: RunningCluster,
   node: NodeService,
@@ -89,35 +89,35 @@ export async function statusOf(
 ): Promise<Status> {
   const deadline = performance.now() + timeoutMs;
   const client = new HttpClient({ endpoints, deadline, trace: () => undefined });
-  const request = { method: "GET", doing: "join the cluster" } as const;
+  const request = { method: "GET", operationName: "join the cluster" } as const;
   // Older builds have only the status route, which requires a user once users are enabled.
   const { body, endpoint } = await client.read({ ...request, path: "/api/status" }).catch(async (error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "UNAUTHORIZED") throw error;
     const headers = {
       "x-proa-cluster-key": clusterKeyFile === undefined ? "none" : readClusterKey(clusterKeyFile).fingerprint,
     };
-    for (; ; await sleep(retryMs)) {
+    for (; ; await sleep(retryDelayMs)) {
       try {
         return await client.read({ ...request, path: "/v1/join/members", headers });
       } catch (failure) {
         const code = failure instanceof ProaError ? failure.code : null;
         if (code === "UNAUTHORIZED" || code === "NOT_FOUND") throw error;
         // A node has just responded, so refused connections probably mean a restart. The client does not retry those.
-        if (code !== "UNREACHABLE" || performance.now() + 2 * retryMs > deadline) throw failure;
+        if (code !== "UNREACHABLE" || performance.now() + 2 * retryDelayMs > deadline) throw failure;
       }
     }
   });
   const status = joinMembers.safeParse(parseJson(body)).data;
-  const refuse = (reason: string): ProaError =>
+  const joinError = (reason: string): ProaError =>
     new ProaError("UNREACHABLE", `Cannot join the cluster: ${endpoint} ${reason}`, {
       hint: "specify service ports of running nodes with --join host:port,…",
     });
-  if (status === undefined) throw refuse("is not a proa node");
-  if (status.removed) throw refuse("has left the cluster, and does not know its present members");
+  if (status === undefined) throw joinError("is not a proa node");
+  if (status.removed) throw joinError("has left the cluster, and does not know its present members");
   return status;
 }
 
-function refuseForgotten(id: number, { voters, outgoing, retired }: Status["members"], data: string): void {
+function rejectReusedId(id: number, { voters, outgoing, retired }: Status["members"], data: string): void {
   const hint = `add it under an id that was never used: proa cluster add NEW_ID host:port`;
   if (retired.includes(id)) {
     throw new ProaError(

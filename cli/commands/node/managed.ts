@@ -9,7 +9,7 @@ import type { AdministratorAccess, ManagedOptions } from "../../../src/server/ma
 import { saveContext } from "../../client/contexts.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
-import { readTokenFile } from "../token/verbs.ts";
+import { readTokenFile } from "../token/subcommands.ts";
 
 export interface ManagedFlags {
   readonly token: string | undefined;
@@ -57,7 +57,7 @@ export function managedOptions(
 }
 
 /** Warns if commands without flags would not reach the node at `endpoint`, such as after a trial of `--init`. */
-export function warnOfCurrentContext(endpoint: string, env: Environment, logger: Logger): void {
+export function warnIfOtherContext(endpoint: string, env: Environment, logger: Logger): void {
   try {
     const { context, endpoints = [] } = withContext({}, { env, name: undefined });
     if (context === undefined || endpoints.includes(endpoint)) return;

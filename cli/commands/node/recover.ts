@@ -6,10 +6,10 @@ import { randomBytes } from "node:crypto";
 import { existsSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
-import { canAsk, isYes } from "../../input/yes.ts";
+import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
 import { err } from "../../output/output.ts";
 import { etcdMemberFiles, etcdStartCommand } from "../etcd/data_directory.ts";
-import { certaintyFacts, certaintyText } from "../snapshot/certainty.ts";
+import { commitStatusFields, commitStatusText } from "../snapshot/commit_status.ts";
 import { copyImage } from "../snapshot/contents.ts";
 import { notePausedBackups } from "../snapshot/scheduled.ts";
 import { readSurvivors, type SpaceSurvivor, type Survivor } from "../snapshot/survivor.ts";
@@ -29,7 +29,7 @@ import {
 } from "../../../src/storage/mod.ts";
 
 /** The node's security settings and certificates, which a recovery must keep. */
-const carriedFiles = ["security.json", "pki"];
+const preservedFiles = ["security.json", "pki"];
 /** The cluster name of a node that is started without `--cluster`. */
 const clusterDefault = "proa";
 
@@ -46,15 +46,15 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
   try {
     resumeReplacement(directory);
     const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null, isWanted: () => true });
-    refuseEmpty(survivor, data);
+    rejectEmptyLog(survivor, data);
     const self = addressOf(survivor, { directory, data, servers });
-    const risk = riskOf(survivor, spaces);
-    const contents = spacesFacts(survivor, spaces);
-    const isDamaged = [survivor, ...spaces.map((one) => one.survivor)].some(
+    const risk = riskText(survivor, spaces);
+    const contents = summarizeSpaces(survivor, spaces);
+    const isCorrupt = [survivor, ...spaces.map((entry) => entry.survivor)].some(
       ({ leftOut, alarm }) => leftOut.length > 0 || alarm !== null,
     );
-    if (!yes) await confirm(risk, { data, servers, isAskable: canAsk(output) });
-    else if ((isDamaged || contents.missing.length > 0) && output.mode === "table") err(`${risk}\n`); // even with --quiet
+    if (!yes) await confirm(risk, { data, servers, canPrompt: isInteractive(output) });
+    else if ((isCorrupt || contents.missing.length > 0) && output.mode === "table") err(`${risk}\n`); // even with --quiet
     else output.note(risk);
 
     lock ??= lockDirectory({ runtime, directory });
@@ -67,9 +67,9 @@ export async function recoverNode({ data, servers, yes }: RecoverRequest, { runt
         lock?.release(); // Windows cannot rename a directory with open files, which also excludes a new node
         lock = null;
       },
-      [...carriedFiles, ...etcdMemberFiles(directory)],
+      [...preservedFiles, ...etcdMemberFiles(directory)],
     );
-    confirmDone(survivor, { data, directory, kept, clusterId, self, contents }, output);
+    printResult(survivor, { data, directory, kept, clusterId, self, contents }, output);
   } finally {
     lock?.release();
   }
@@ -92,28 +92,28 @@ function clusterOfOne(
       copyImage(from.store, append);
     },
   });
-  const whole = spaces.filter((one) => one.survivor.last.index > 0);
-  store.replaceSpaces(store.spaces.refounded([nodeId], ({ id }) => whole.some(({ space }) => space.id === id)));
+  const nonEmpty = spaces.filter((entry) => entry.survivor.last.index > 0);
+  store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => nonEmpty.some(({ space }) => space.id === id)));
   return {
     ...restored(0, survivor),
     owner: { cluster, nodeId, clusterId },
-    others: whole.map((one) => restored(one.space.id, one.survivor)),
+    others: nonEmpty.map((entry) => restored(entry.space.id, entry.survivor)),
   };
 }
 
-interface SpacesFacts {
+interface SpacesSummary {
   readonly spaces: readonly Readonly<Record<string, unknown>>[];
   readonly missing: readonly MissingSpace[];
 }
 
-function spacesFacts({ store }: Survivor, spaces: readonly SpaceSurvivor[]): SpacesFacts {
+function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]): SpacesSummary {
   const kept = spaces.filter(({ survivor }) => survivor.last.index > 0);
   return {
     spaces: kept.map(({ space, survivor }) => ({
       space: space.name,
       revision: survivor.store.revision,
       keys: survivor.store.keyCount,
-      ...certaintyFacts(survivor),
+      ...commitStatusFields(survivor),
     })),
     missing: store.spaces.list
       .filter(({ id }) => !kept.some(({ space }) => space.id === id))
@@ -121,7 +121,7 @@ function spacesFacts({ store }: Survivor, spaces: readonly SpaceSurvivor[]): Spa
   };
 }
 
-interface Recovered {
+interface RecoveryResult {
   /** The path as given on the command line. */
   readonly data: string;
   readonly directory: string;
@@ -129,15 +129,15 @@ interface Recovered {
   readonly kept: string;
   readonly clusterId: string;
   readonly self: Server;
-  readonly contents: SpacesFacts;
+  readonly contents: SpacesSummary;
 }
 
-function confirmDone(survivor: Survivor, made: Recovered, output: Context["output"]): void {
-  const { data, directory, kept, clusterId, self } = made;
+function printResult(survivor: Survivor, result: RecoveryResult, output: Context["output"]): void {
+  const { data, directory, kept, clusterId, self } = result;
   const { store, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   const next = etcdStartCommand(data) ?? startCommand(self, { cluster, data });
-  const facts = {
+  const json = {
     directory,
     old_directory: kept,
     node_id: nodeId,
@@ -148,23 +148,23 @@ function confirmDone(survivor: Survivor, made: Recovered, output: Context["outpu
     revision: store.revision,
     index: last.index,
     keys: store.keyCount,
-    ...certaintyFacts(survivor),
-    ...made.contents,
+    ...commitStatusFields(survivor),
+    ...result.contents,
     ...notePausedBackups(store, output),
     next,
   };
   output.confirmation(
-    facts,
-    `recovered revision ${String(store.revision)}, ${keysOf(survivor)} to ${data}, for node ${String(nodeId)} of the new cluster ${clusterId}\n` +
+    json,
+    `recovered revision ${String(store.revision)}, ${keyCountText(survivor)} to ${data}, for node ${String(nodeId)} of the new cluster ${clusterId}\n` +
       `the old directory is ${kept}\n` +
       `start the node with this, and the other flags that it had: ${next}`,
   );
 }
 
-function refuseEmpty({ last, leftOut }: Survivor, data: string): void {
+function rejectEmptyLog({ last, leftOut }: Survivor, data: string): void {
   if (last.index > 0) return;
-  const damage = leftOut.length === 0 ? "" : `, and its contents are corrupt: ${leftOut.join("; ")}`;
-  throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${damage}`, {
+  const corruptionText = leftOut.length === 0 ? "" : `, and its contents are corrupt: ${leftOut.join("; ")}`;
+  throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${corruptionText}`, {
     hint: "look at the directories of the other nodes",
   });
 }
@@ -174,28 +174,29 @@ function addressOf(
   { identity: { nodeId }, membership }: Survivor,
   { directory, data, servers }: Pick<RecoverRequest, "data" | "servers"> & { readonly directory: string },
 ): Server {
-  const refuse = (reason: string): ProaError =>
+  const addressError = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
       hint: `set the address of node ${String(nodeId)}: --servers '${String(nodeId)},host:port'`,
     });
   if (servers !== undefined) {
     const own = servers.find(({ id }) => id === nodeId);
-    if (own === undefined) throw refuse(`it belongs to node ${String(nodeId)}, which the server list does not name`);
+    if (own === undefined)
+      throw addressError(`it belongs to node ${String(nodeId)}, which the server list does not name`);
     return { id: nodeId, replicate: formatHostPort(own.replicate), service: formatHostPort(own.service) };
   }
   const latest = readNodeFile(directory); // left by a crash; may hold an address that only flags specified
   if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };
   const known = membership.servers.find(({ id }) => id === nodeId);
-  if (known === undefined) throw refuse(`it does not record the address of node ${String(nodeId)}`);
+  if (known === undefined) throw addressError(`it does not record the address of node ${String(nodeId)}`);
   return known;
 }
 
 /** The text of the confirmation prompt, one fact per line. */
-function riskOf(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
+function riskText(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
   const { identity, last, leftOut } = survivor;
   return [
-    `node ${String(identity.nodeId)} of cluster "${identity.cluster}" has ${keysOf(survivor)}, and its log ends at term ${String(last.term)}, index ${String(last.index)}`,
-    certaintyText(survivor),
+    `node ${String(identity.nodeId)} of cluster "${identity.cluster}" has ${keyCountText(survivor)}, and its log ends at term ${String(last.term)}, index ${String(last.index)}`,
+    commitStatusText(survivor),
     ...spacesText(survivor, spaces),
     ...(leftOut.length === 0 ? [] : [`corrupt, and left out: ${leftOut.join("; ")}`]),
     "may be lost: writes that were acknowledged and never reached this node",
@@ -210,28 +211,28 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
     const found = spaces.find(({ space }) => space.id === id)?.survivor;
     if (found === undefined || found.last.index === 0)
       return `the space ${name} is lost: this node did not host it, or had received none of its data`;
-    const damage = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
-    return `the space ${name} has ${keysOf(found)}; ${certaintyText(found)}${damage}`;
+    const corruptionText = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
+    return `the space ${name} has ${keyCountText(found)}; ${commitStatusText(found)}${corruptionText}`;
   });
 }
 
-function keysOf({ store: { keyCount } }: Survivor): string {
+function keyCountText({ store: { keyCount } }: Survivor): string {
   return keyCount === 1 ? "1 key" : `${String(keyCount)} keys`;
 }
 
 /** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */
 async function confirm(
   risk: string,
-  { data, servers, isAskable }: Omit<RecoverRequest, "yes"> & { readonly isAskable: boolean },
+  { data, servers, canPrompt }: Omit<RecoverRequest, "yes"> & { readonly canPrompt: boolean },
 ): Promise<void> {
-  const where = servers === undefined ? [] : ["--servers", formatServers(servers)];
-  const again = quoteLine(["proa", "node", "recover", "--data", data, ...where, "--yes"]);
-  const hint = `nothing was changed; to continue anyway: ${again}`;
-  if (!isAskable) {
+  const serverFlags = servers === undefined ? [] : ["--servers", formatServers(servers)];
+  const retryCommand = quoteLine(["proa", "node", "recover", "--data", data, ...serverFlags, "--yes"]);
+  const hint = `nothing was changed; to continue anyway: ${retryCommand}`;
+  if (!canPrompt) {
     const reason = `this needs confirmation: ${risk.replaceAll("\n", "; ")}`;
     throw new ProaError("USAGE", `Cannot recover ${data} without --yes: ${reason}`, { hint });
   }
-  if (await isYes(`${risk}\nCreate a new cluster from this node alone?`)) return;
+  if (await askConfirmation(`${risk}\nCreate a new cluster from this node alone?`)) return;
   throw new ProaError("USAGE", `Cannot recover ${data}: the answer was not yes`, { hint });
 }
 

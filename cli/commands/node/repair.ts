@@ -6,18 +6,18 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { clusterSource } from "../snapshot/download.ts";
-import { restartCommand, verifiedProcess } from "./verbs.ts";
+import { restartCommand, verifiedProcess } from "./subcommands.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import type { NodeReport } from "../../../src/client/node_status.ts";
-import { assess, spareVoters } from "../../../src/api/cluster_health.ts";
+import { assessHealth, spareVoters } from "../../../src/api/cluster_health.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { findNode, stopNode } from "../../../src/host/node_process.ts";
 import {
-  freePath,
+  unusedPath,
   type Identity,
   lockDirectory,
-  openFileBytes,
+  openRandomAccessFile,
   readIdentity,
   readQuarantine,
   ReplicaRepair,
@@ -25,20 +25,20 @@ import {
 } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
-interface Job {
+interface RepairJob {
   readonly context: Context;
   readonly directory: string;
   readonly identity: Identity;
 }
 
 /** The state of the other replicas of a space. */
-interface Source {
+interface RepairSource {
   readonly leader: NodeReport;
   /** The highest term among those replicas. */
   readonly term: number;
 }
 
-const stopMs = 15_000;
+const stopTimeoutMs = 15_000;
 
 export async function repairNode({ data }: { readonly data: string }, context: Context): Promise<void> {
   const directory = resolve(data);
@@ -48,7 +48,7 @@ export async function repairNode({ data }: { readonly data: string }, context: C
   const { nodeId: id } = identity;
   await checkCluster(job);
   const running = findNode(context.runtime, directory);
-  if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopMs);
+  if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs);
   const lock = lockDirectory({ runtime: context.runtime, directory });
   try {
     const result = await replaceData(job);
@@ -64,26 +64,27 @@ export async function repairNode({ data }: { readonly data: string }, context: C
 }
 
 /** Runs before the node is stopped. */
-async function checkCluster(job: Job): Promise<void> {
-  const others = await othersOf(job, defaultSpace);
-  const { authority, alarms } = assess(others);
-  if (authority === null) throw cannotRepair("no other node of its cluster responds", "specify one with --endpoints");
+async function checkCluster(job: RepairJob): Promise<void> {
+  const others = await peerReports(job, defaultSpace);
+  const { authority, alarms } = assessHealth(others);
+  if (authority === null) throw repairError("no other node of its cluster responds", "specify one with --endpoints");
   if (alarms.some(({ kind }) => kind === "CLONE"))
-    throw cannotRepair("a cloned node is running", "stop the clone, and wait until the alarm clears");
-  if (!canDoWithout(job, authority)) throw noMajority(defaultSpace);
-  const silent = silentVoters(job, authority, others);
-  if (silent.length > 0) throw cannotRepair(`node ${silent.join(" and node ")} must respond`, "start or remove it");
+    throw repairError("a cloned node is running", "stop the clone, and wait until the alarm clears");
+  if (!hasQuorumWithoutNode(job, authority)) throw noQuorumError(defaultSpace);
+  const unresponsive = unresponsiveVoters(job, authority, others);
+  if (unresponsive.length > 0)
+    throw repairError(`node ${unresponsive.join(" and node ")} must respond`, "start or remove it");
   // Like the downloads, this request needs the role root. A caller without the role must not leave the node stopped.
-  await clientFor(job, defaultSpace).read({ method: "GET", path: "/v1/users", doing: "repair the node" });
+  await clientFor(job, defaultSpace).read({ method: "GET", path: "/v1/users", operationName: "repair the node" });
 }
 
-async function replaceData(job: Job) {
+async function replaceData(job: RepairJob) {
   const { context, directory, identity } = job;
   const repair = new ReplicaRepair({ runtime: context.runtime, directory }, identity.nodeId);
-  const copy = freePath(join(directory, "before-repair"));
+  const copy = unusedPath(join(directory, "before-repair"));
   const repaired: string[] = [];
   const kept: string[] = [];
-  repair.keepCopy(copy);
+  repair.backUp(copy);
   for (const space of [defaultSpace, ...(await clusterSource("linearizable", context).otherSpaces())]) {
     const source = await sourceOf(job, space);
     if (source === "indispensable") kept.push(space);
@@ -92,42 +93,46 @@ async function replaceData(job: Job) {
     repaired.push(space);
     // A leader that has seen the node lose entries ignores it for the rest of its term.
     if (source.leader.peers.some(({ id, state }) => id === identity.nodeId && state === "reverted"))
-      await clientFor(job, space).write({ method: "POST", path: "/v1/leader/transfer", doing: "start a new term" });
+      await clientFor(job, space).write({
+        method: "POST",
+        path: "/v1/leader/transfer",
+        operationName: "start a new term",
+      });
   }
-  if (!repaired.includes(defaultSpace)) throw cannotRepair("it is not a member of the cluster", "add it with a new id");
+  if (!repaired.includes(defaultSpace)) throw repairError("it is not a member of the cluster", "add it with a new id");
   repair.commit();
   return { repaired, kept, old_data: copy };
 }
 
 /** Waits for a leader. Every other voter must respond, because any of them may hold a vote that this node forgot. */
-async function sourceOf(job: Job, space: string): Promise<Source | "notMember" | "indispensable"> {
+async function sourceOf(job: RepairJob, space: string): Promise<RepairSource | "notMember" | "indispensable"> {
   const { nodeId } = job.identity;
   for (const deadline = deadlineOf(job); performance.now() < deadline; await sleep(100)) {
-    const others = await othersOf(job, space);
-    const { leader, authority: known } = assess(others);
+    const others = await peerReports(job, space);
+    const { leader, authority: known } = assessHealth(others);
     if (known === null) continue;
     const { voters, outgoing, learners } = known.members;
     if (![...voters, ...outgoing, ...learners].includes(nodeId)) return "notMember";
-    if (!canDoWithout(job, known)) {
-      if (known.group === readQuarantine(job.directory, nodeId)?.group) throw noMajority(space);
+    if (!hasQuorumWithoutNode(job, known)) {
+      if (known.group === readQuarantine(job.directory, nodeId)?.group) throw noQuorumError(space);
       return "indispensable";
     }
-    if (leader !== null && silentVoters(job, leader, others).length === 0)
+    if (leader !== null && unresponsiveVoters(job, leader, others).length === 0)
       return { leader, term: Math.max(...others.map(({ term }) => term)) };
   }
-  throw cannotRepair(`space ${space} has no leader, or one of its voters does not respond`, "run proa doctor");
+  throw repairError(`space ${space} has no leader, or one of its voters does not respond`, "run proa doctor");
 }
 
 async function download(
-  job: Job,
-  { space, source, repair }: { readonly space: string; readonly source: Source; readonly repair: ReplicaRepair },
+  job: RepairJob,
+  { space, source, repair }: { readonly space: string; readonly source: RepairSource; readonly repair: ReplicaRepair },
 ): Promise<void> {
   const path = join(job.directory, "repair.tmp");
   const append = (bytes: Uint8Array): void => appendFileSync(path, bytes, { mode: 0o600 });
   for (let attempt = 0; attempt < 3; attempt++) {
     rmSync(path, { force: true });
     await clusterSource("linearizable", job.context).read(space, append);
-    const snapshot = new SavedSnapshot(openFileBytes(path));
+    const snapshot = new SavedSnapshot(openRandomAccessFile(path));
     try {
       // The leader may still count this node's acknowledgements for any entry in its log.
       const { clusterId, index } = snapshot.facts;
@@ -138,39 +143,39 @@ async function download(
       rmSync(path);
     }
   }
-  throw cannotRepair(`space ${space} does not commit its log`, "run proa doctor");
+  throw repairError(`space ${space} does not commit its log`, "run proa doctor");
 }
 
-async function othersOf(job: Job, space: string): Promise<readonly NodeReport[]> {
+async function peerReports(job: RepairJob, space: string): Promise<readonly NodeReport[]> {
   const { reports } = await surveyAll(clientFor(job, space), endpointsOf(job.context));
   const { clusterId, nodeId } = job.identity;
   return reports.filter(({ cluster_id, node_id }) => cluster_id === clusterId && node_id !== nodeId);
 }
 
-function otherVoters({ identity }: Job, { members }: NodeReport): readonly number[] {
+function otherVoters({ identity }: RepairJob, { members }: NodeReport): readonly number[] {
   return [...members.voters, ...members.outgoing].filter((id) => id !== identity.nodeId);
 }
 
-function canDoWithout(job: Job, report: NodeReport): boolean {
+function hasQuorumWithoutNode(job: RepairJob, report: NodeReport): boolean {
   return spareVoters(report.members, otherVoters(job, report)) >= 0;
 }
 
-function silentVoters(job: Job, report: NodeReport, others: readonly NodeReport[]): readonly number[] {
+function unresponsiveVoters(job: RepairJob, report: NodeReport, others: readonly NodeReport[]): readonly number[] {
   return otherVoters(job, report).filter((id) => !others.some(({ node_id }) => node_id === id));
 }
 
-function clientFor(job: Job, space: string): HttpClient {
+function clientFor(job: RepairJob, space: string): HttpClient {
   return clientOf({ ...job.context, globals: { ...job.context.globals, space } }, { deadline: deadlineOf(job) });
 }
 
-function deadlineOf({ context }: Job): number {
+function deadlineOf({ context }: RepairJob): number {
   return performance.now() + (context.globals.timeoutMs ?? timeoutMsDefault);
 }
 
-function noMajority(space: string): ProaError {
-  return cannotRepair(`space ${space} has no quorum without it`, "run proa node recover on the healthy node");
+function noQuorumError(space: string): ProaError {
+  return repairError(`space ${space} has no quorum without it`, "run proa node recover on the healthy node");
 }
 
-function cannotRepair(reason: string, hint: string): ProaError {
+function repairError(reason: string, hint: string): ProaError {
   return new ProaError("NO_QUORUM", `Cannot repair the node: ${reason}`, { hint });
 }

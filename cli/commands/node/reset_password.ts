@@ -4,17 +4,17 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { resetRequestPath } from "../../../src/server/root_reset.ts";
 import { digestOfPassword } from "../../../src/service/access/users.ts";
-import { explainingFileErrors } from "../../../src/storage/mod.ts";
+import { wrapFileErrors } from "../../../src/storage/mod.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { newPassword } from "../../input/password.ts";
-import { dataOf, nodeOf } from "./verbs.ts";
+import { dataDirectoryOf, nodeOf } from "./subcommands.ts";
 
 export async function resetPassword(options: { readonly data: string | undefined }, context: Context): Promise<void> {
-  const data = dataOf(options.data, context.env);
+  const data = dataDirectoryOf(options.data, context.env);
   const { id } = nodeOf(data, context.runtime);
   const digest = await digestOfPassword(await newPassword("root"));
   const path = resetRequestPath(data);
-  explainingFileErrors(`write ${path}`, () => {
+  wrapFileErrors(`write ${path}`, () => {
     const temporary = `${path}.${process.pid}.tmp`;
     writeFileSync(temporary, Buffer.from(digest).toString("base64"), { mode: 0o600, flag: "wx" });
     const { uid, gid } = statSync(`${data}/node.json`); // written by the user that runs the node

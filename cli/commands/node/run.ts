@@ -4,13 +4,13 @@ import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { setProcessAuthorization } from "../../../src/client/credentials.ts";
 import { explainCorruption } from "./corrupt_data.ts";
-import { keepJoinedServers, rememberedJoin, runningCluster } from "./join.ts";
+import { storeJoinedServers, storedJoin, runningCluster } from "./join.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err } from "../../output/output.ts";
-import { placesOf } from "../../config/places.ts";
+import { initialMembersOf } from "../../config/initial_members.ts";
 import { drainMs } from "../../../src/server/start_node.ts";
 import { productVersion } from "../../version.ts";
-import { journalMarks } from "../../process/journal.ts";
+import { journalPrefixer } from "../../process/journal.ts";
 import { serviceManager } from "../../process/service_manager.ts";
 import { exitOfSignal, StopSignals } from "../../process/stop_signals.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
@@ -21,29 +21,29 @@ import type { Disposals } from "../../../src/lib/disposals.ts";
 import { startTask } from "../../../src/server/background_task.ts";
 import type { ManagedOptions } from "../../../src/server/managed/options.ts";
 import { managedMember, provisionAndStart } from "../../../src/server/managed/start.ts";
-import { refuseOpenPeerPort } from "../../../src/server/open_peer_port.ts";
+import { rejectOpenPeerPort } from "../../../src/server/open_peer_port.ts";
 import { rootResetTask } from "../../../src/server/root_reset.ts";
 import type { NodeSettings } from "../../../src/server/settings.ts";
-import { hasIdentity, refuseEtcdDirectory } from "../../../src/storage/mod.ts";
-import { rememberSettings } from "../../config/remembered.ts";
-import { type ManagedFlags, managedOptions, warnOfCurrentContext } from "./managed.ts";
+import { hasIdentity, rejectEtcdDirectory } from "../../../src/storage/mod.ts";
+import { saveSettings } from "../../config/saved_settings.ts";
+import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed.ts";
 import { NodeLog } from "./node_log.ts";
 import { type Configuration, reloadConfiguration } from "./reload.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
-const closeMs = 10_000;
+const closeTimeoutMs = 10_000;
 
 type ResolvedValues = NodeValues & { readonly memoryLimit: number };
 
 /** Options that exist only as flags. */
-export interface TypedAlone extends ManagedFlags {
+export interface FlagOnlyOptions extends ManagedFlags {
   readonly allowFaults: string | undefined;
   readonly exitWithParent: boolean;
-  readonly variant?: Variant;
+  readonly variant?: StartVariant;
 }
 
 /** The parts of a start by `proa etcd` that the flags of `proa node start` cannot express. */
-export interface Variant {
+export interface StartVariant {
   /** Null for stderr. */
   readonly writeLog: ((line: string) => void) | null;
   /** The exit status after a graceful shutdown. */
@@ -61,18 +61,18 @@ export interface Variant {
 /** Runs until SIGTERM, SIGINT or, if requested, the end of stdin; then exits with 143, 130 or 0. */
 export async function runNode(
   values: ResolvedValues,
-  options: TypedAlone & { readonly configuration: Configuration },
+  options: FlagOnlyOptions & { readonly configuration: Configuration },
   context: Context,
 ): Promise<never> {
   const { runtime, output, env } = context;
   const { data } = values;
   const { variant } = options;
-  const marked = journalMarks(env);
+  const marked = journalPrefixer(env);
   crashOnUncaughtError({ json: values.logFormat === "json" || output.mode !== "table", data, marked, variant });
   const signals = new StopSignals().first.then((signal) => variant?.stopStatus ?? exitOfSignal[signal]);
   const ended = Promise.race(options.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
-  if (isNew) refuseEtcdDirectory(data);
+  if (isNew) rejectEtcdDirectory(data);
   let id = isNew ? (options.configuration.atStart.id ?? null) : values.id;
   const write = variant?.writeLog ?? ((line: string, level: LogLevel) => err(marked(line, level)));
   const logger = new NodeLog({ ...values, id }, (line, level) => write(variant?.reword(line) ?? line, level));
@@ -92,25 +92,25 @@ export async function runNode(
     async beforeListening(node) {
       ({ id } = node);
       logger.configure({ id });
-      if (values.insecure !== true) await refuseOpenPeerPort(node);
-      rememberSettings(values, variant?.protections);
+      if (values.insecure !== true) await rejectOpenPeerPort(node);
+      saveSettings(values, variant?.protections);
       await variant?.beforeListening(node);
-      if (join !== null) keepJoinedServers(data, join, node);
+      if (join !== null) storeJoinedServers(data, join, node);
     },
     onServing(node, { context: service, running, reload }) {
       manager.follow(node);
       process.on("SIGHUP", reload);
       running.defer(startTask(rootResetTask(data, logger), service, logger));
       if (options.configuration.atStart.data === undefined && managedMember(data) === null)
-        warnOfCurrentContext(node.servers[0]?.service ?? "", env, logger);
+        warnIfOtherContext(node.servers[0]?.service ?? "", env, logger);
     },
   }).catch((error: unknown) => {
-    throw explained(error, data);
+    throw explainIfCorrupt(error, data);
   });
   // A start can wait indefinitely, for DNS or for the cluster to join. A signal must end that, too.
   const running: Disposals | null = await Promise.race([starting, ended.then(() => null)]);
   const exit = await ended;
-  manager.stopping(drainMs + closeMs);
+  manager.stopping(drainMs + closeTimeoutMs);
   if (running !== null) logger.log("info", `node ${String(id)} stops`);
   await running?.disposeAsync();
   process.exit(exit);
@@ -135,13 +135,13 @@ function checkFirstStart(given: Configuration["atStart"], { init, join }: Manage
     throw usage("--learner, --tls-san and --cert-lifetime require --init or a join token", "see docs/start/cluster.md");
 }
 
-type Joined = ReturnType<typeof rememberedJoin>;
+type JoinedCluster = ReturnType<typeof storedJoin>;
 
 /** The cluster that a node joins under an id from `proa cluster add`. */
-async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): Promise<Joined> {
+async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): Promise<JoinedCluster> {
   const { id, join, clusterKeyFile } = values;
   const data = resolve(values.data);
-  if (join === undefined) return rememberedJoin(data);
+  if (join === undefined) return storedJoin(data);
   const tls = tlsOf(values);
   if (tls !== null) {
     const [{ secureNode }, { setProcessSecurity }] = await Promise.all([
@@ -159,9 +159,9 @@ async function joinById(values: NodeValues, timeoutMs: number, logger: Logger): 
   });
 }
 
-function settingsOf(values: ResolvedValues, options: TypedAlone, join: Joined): NodeSettings {
+function settingsOf(values: ResolvedValues, options: FlagOnlyOptions, join: JoinedCluster): NodeSettings {
   const { id, data, cluster, mtu = null } = values;
-  const { servers, observers } = placesOf(values);
+  const { servers, observers } = initialMembersOf(values);
   const [limits, tls] = [limitsOf(values), tlsOf(values)];
   const transport = { kind: values.transport, mtu, clusterKeyFile: values.clusterKeyFile ?? null };
   return {
@@ -241,11 +241,11 @@ function crashOnUncaughtError({
 }: {
   readonly json: boolean;
   readonly data: string;
-  readonly marked: ReturnType<typeof journalMarks>;
-  readonly variant: Variant | undefined;
+  readonly marked: ReturnType<typeof journalPrefixer>;
+  readonly variant: StartVariant | undefined;
 }): void {
   const crash = (error: unknown): void => {
-    const { text, exit } = errorReport(explained(variant?.explain(error) ?? error, data), json);
+    const { text, exit } = errorReport(explainIfCorrupt(variant?.explain(error) ?? error, data), json);
     err(marked(text, "error"));
     process.exit(exit);
   };
@@ -254,7 +254,7 @@ function crashOnUncaughtError({
 }
 
 /** A CorruptError that gets this far came from the node's own disk: corrupt network input is dropped on arrival. */
-function explained(error: unknown, data: string): unknown {
+function explainIfCorrupt(error: unknown, data: string): unknown {
   return error instanceof CorruptError ? explainCorruption(error, data) : error;
 }
 

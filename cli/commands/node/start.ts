@@ -2,25 +2,25 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
-import { inheritSettings } from "../../config/remembered.ts";
+import { inheritSettings } from "../../config/saved_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
 import { readIdentityOrExplain } from "../../../src/storage/mod.ts";
-import type { TypedAlone } from "./run.ts";
+import type { FlagOnlyOptions } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 
-interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, TypedAlone {
+interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;
 }
 
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
   const sources = { typed: options, env: context.env, file: await configFile(options, context) };
   const atStart = valuesOf(sourcedSettings(sources));
-  if (atStart.data !== undefined) refuseUnreadableFiles(atStart.data);
+  if (atStart.data !== undefined) checkFileOwnership(atStart.data);
   const values = resolveNode({
     ...sources,
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
@@ -42,7 +42,7 @@ async function configFile(options: StartRequest, { env }: Context): Promise<Conf
   return (await import("../../config/config_file.ts")).configFileOf(options, env);
 }
 
-const names = [
+const dataFileNames = [
   "",
   "identity.json",
   "security.json",
@@ -55,9 +55,9 @@ const names = [
 ];
 
 /** Throws LOCAL_RESOURCE with the command that fixes the ownership. Other problems are reported when the files are opened. */
-function refuseUnreadableFiles(data: string): void {
+function checkFileOwnership(data: string): void {
   const uid = process.getuid?.();
-  for (const path of names.map((name) => join(data, name))) {
+  for (const path of dataFileNames.map((name) => join(data, name))) {
     let owner = uid;
     try {
       owner = statSync(path).uid;

@@ -18,10 +18,10 @@ const probe = command({
     key: optionOr("key", text, "probe", "the key to write"),
   },
   examples: [
-    { command: "proa probe", does: "while you kill nodes in another terminal" },
-    { command: "proa probe --interval 100ms --count 100 --json", does: "ten seconds, for a script" },
-    { command: "proa probe --space team-a", does: "the same for one space: each space has its own leader" },
-    { command: "proa probe -o jsonl", does: "one line of JSON for each put, and one for the summary" },
+    { command: "proa probe", description: "while you kill nodes in another terminal" },
+    { command: "proa probe --interval 100ms --count 100 --json", description: "ten seconds, for a script" },
+    { command: "proa probe --space team-a", description: "the same for one space: each space has its own leader" },
+    { command: "proa probe -o jsonl", description: "one line of JSON for each put, and one for the summary" },
   ],
   run: async ({ options }, context) => (await import("./run.ts")).runProbe(options, context),
 });

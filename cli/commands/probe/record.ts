@@ -114,9 +114,9 @@ export function summaryText({ puts, ok, not_applied, unknown, p50_us, p99_us, ma
   const times = ok === 0 ? "" : `   p50 ${ms(p50_us)}   p99 ${ms(p99_us)}   max ${ms(max_us)}`;
   const lines = windows.map((window) => {
     const failed = window.not_applied + window.unknown;
-    const why = window.reason === null ? "slow" : `${failed} failed: ${window.reason}`;
-    return `unavailable for ${window.ms} ms from ${window.from} to ${window.to ?? "the end"} (${why})\n`;
+    const cause = window.reason === null ? "slow" : `${failed} failed: ${window.reason}`;
+    return `unavailable for ${window.ms} ms from ${window.from} to ${window.to ?? "the end"} (${cause})\n`;
   });
-  const served = ok > 0 && lines.length === 0 ? "no downtime\n" : "";
-  return `${counts}${times}\n${served}${lines.join("")}`;
+  const noDowntimeText = ok > 0 && lines.length === 0 ? "no downtime\n" : "";
+  return `${counts}${times}\n${noDowntimeText}${lines.join("")}`;
 }

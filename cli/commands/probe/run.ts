@@ -2,11 +2,11 @@
 import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { RunEnd } from "../../process/run_end.ts";
+import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { typedKey } from "../../input/key_encoding.ts";
+import { parseKey } from "../../input/key_encoding.ts";
 import { type ProbedPut, ProbeRecord, putJson, putText, summaryText } from "./record.ts";
 
 export interface ProbeRequest {
@@ -19,31 +19,35 @@ export interface ProbeRequest {
 }
 
 export async function runProbe(request: ProbeRequest, context: Context): Promise<void> {
-  const key = typedKey({ text: request.key, encoding: "text", verb: "probe" });
+  const key = parseKey({ text: request.key, encoding: "text", verb: "probe" });
   const record = new ProbeRecord(request.interval);
-  const end = new RunEnd(context);
+  const end = new StopCondition(context);
   const countMax = request.count ?? Infinity;
-  for (let number = 1; number <= countMax && !end.hasCome(); number++) {
+  for (let number = 1; number <= countMax && !end.isReached(); number++) {
     const next = performance.now() + request.interval;
     const put = await end.before(probeOnce({ ...request, key, number }, context));
     if (put === null) break; // the probe ended before the outcome was known
     record.add(put);
-    tell(put, context);
+    printPut(put, context);
     if (number < countMax) await end.before(sleep(Math.max(0, next - performance.now())));
   }
   const summary = record.summary();
   context.output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
-  if (summary.ok === 0) throw nothingAcknowledged(summary.windows[0]?.reason ?? "timed out");
+  if (summary.ok === 0) throw noAcknowledgementError(summary.windows[0]?.reason ?? "timed out");
 }
 
 /** Performs one put and returns its outcome. */
 async function probeOnce(
-  { key, number, patience }: { readonly key: Uint8Array; readonly number: number; readonly patience: number },
+  {
+    key,
+    number,
+    patience: timeoutMs,
+  }: { readonly key: Uint8Array; readonly number: number; readonly patience: number },
   context: Context,
 ): Promise<ProbedPut> {
   const sentAt = wallClock();
-  const client = clientOf(context, { deadline: performance.now() + patience });
+  const client = clientOf(context, { deadline: performance.now() + timeoutMs });
   const value = new TextEncoder().encode(`${number} ${new Date(sentAt).toISOString()}`);
   try {
     const { revision } = await putKey(client, { key, value, condition: null, requestId: null });
@@ -60,12 +64,12 @@ function wallClock(): number {
   return performance.timeOrigin + performance.now();
 }
 
-function tell(put: ProbedPut, { output }: Context): void {
+function printPut(put: ProbedPut, { output }: Context): void {
   if (output.mode === "jsonl") out(jsonLine(putJson(put)));
   else if (output.mode === "table" && !output.quiet) out(putText(put));
 }
 
-function nothingAcknowledged(reason: string): ProaError {
+function noAcknowledgementError(reason: string): ProaError {
   return new ProaError("UNREACHABLE", `The probe failed: no put was acknowledged: ${reason}`, {
     hint: "see proa cluster status",
     applied: "unknown",

@@ -17,8 +17,8 @@ const add = command({
   summary: "Add a role with no permissions",
   args: { name },
   options: {},
-  examples: [{ command: "proa role add app", does: "then: proa role grant app …" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).add(args, context),
+  examples: [{ command: "proa role add app", description: "then: proa role grant app …" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).add(args, context),
 });
 
 const grant = command({
@@ -31,11 +31,11 @@ const grant = command({
   args: { name, access: required(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
   options: keyOptions,
   examples: [
-    { command: "proa role grant app readwrite app/ --prefix", does: "all keys that begin with app/" },
-    { command: "proa role grant app read motd", does: "one key" },
-    { command: "proa role grant audit read '' --prefix", does: "every key" },
+    { command: "proa role grant app readwrite app/ --prefix", description: "all keys that begin with app/" },
+    { command: "proa role grant app read motd", description: "one key" },
+    { command: "proa role grant audit read '' --prefix", description: "every key" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).grant({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).grant({ ...args, ...options }, context),
 });
 
 const revoke = command({
@@ -45,8 +45,9 @@ const revoke = command({
   description: "Specify the keys exactly as they were granted: proa role show NAME lists them.",
   args: { name, key, end },
   options: keyOptions,
-  examples: [{ command: "proa role revoke app app/ --prefix", does: "for all its users at once" }],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).revoke({ ...args, ...options }, context),
+  examples: [{ command: "proa role revoke app app/ --prefix", description: "for all its users at once" }],
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -54,8 +55,8 @@ const ls = command({
   summary: "List roles and their permissions",
   args: {},
   options: {},
-  examples: [{ command: "proa role ls", does: "the role root always exists and has all permissions" }],
-  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+  examples: [{ command: "proa role ls", description: "the role root always exists and has all permissions" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -63,8 +64,8 @@ const show = command({
   summary: "Show the permissions of a role",
   args: { name },
   options: {},
-  examples: [{ command: "proa role show app", does: "one permission per line" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).show(args, context),
+  examples: [{ command: "proa role show app", description: "one permission per line" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const rm = command({
@@ -72,8 +73,8 @@ const rm = command({
   summary: "Delete a role, and revoke it from all users",
   args: { name },
   options: {},
-  examples: [{ command: "proa role rm app", does: "its users are kept" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).remove(args, context),
+  examples: [{ command: "proa role rm app", description: "its users are kept" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).remove(args, context),
 });
 
 export const roleCommands = [add, grant, revoke, ls, show, rm];

@@ -28,8 +28,11 @@ const run = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa run --prefix app/ -- ./server", does: "app/port becomes PORT" },
-    { command: "proa run --prefix common/ --prefix app/ --restart -- ./server", does: "restart on every change" },
+    { command: "proa run --prefix app/ -- ./server", description: "app/port becomes PORT" },
+    {
+      command: "proa run --prefix common/ --prefix app/ --restart -- ./server",
+      description: "restart on every change",
+    },
   ],
   run: async ({ args, options }, context) => (await import("./run.ts")).runWithKeys({ ...args, ...options }, context),
 });

@@ -16,7 +16,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 
-interface RunRequest extends Naming {
+interface RunRequest extends NamingOptions {
   readonly cmd: readonly string[];
   readonly prefix: readonly (string | true | undefined)[];
   readonly restart: boolean;
@@ -172,19 +172,19 @@ class ForegroundProcess {
   }
 }
 
-interface Naming {
+interface NamingOptions {
   readonly envPrefix: string | undefined;
   readonly keepCase: boolean;
 }
 
 /** Variables that select the code to run, or that the shell resets. A key such as app/path must not set one by accident. */
-const reserved = /^(?:PATH|PWD|IFS|BASH_ENV|LD_(?:PRELOAD|LIBRARY_PATH|AUDIT)|DYLD_\w+)$/;
+const reservedVariables = /^(?:PATH|PWD|IFS|BASH_ENV|LD_(?:PRELOAD|LIBRARY_PATH|AUDIT)|DYLD_\w+)$/;
 
 /** Throws USAGE, naming a key that cannot be a variable. */
 function variablesOf(
   items: readonly KeyValue[],
   prefix: string,
-  { envPrefix = "", keepCase }: Naming,
+  { envPrefix = "", keepCase }: NamingOptions,
 ): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
   const keys = new Map<string, Uint8Array>();
@@ -195,7 +195,7 @@ function variablesOf(
     const words = Buffer.from(key).toString().slice(prefix.length).replace(/^\//, "").replace(/\W/gu, "_");
     if (words === "") throw invalid("no name is left without the prefix");
     const name = (envPrefix + (keepCase ? words : words.toUpperCase())).replace(/^\d/, "_$&");
-    if (reserved.test(name)) throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
+    if (reservedVariables.test(name)) throw invalid(`${name} is reserved; rename the key, or use --env-prefix`);
     const other = keys.get(name);
     if (other !== undefined) throw invalid(`${escapeBytes(other)} also gives ${name}`);
     if (name.length + value.length > variableBytesMax)

@@ -12,7 +12,7 @@ const shell = command({
   args: {},
   options: {},
   timeLimit: "step",
-  examples: [{ command: "proa shell --context prod", does: "exit with quit or Ctrl-D" }],
+  examples: [{ command: "proa shell --context prod", description: "exit with quit or Ctrl-D" }],
   run: async (_input, context) => (await import("./run.ts")).shell(context),
 });
 

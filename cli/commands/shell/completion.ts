@@ -18,31 +18,32 @@ export interface CompletionOptions {
 
 /** The maximum number of suggested keys, and the timeout for fetching them. */
 const keysMax = 100;
-const keysMs = 1000;
+const keysTimeoutMs = 1000;
 
 /** The completions of `line`, and the part of it that they replace. */
 export async function complete(line: string, options: CompletionOptions): Promise<[string[], string]> {
   const { commands } = options;
   const words = line.trimStart().split(/\s+/);
-  const begun = words.pop() ?? "";
+  const currentWord = words.pop() ?? "";
   const typed = words[0] === "proa" ? words.slice(1) : words;
   const path = options.shorthands.includes(typed[0] ?? "")
     ? ["demo", ...typed]
     : fullPath(typed.slice(0, 1)).concat(typed.slice(1));
   const command = commands.findLast((each) => each.path.every((word, at) => path[at] === word));
-  const verbs = commands.flatMap((each) =>
+  const subcommands = commands.flatMap((each) =>
     path.every((word, at) => each.path[at] === word) ? (each.path[path.length] ?? []) : [],
   );
-  const offered = [
-    ...verbs,
+  const candidates = [
+    ...subcommands,
     ...(typed.length === 0 ? [...options.shorthands, "get", "put", "del", "ls", "watch", "help", "quit"] : []),
   ];
-  if (begun.startsWith("-"))
-    offered.push(...Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`));
-  else if (command?.path[0] === "demo" || words.at(-1) === "--to") offered.push(...options.nodes.map(String));
-  else if (command?.path[0] === "kv" && verbs.length === 0) offered.push(...(await keysFrom(begun, options)));
-  const hits = [...new Set(offered)].filter((word) => word.startsWith(begun)).sort();
-  return [hits.length === 1 ? hits.map((word) => `${word} `) : hits, begun];
+  if (currentWord.startsWith("-"))
+    candidates.push(...Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`));
+  else if (command?.path[0] === "demo" || words.at(-1) === "--to") candidates.push(...options.nodes.map(String));
+  else if (command?.path[0] === "kv" && subcommands.length === 0)
+    candidates.push(...(await keysFrom(currentWord, options)));
+  const matches = [...new Set(candidates)].filter((word) => word.startsWith(currentWord)).sort();
+  return [matches.length === 1 ? matches.map((word) => `${word} `) : matches, currentWord];
 }
 
 /** The keys that begin with `prefix`, in command-line form; none if the cluster does not respond in time. */
@@ -55,7 +56,7 @@ function keysFrom(prefix: string, { self, env }: CompletionOptions): Promise<rea
     "--limit",
     String(keysMax),
     "--timeout",
-    `${String(keysMs)}ms`,
+    `${String(keysTimeoutMs)}ms`,
     "-q",
     "--",
     prefix,

@@ -32,7 +32,7 @@ export interface PromptOptions {
 /** How the user left: `end` for `quit` and Ctrl-D, `interrupt` for Ctrl-C. */
 export type PromptExit = "end" | "interrupt";
 
-type TypedLine = { readonly kind: "typed"; readonly text: string } | { readonly kind: PromptExit };
+type InputLine = { readonly kind: "typed"; readonly text: string } | { readonly kind: PromptExit };
 
 const promptText = "proa> ";
 
@@ -57,9 +57,9 @@ export class Prompt {
   /** Newest first. */
   private history: string[];
   /** Lines that were entered but have not run yet. */
-  private readonly typed: TypedLine[] = [];
+  private readonly pendingLines: InputLine[] = [];
   /** The text typed so far on the next line. */
-  private begun = "";
+  private partialLine = "";
 
   constructor(options: PromptOptions) {
     this.options = options;
@@ -91,18 +91,18 @@ export class Prompt {
   }
 
   /** Prints a line without disrupting the input line. */
-  tell(text: string): void {
+  notify(text: string): void {
     err(this.lines === null ? `${text}\n` : `\r\u001b[K${text}\n`);
     this.lines?.prompt(true);
   }
 
-  private async readLine(): Promise<TypedLine> {
-    while (this.typed.length === 0) this.typed.push(...(await this.readLines()));
-    return this.typed.shift() ?? { kind: "end" };
+  private async readLine(): Promise<InputLine> {
+    while (this.pendingLines.length === 0) this.pendingLines.push(...(await this.readLines()));
+    return this.pendingLines.shift() ?? { kind: "end" };
   }
 
   /** Reads one complete line, or several if they were pasted. */
-  private readLines(): Promise<readonly TypedLine[]> {
+  private readLines(): Promise<readonly InputLine[]> {
     const { history } = this;
     const lines = createInterface({
       input: process.stdin,
@@ -110,25 +110,25 @@ export class Prompt {
       prompt: promptText,
       history,
       historySize: historyMax,
-      completer: (line: string, tell: (error: null, found: [string[], string]) => void) => {
+      completer: (line: string, callback: (error: null, found: [string[], string]) => void) => {
         void complete(line, { ...this.options, shorthands: this.options.directory === null ? [] : shorthands }).then(
           (found) => {
-            tell(null, found);
+            callback(null, found);
           },
         );
       },
     });
     this.lines = lines;
     this.promptedAt = performance.now();
-    const typed: TypedLine[] = [];
+    const typed: InputLine[] = [];
     return new Promise((resolve) => {
       const finish = (): void => {
-        this.begun = lines.line;
+        this.partialLine = lines.line;
         this.lines = null;
         lines.off("close", end).close(); // releases the terminal
         resolve(typed);
       };
-      const take = (line: TypedLine): void => {
+      const take = (line: InputLine): void => {
         typed.push(line);
         if (typed.length === 1) setImmediate(finish); // after the remaining pasted lines
       };
@@ -151,7 +151,7 @@ export class Prompt {
         if (this.options.historyFile !== null) replaceFile(this.options.historyFile, `${saved.reverse().join("\n")}\n`);
       });
       lines.prompt();
-      lines.write(this.begun);
+      lines.write(this.partialLine);
     });
   }
 

@@ -38,12 +38,12 @@ const sim = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa sim", does: "a hundred runs" },
-    { command: "proa sim --seeds 1..100000 --jobs 8", does: "many runs, in eight processes" },
-    { command: "proa sim --seed 4711 --trace", does: "one run, event by event" },
+    { command: "proa sim", description: "a hundred runs" },
+    { command: "proa sim --seeds 1..100000 --jobs 8", description: "many runs, in eight processes" },
+    { command: "proa sim --seed 4711 --trace", description: "one run, event by event" },
     {
       command: "proa sim --nodes 5 --faults partitions,crashes --seeds 1..1000",
-      does: "five nodes, with only these faults",
+      description: "five nodes, with only these faults",
     },
   ],
   run: async ({ options }, context) => (await import("./run.ts")).simulate(options, context),

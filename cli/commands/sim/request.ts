@@ -1,5 +1,5 @@
 /** The request and result types of `proa sim`, shared with its child processes. */
-import type { RunEnd } from "../../process/run_end.ts";
+import type { StopCondition } from "../../process/stop_condition.ts";
 import type { PlanOverrides } from "../../../src/sim/mod.ts";
 
 /** Seeds from `first` to `last`, both included. */
@@ -44,15 +44,15 @@ export interface SimFailure {
 }
 
 /** The settings that all runs of a command share. */
-export interface SimSetting {
+export interface SimSettings {
   readonly request: SimRequest;
   readonly overrides: PlanOverrides;
   /** No new run starts after this deadline. */
-  readonly end: RunEnd;
+  readonly end: StopCondition;
 }
 
 /** The results of a batch of runs. */
-export type SimPart = Omit<SimSummary, "wall_s" | "smaller">;
+export type SimBatchResult = Omit<SimSummary, "wall_s" | "smaller">;
 
 /** The command-line options that reproduce `overrides`. */
 export function optionsOf({ nodes, clients, faultsMs, faults, powerCutAtWrite }: PlanOverrides): readonly string[] {

@@ -2,10 +2,10 @@
 import type { Context } from "../../context.ts";
 import { out, type OutputMode } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { RunEnd } from "../../process/run_end.ts";
+import { StopCondition } from "../../process/stop_condition.ts";
 import { runInProcesses } from "./jobs.ts";
 import { optionsOf } from "./request.ts";
-import type { SeedRange, SimFailure, SimPart, SimRequest, SimSetting, SimSummary } from "./request.ts";
+import type { SeedRange, SimFailure, SimBatchResult, SimRequest, SimSettings, SimSummary } from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import {
   type FaultName,
@@ -17,9 +17,9 @@ import {
 } from "../../../src/sim/mod.ts";
 
 /** How many lines of a trace are printed unless all are asked for. */
-const traceLines = 60;
+const traceLinesMax = 60;
 /** How often progress is printed, and when for the first time. Milliseconds. */
-const progressMs = 5000;
+const progressIntervalMs = 5000;
 const firstProgressMs = 1000;
 
 export async function simulate(request: SimRequest, context: Context): Promise<void> {
@@ -27,11 +27,11 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   const overrides = overridesOf(request);
   const range = rangeOf(request, output.mode);
   const startedAt = performance.now();
-  const end = new RunEnd(context);
-  const setting = { request, overrides, end };
-  const runs = request.jobs === 1 ? runHere(range, setting) : runInProcesses(range, setting, context);
+  const end = new StopCondition(context);
+  const settings = { request, overrides, end };
+  const runs = request.jobs === 1 ? runInProcess(range, settings) : runInProcesses(range, settings, context);
   const total = { seeds: 0, failures: new Array<SimFailure>(), virtual_hours: 0, events: 0 };
-  let printedAt = startedAt + firstProgressMs - progressMs;
+  let printedAt = startedAt + firstProgressMs - progressIntervalMs;
   for await (const part of runs) {
     total.seeds += part.seeds;
     total.failures.push(...part.failures);
@@ -39,29 +39,34 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
     total.events += part.events;
     for (const failure of part.failures) output.note(`seed ${failure.seed} failed: ${failure.message}`);
     const count = range.last - range.first + 1;
-    if (performance.now() - printedAt < progressMs || total.seeds === count) continue; // the end is told by the summary
+    if (performance.now() - printedAt < progressIntervalMs || total.seeds === count) continue; // the end is told by the summary
     printedAt = performance.now();
     output.note(`${total.seeds} of ${count} seeds, ${total.failures.length} failed`);
   }
   total.failures.sort((a, b) => a.seed - b.seed);
   const [first] = total.failures;
-  const example = first === undefined || end.isSignalled ? null : exampleOf(first, { request, overrides, context });
-  const smaller = request.shrink && example !== null ? { smaller: replayCommand(example.seed, example.overrides) } : {};
+  const failingRun =
+    first === undefined || end.isSignalled ? null : failingRunOf(first, { request, overrides, context });
+  const smaller =
+    request.shrink && failingRun !== null ? { smaller: replayCommand(failingRun.seed, failingRun.overrides) } : {};
   const summary: SimSummary = { ...total, ...smaller, wall_s: (performance.now() - startedAt) / 1000 };
-  if (output.mode === "table" && !end.isSignalled) explain(example, request, overrides);
+  if (output.mode === "table" && !end.isSignalled) maybePrintTrace(failingRun, request, overrides);
   output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
-  if (summary.failures.length > 0) throw failed(summary);
+  if (summary.failures.length > 0) throw simulationFailedError(summary);
 }
 
 /** A failing seed with its overrides. */
-interface Example {
+interface FailingRun {
   readonly seed: number;
   readonly overrides: PlanOverrides;
 }
 
-async function* runHere(range: SeedRange, { request, overrides, end }: SimSetting): AsyncIterable<SimPart> {
-  for (let seed = range.first; seed <= range.last && !end.hasCome(); seed++) {
+async function* runInProcess(
+  range: SeedRange,
+  { request, overrides, end }: SimSettings,
+): AsyncIterable<SimBatchResult> {
+  for (let seed = range.first; seed <= range.last && !end.isReached(); seed++) {
     const result = runSeed(seed, overrides);
     yield {
       seeds: 1,
@@ -75,10 +80,10 @@ async function* runHere(range: SeedRange, { request, overrides, end }: SimSettin
 }
 
 /** The first failure, or the smaller run that was found for it. */
-function exampleOf(
+function failingRunOf(
   { seed }: SimFailure,
   { request, overrides, context }: { request: SimRequest; overrides: PlanOverrides; context: Context },
-): Example {
+): FailingRun {
   if (!request.shrink) return { seed, overrides };
   context.output.note(`shrinking the run of seed ${seed}`);
   const small = shrink(runSeed(seed, overrides));
@@ -86,8 +91,8 @@ function exampleOf(
 }
 
 /** Prints the trace of a run that failed, or that was to be traced. */
-function explain(example: Example | null, { trace, seed }: SimRequest, overrides: PlanOverrides): void {
-  if (example !== null) printTrace(example.seed, example.overrides, trace ? Infinity : traceLines);
+function maybePrintTrace(failingRun: FailingRun | null, { trace, seed }: SimRequest, overrides: PlanOverrides): void {
+  if (failingRun !== null) printTrace(failingRun.seed, failingRun.overrides, trace ? Infinity : traceLinesMax);
   else if (trace && seed !== undefined) printTrace(seed, overrides, Infinity);
 }
 
@@ -148,7 +153,7 @@ function summaryText({ seeds, failures, smaller, virtual_hours, events, wall_s }
   return `${replays}${shrunk}${seeds} seeds, ${failures.length} failed: ${virtual_hours.toFixed(3)} virtual hours, ${events} events, ${wall_s.toFixed(1)} s\n`;
 }
 
-function failed({ failures, seeds }: SimSummary): ProaError {
+function simulationFailedError({ failures, seeds }: SimSummary): ProaError {
   return new ProaError(
     "CHECK_FAILED",
     `Simulation failed: ${failures.length} of ${seeds} seeds violated an invariant`,

@@ -9,7 +9,7 @@
  *     bucket           u64 root page, u64 sequence; if the root is 0, a leaf page follows inline
  */
 import { CorruptError } from "../../../src/lib/errors.ts";
-import type { FileBytes } from "../../../src/storage/mod.ts";
+import type { RandomAccessFile } from "../../../src/storage/mod.ts";
 
 export type BoltEntry = readonly [key: Buffer, value: Buffer];
 
@@ -20,7 +20,7 @@ const metaBytes = 64;
 const branchPage = 1;
 const leafPage = 2;
 
-export function isBoltFile(file: FileBytes): boolean {
+export function isBoltFile(file: RandomAccessFile): boolean {
   return file.size >= headerBytes + metaBytes && read(file, headerBytes, 4).readUInt32LE() === magic;
 }
 
@@ -29,7 +29,7 @@ export class BoltFile {
   private readonly pageBytes: number;
   private readonly buckets = new Map<string, Buffer>();
 
-  constructor(private readonly file: FileBytes) {
+  constructor(private readonly file: RandomAccessFile) {
     this.pageBytes = read(file, headerBytes, metaBytes).readUInt32LE(8);
     const [meta] = [0, this.pageBytes]
       .map((position) => read(file, position + headerBytes, metaBytes))
@@ -90,7 +90,7 @@ function* leafEntries(page: Buffer): Generator<BoltEntry> {
   }
 }
 
-function read(file: FileBytes, position: number, length: number): Buffer {
+function read(file: RandomAccessFile, position: number, length: number): Buffer {
   if (position + length > file.size) throw new CorruptError("the etcd database is truncated");
   const bytes = file.read({ position, length });
   return Buffer.from(bytes.buffer, bytes.byteOffset, length);

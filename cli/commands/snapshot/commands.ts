@@ -29,18 +29,21 @@ const save = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa snapshot save backup.snapshot", does: "to a file" },
-    { command: "proa snapshot save - | gzip > backup.gz", does: "through a pipe" },
+    { command: "proa snapshot save backup.snapshot", description: "to a file" },
+    { command: "proa snapshot save - | gzip > backup.gz", description: "through a pipe" },
     {
       command: "proa snapshot save rescued.snapshot --consistency stale -e 127.0.0.1:5002",
-      does: "from a surviving node after quorum loss",
+      description: "from a surviving node after quorum loss",
     },
     {
       command: "proa snapshot save rescued.snapshot --data ./n2",
-      does: "from the disk of a stopped node, including uncommitted entries",
+      description: "from the disk of a stopped node, including uncommitted entries",
     },
-    { command: "proa snapshot save --all backup/", does: "backup/default.snapshot, and one for each other space" },
-    { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", does: "the same file by HTTP" },
+    {
+      command: "proa snapshot save --all backup/",
+      description: "backup/default.snapshot, and one for each other space",
+    },
+    { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", description: "the same file by HTTP" },
   ],
   run: async ({ args, options }, context) => (await import("./save.ts")).saveSnapshot({ ...args, ...options }, context),
 });
@@ -57,8 +60,8 @@ const info = command({
   },
   options: {},
   examples: [
-    { command: "proa snapshot info backup.snapshot", does: "verify a file" },
-    { command: "proa snapshot info backup.snapshot --json | jq .revision", does: "for a script" },
+    { command: "proa snapshot info backup.snapshot", description: "verify a file" },
+    { command: "proa snapshot info backup.snapshot --json | jq .revision", description: "for a script" },
   ],
   run: async ({ args }, context) => (await import("./info.ts")).showSnapshot(args, context),
 });
@@ -114,24 +117,24 @@ const restore = command({
     {
       command:
         "proa snapshot restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
-      does: "the first of three nodes; the same for 2 and 3, then proa node start with the same flags",
+      description: "the first of three nodes; the same for 2 and 3, then proa node start with the same flags",
     },
     {
       command: "proa snapshot restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
-      does: "a cluster of one node, to look into a backup",
+      description: "a cluster of one node, to look into a backup",
     },
     {
       command: "proa snapshot restore etcd.db --config node.toml --bump-revision 1000000000 --mark-compacted",
-      does: "from a backup of etcd, and invalidate the caches of clients such as Kubernetes",
+      description: "from a backup of etcd, and invalidate the caches of clients such as Kubernetes",
     },
     {
       command:
         "proa snapshot restore etcd.db --name a --initial-cluster a=https://10.0.0.1:2380 --data-dir /var/lib/etcd",
-      does: "for a member that is started with proa etcd",
+      description: "for a member that is started with proa etcd",
     },
     {
       command: "proa snapshot restore backup.snapshot --config node.toml",
-      does: "with the file that the node is started with",
+      description: "with the file that the node is started with",
     },
   ],
   run: async ({ args, options }, context) => {
@@ -151,8 +154,8 @@ const status = command({
   args: { file: optional(text, "a backup to verify instead") },
   options: {},
   examples: [
-    { command: "proa snapshot status", does: "the last backup and the last error" },
-    { command: "proa snapshot status --json | jq .age_ms", does: "for a script" },
+    { command: "proa snapshot status", description: "the last backup and the last error" },
+    { command: "proa snapshot status --json | jq .age_ms", description: "for a script" },
   ],
   run: async ({ args: { file } }, context) =>
     file === undefined
@@ -170,8 +173,8 @@ const ls = command({
   options: {},
   timeLimit: "step",
   examples: [
-    { command: "proa snapshot ls /mnt/backups", does: "oldest first" },
-    { command: "proa snapshot ls s3://backups/prod --json", does: "with the address of each file" },
+    { command: "proa snapshot ls /mnt/backups", description: "oldest first" },
+    { command: "proa snapshot ls s3://backups/prod --json", description: "with the address of each file" },
   ],
   run: async ({ args }, context) => (await import("./scheduled.ts")).listAt(args, context),
 });

@@ -1,14 +1,14 @@
 /** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
 import { statSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
-import { withPlainFile } from "./unpacked_file.ts";
+import { withDecompressedFile } from "./decompressed_file.ts";
 import { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import {
   BackupFile,
-  type FileBytes,
+  type RandomAccessFile,
   type MissingSpace,
-  openFileBytes,
+  openRandomAccessFile,
   type SavedSnapshot,
 } from "../../../src/storage/mod.ts";
 
@@ -19,7 +19,7 @@ const otherFileHint =
 /** The handler for each format. A backup of proa is already verified; a snapshot of etcd is not. */
 interface BackupReaders<T> {
   proa(backup: BackupFile, digest: string): T;
-  etcd(file: FileBytes): T;
+  etcd(file: RandomAccessFile): T;
 }
 
 /** Runs `work` on a file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
@@ -31,8 +31,8 @@ export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> 
       hint: "specify a file that proa snapshot save wrote",
     });
   }
-  return withPlainFile(file, (plain) => {
-    const bytes = openFileBytes(plain);
+  return withDecompressedFile(file, (plain) => {
+    const bytes = openRandomAccessFile(plain);
     try {
       if (isBoltFile(bytes)) return work.etcd(bytes);
       const backup = new BackupFile(bytes);
@@ -53,8 +53,8 @@ export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> 
 export function storeOf(saved: SavedSnapshot): Store {
   const store = new Store();
   const sink = store.restore(saved.meta.index);
-  saved.readAll((piece) => {
-    sink.push(piece);
+  saved.readAll((chunk) => {
+    sink.push(chunk);
   });
   sink.finish();
   return store;

@@ -9,27 +9,27 @@ import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { DigestCheck } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
-const doing = "save a snapshot";
+const operationName = "save a snapshot";
 
 export function clusterSource(consistency: "linearizable" | "stale", context: Context): SnapshotSource {
-  const pauseMs = context.globals.timeoutMs ?? timeoutMsDefault;
+  const idleTimeoutMs = context.globals.timeoutMs ?? timeoutMsDefault;
   // Each space gets the full timeout, so that one without a quorum does not use up the time of the others.
   const client = (space: string): HttpClient =>
-    clientOf({ ...context, globals: { ...context.globals, space } }, { deadline: performance.now() + pauseMs });
+    clientOf({ ...context, globals: { ...context.globals, space } }, { deadline: performance.now() + idleTimeoutMs });
   return {
     otherSpaces: () => listSpaces(client(defaultSpace), consistency === "stale" ? "?consistency=stale" : ""),
-    async read(space, take) {
+    async read(space, onChunk) {
       const check = new DigestCheck();
       await client(space).read({
         method: "GET",
         path: `/v1/snapshot?consistency=${consistency}`,
-        doing,
+        operationName,
         take: async (body, endpoint) => {
-          for await (const bytes of piecesOf(body, { endpoint, pauseMs })) {
+          for await (const bytes of chunksOf(body, { endpoint, idleTimeoutMs })) {
             check.update(bytes);
-            take(bytes);
+            onChunk(bytes);
           }
-          if (!check.isWhole()) throw brokenOff(endpoint, "the received data does not match its digest");
+          if (!check.isIntact()) throw interruptedError(endpoint, "the received data does not match its digest");
         },
       });
       return null;
@@ -40,7 +40,7 @@ export function clusterSource(consistency: "linearizable" | "stale", context: Co
 async function listSpaces(client: HttpClient, query: string): Promise<readonly string[]> {
   try {
     const json = parseJson(
-      (await client.read({ method: "GET", path: `/v1/spaces${query}`, doing: "list spaces" })).body,
+      (await client.read({ method: "GET", path: `/v1/spaces${query}`, operationName: "list spaces" })).body,
     );
     const spaces = isRecord(json) && Array.isArray(json["spaces"]) ? json["spaces"].filter(isRecord) : [];
     return spaces.map(({ name }) => String(name)).filter((name) => name !== defaultSpace);
@@ -52,34 +52,38 @@ async function listSpaces(client: HttpClient, query: string): Promise<readonly s
   }
 }
 
-/** Throws UNREACHABLE if the transfer is interrupted, or stalls for longer than `pauseMs`. */
-async function* piecesOf(
+/** Throws UNREACHABLE if the transfer is interrupted, or stalls for longer than `idleTimeoutMs`. */
+async function* chunksOf(
   body: ReadableStream<Uint8Array>,
-  { endpoint, pauseMs }: { readonly endpoint: string; readonly pauseMs: number },
+  { endpoint, idleTimeoutMs }: { readonly endpoint: string; readonly idleTimeoutMs: number },
 ): AsyncIterable<Uint8Array> {
   const reader = body.getReader();
-  const late = new AbortController();
+  const stall = new AbortController();
   for (;;) {
     const timer = setTimeout(() => {
-      late.abort();
+      stall.abort();
       void reader.cancel();
-    }, pauseMs);
+    }, idleTimeoutMs);
     try {
       const { done, value } = await reader.read();
-      if (late.signal.aborted) throw brokenOff(endpoint, `it sent nothing for ${String(pauseMs)} ms`);
+      if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${String(idleTimeoutMs)} ms`);
       if (done) return;
       yield value;
     } catch (error) {
       if (error instanceof ProaError) throw error;
-      throw brokenOff(endpoint, classifyFetchFailure(error).reason);
+      throw interruptedError(endpoint, classifyFetchFailure(error).reason);
     } finally {
       clearTimeout(timer);
     }
   }
 }
 
-function brokenOff(endpoint: string, reason: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot ${doing}: the transfer from ${endpoint} was interrupted (${reason})`, {
-    hint: "nothing was changed: try again, perhaps with a longer --timeout",
-  });
+function interruptedError(endpoint: string, reason: string): ProaError {
+  return new ProaError(
+    "UNREACHABLE",
+    `Cannot ${operationName}: the transfer from ${endpoint} was interrupted (${reason})`,
+    {
+      hint: "nothing was changed: try again, perhaps with a longer --timeout",
+    },
+  );
 }

@@ -12,7 +12,7 @@ import {
   StoredRole,
   StoredUser,
 } from "../../../src/protocols/etcd/mod.ts";
-import type { FileBytes } from "../../../src/storage/mod.ts";
+import type { RandomAccessFile } from "../../../src/storage/mod.ts";
 import { defaultSpace, keyBytesMax, leaseTtlMsMax, leaseTtlMsMin, type RulesChange } from "../../../src/wire/mod.ts";
 
 export interface EtcdSnapshot {
@@ -26,7 +26,7 @@ const hashBytes = 32;
 const revisionBytes = 17;
 
 /** Throws {@link CorruptError}, or a `ProaError` if the data exceeds a limit of proa. */
-export function readEtcdSnapshot(file: FileBytes, { skipHashCheck = false } = {}): EtcdSnapshot {
+export function readEtcdSnapshot(file: RandomAccessFile, { skipHashCheck = false } = {}): EtcdSnapshot {
   const bolt = new BoltFile(file);
   if (!bolt.has("key") || !bolt.has("meta"))
     throw new CorruptError("it is a bbolt database, but not a snapshot of etcd");
@@ -37,7 +37,7 @@ export function readEtcdSnapshot(file: FileBytes, { skipHashCheck = false } = {}
     compactedRevision: Math.max(1, ...compactions.map(revisionOf)),
     versions: () => versionsOf(bolt),
     leases: Array.from(bolt.entries("lease"), ([, value]) => leaseOf(value)),
-    rules: rulesOf(bolt, secret),
+    rules: accessRulesOf(bolt, secret),
   });
   return { store, digest };
 }
@@ -46,7 +46,7 @@ export function readEtcdSnapshot(file: FileBytes, { skipHashCheck = false } = {}
  * Verifies the hash that `etcdctl snapshot save` appends. Also derives the secret that signs tokens: all nodes must
  * restore the same secret, and it must not be computable from the digest, which is printed.
  */
-function hashFile(file: FileBytes, skipHashCheck: boolean): { digest: string; secret: Uint8Array } {
+function hashFile(file: RandomAccessFile, skipHashCheck: boolean): { digest: string; secret: Uint8Array } {
   const hasHash = file.size % 512 === hashBytes;
   if (!hasHash && !skipHashCheck) {
     throw new ProaError(
@@ -98,7 +98,7 @@ function leaseOf(bytes: Uint8Array): ImportedLease {
   return { id: BigInt(ID), ttlMs, remainingMs: RemainingTTL > 0 ? Math.min(RemainingTTL * 1000, ttlMs) : ttlMs };
 }
 
-function rulesOf(bolt: BoltFile, secret: Uint8Array): Rules {
+function accessRulesOf(bolt: BoltFile, secret: Uint8Array): Rules {
   const changes: RulesChange[] = [];
   for (const [, bytes] of bolt.entries("authRoles")) {
     const { name, keyPermission } = decodeMessage(StoredRole, bytes);

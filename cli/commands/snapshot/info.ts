@@ -4,11 +4,11 @@ import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { sizeText, type SnapshotFacts, snapshotFacts, spaceFileName } from "./facts.ts";
+import { sizeText, type SnapshotInfo, snapshotInfo, spaceFileName } from "./metadata.ts";
 import { withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
-import type { BackupFile, FileBytes, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
+import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
 
 interface Description {
@@ -19,9 +19,9 @@ interface Description {
 /** A verified backup. `store` belongs to the space that `main` describes. */
 interface Contents {
   readonly space: string;
-  readonly main: SnapshotFacts;
+  readonly main: SnapshotInfo;
   readonly store: Store | null;
-  readonly others: ReadonlyMap<string, SnapshotFacts>;
+  readonly others: ReadonlyMap<string, SnapshotInfo>;
   readonly missing: readonly MissingSpace[];
   readonly digest: string;
 }
@@ -42,7 +42,7 @@ async function showFile(path: string, file: string, { output }: Context): Promis
   );
 }
 
-function describeEtcdSnapshot(file: FileBytes): Description {
+function describeEtcdSnapshot(file: RandomAccessFile): Description {
   const { store, digest } = readEtcdSnapshot(file);
   const { revision, keyCount: keys, rules } = store;
   const [users, roles] = [[...rules.users.keys()], [...rules.roles.keys()]];
@@ -53,9 +53,9 @@ function describeEtcdSnapshot(file: FileBytes): Description {
 function contentsOf({ main, others, missing }: BackupFile, digest: string): Contents {
   return {
     space: main.facts.space ?? defaultSpace,
-    main: snapshotFacts(main),
+    main: snapshotInfo(main),
     store: readableStore(main),
-    others: new Map([...others].map(([space, saved]) => [space, snapshotFacts(saved)])),
+    others: new Map([...others].map(([space, saved]) => [space, snapshotInfo(saved)])),
     missing,
     digest,
   };
@@ -104,7 +104,7 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
     ["index", `${String(info.index)}, term ${String(info.term)}`],
     ["keys", String(info.keys)],
     ["bytes", String(info.bytes)],
-    ...(hasSpaces ? spaces : []).map((one) => ["space", `${one.space}: ${sizeText(one)}`] as const),
+    ...(hasSpaces ? spaces : []).map((entry) => ["space", `${entry.space}: ${sizeText(entry)}`] as const),
     ...missing.map(({ space, reason }) => ["missing", `${space}: ${reason}`] as const),
     ["users", users?.join(", ") ?? "unknown: this build cannot decode the store"],
     ["roles", roles?.join(", ") ?? ""],

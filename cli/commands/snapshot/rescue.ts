@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
-import { certaintyFacts, certaintyText } from "./certainty.ts";
+import { commitStatusFields, commitStatusText } from "./commit_status.ts";
 import { copyImage } from "./contents.ts";
 import type { ReadReport, SnapshotSource } from "./source.ts";
 import { readSurvivors, type Survivor } from "./survivor.ts";
@@ -18,17 +18,17 @@ export function directorySource(data: string, only: string | null, { runtime }: 
   const hosted = [{ space: { name: defaultSpace, id: 0 }, survivor: found.survivor }, ...found.spaces];
   return {
     otherSpaces: () => Promise.resolve(names),
-    read(name, take) {
-      const one = hosted.find(({ space }) => space.name === name);
-      if (one === undefined) {
+    read(name, onChunk) {
+      const match = hosted.find(({ space }) => space.name === name);
+      if (match === undefined) {
         throw new ProaError("NO_SPACE", `Cannot save ${data}: its node did not host the space ${name}`, {
           hint:
             `the node knew the spaces ${[defaultSpace, ...names].join(", ")}; try the directories of the ` +
             "other nodes",
         });
       }
-      const report = reportOf(data, one.survivor);
-      encode(one.space, one.survivor, take);
+      const report = reportOf(data, match.survivor);
+      encode(match.space, match.survivor, onChunk);
       return Promise.resolve(report);
     },
   };
@@ -43,7 +43,7 @@ function reportOf(data: string, survivor: Survivor): ReadReport {
     });
   }
   const corruption = corruptionOf(resolve(data), survivor);
-  return { facts: certaintyFacts(survivor), text: certaintyText(survivor), corruption };
+  return { facts: commitStatusFields(survivor), text: commitStatusText(survivor), corruption };
 }
 
 function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): ProaError | null {
@@ -61,9 +61,9 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
 function encode(
   space: { readonly name: string; readonly id: GroupId },
   { store, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
-  take: (bytes: Uint8Array) => void,
+  onChunk: (bytes: Uint8Array) => void,
 ): void {
-  const facts = {
+  const metadata = {
     clusterId,
     cluster,
     nodeId,
@@ -75,7 +75,7 @@ function encode(
     otherSpaces: store.spaces.list.length,
     users: store.rules.users.size,
   };
-  const encoder = new SavedSnapshotEncoder(facts, { group: space.id, ...last, membership }, take);
+  const encoder = new SavedSnapshotEncoder(metadata, { group: space.id, ...last, membership }, onChunk);
   copyImage(store, (slice) => {
     encoder.append(slice);
   });

@@ -4,14 +4,14 @@ import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { configFileOf } from "../../config/config_file.ts";
 import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
-import { placesOf } from "../../config/places.ts";
+import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { etcdStartCommand, lockOutEtcd } from "../etcd/data_directory.ts";
 import { copyImage, missingSpaces, storeOf, withBackup } from "./contents.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { spaceFileName } from "./facts.ts";
+import { spaceFileName } from "./metadata.ts";
 import { notePausedBackups, withLocalBackup } from "./scheduled.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -22,7 +22,7 @@ import { authorityIn } from "../../../src/service/join/join_records.ts";
 import {
   createRestoredDirectory,
   type MissingSpace,
-  refuseEtcdDirectory,
+  rejectEtcdDirectory,
   type RestoredGroup,
   type SavedSnapshot,
 } from "../../../src/storage/mod.ts";
@@ -47,7 +47,7 @@ interface SavedStore extends EntryId {
 }
 
 /** A backup in memory, after all checks. */
-interface Loaded {
+interface LoadedBackup {
   readonly digest: string;
   readonly main: SavedStore;
   readonly others: ReadonlyMap<string, SavedStore>;
@@ -64,7 +64,7 @@ export async function restoreSnapshot(
   const { id, cluster } = values;
   const membership = membershipOf(values);
   const directory = resolve(values.data);
-  for (const path of [file, directory]) refuseEtcdDirectory(path);
+  for (const path of [file, directory]) rejectEtcdDirectory(path);
   const { digest, main, others, ...loaded } = await withLocalBackup(file, context, (path) =>
     statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
       ? loadDirectory(path)
@@ -78,8 +78,8 @@ export async function restoreSnapshot(
     const saved = others.get(space.name);
     return saved === undefined ? [] : [{ ...space, saved }];
   });
-  main.store.replaceSpaces(main.store.spaces.refounded(membership.voters, ({ name }) => others.has(name)));
-  if (withoutAuth) main.store.liftRules();
+  main.store.replaceSpaces(main.store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
+  if (withoutAuth) main.store.disableAuth();
   for (const { store } of [main, ...others.values()]) {
     store.bumpRevision(bumpRevision);
     if (markCompacted) store.compactAll();
@@ -114,7 +114,7 @@ export async function restoreSnapshot(
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
   if (unpinned.length > 0)
     output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-  const what = `revision ${String(revision)}, ${String(keys)} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
+  const summary = `revision ${String(revision)}, ${String(keys)} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index: main.index, keys, spaces },
@@ -122,7 +122,7 @@ export async function restoreSnapshot(
       ...(unpinned.length > 0 && { unpinned }),
       ...notePausedBackups(main.store, output),
     },
-    `restored ${what} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
+    `restored ${summary} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
   );
   noteNextStep(main.store, { ...values, config: typed.config, isEtcdMember }, output);
 }
@@ -144,9 +144,9 @@ function noteNextStep(
   output.note(`start the node with this command and its other flags: ${next}`);
 }
 
-function loadFile(file: string, { skipHashCheck = false } = {}): Promise<Loaded> {
+function loadFile(file: string, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
   const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
-  return withBackup<Loaded>(file, {
+  return withBackup<LoadedBackup>(file, {
     proa: ({ main, others, missing }, digest) => ({
       digest,
       main: load(main),
@@ -163,7 +163,7 @@ function loadFile(file: string, { skipHashCheck = false } = {}): Promise<Loaded>
 /**
  * Loads one file per space. `default.snapshot` may itself hold several spaces; the other files add to or replace them.
  */
-async function loadDirectory(directory: string): Promise<Loaded> {
+async function loadDirectory(directory: string): Promise<LoadedBackup> {
   const first = await loadFile(join(directory, spaceFileName(defaultSpace)));
   const others = new Map(first.others);
   const digests = [first.digest];
@@ -183,7 +183,7 @@ function membershipOf(values: NodeValues): Membership {
       hint: "omit join, and list all nodes with --servers",
     });
   }
-  const { servers, observers } = placesOf(values);
+  const { servers, observers } = initialMembersOf(values);
   if (!servers.some(({ id }) => id === values.id)) {
     throw new ProaError("USAGE", `Cannot restore node ${String(values.id)}: the server list does not name it`, {
       hint: "add the node to --servers, or correct --id",
@@ -201,7 +201,7 @@ function membershipOf(values: NodeValues): Membership {
 }
 
 /** Derived from the inputs, so all nodes of one restored cluster compute the same id. */
-function clusterIdOf(of: {
+function clusterIdOf(inputs: {
   readonly digest: string;
   readonly cluster: string;
   readonly membership: Membership;
@@ -209,9 +209,9 @@ function clusterIdOf(of: {
   /** The options that alter the restored state. Nodes that differ in them must not form one cluster. */
   readonly changes: readonly string[];
 }): string {
-  const { voters, learners, servers } = of.membership;
-  const places = servers.map(({ id, replicate }) => [id, replicate]);
-  const parts = ["restored", of.digest, of.cluster, of.token, voters, learners, places];
-  const text = JSON.stringify([...parts, ...of.changes]);
+  const { voters, learners, servers } = inputs.membership;
+  const addresses = servers.map(({ id, replicate }) => [id, replicate]);
+  const parts = ["restored", inputs.digest, inputs.cluster, inputs.token, voters, learners, addresses];
+  const text = JSON.stringify([...parts, ...inputs.changes]);
   return createHash("sha256").update(text).digest("hex").slice(0, 32);
 }

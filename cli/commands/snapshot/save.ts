@@ -3,21 +3,21 @@ import { existsSync, mkdirSync, realpathSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { OutputStream } from "../../output/output_stream.ts";
-import { WholeFile } from "../../output/whole_file.ts";
+import { AtomicFile } from "../../output/atomic_file.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { clusterSource } from "./download.ts";
-import { sizeText, snapshotFacts, spaceFileName } from "./facts.ts";
+import { sizeText, snapshotInfo, spaceFileName } from "./metadata.ts";
 import { directorySource } from "./rescue.ts";
 import type { ReadReport, SnapshotSource } from "./source.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import {
   BackupEncoder,
   BackupFile,
-  freePath,
+  unusedPath,
   type MissingSpace,
-  openFileBytes,
+  openRandomAccessFile,
   SavedSnapshot,
-  type FileBytes,
+  type RandomAccessFile,
 } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
@@ -60,17 +60,17 @@ export async function saveSnapshot({ file, consistency, data, all }: SaveRequest
   const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;
   if (corruption) throw corruption;
   if (missing.length === 0) return;
-  const elsewhere = data === undefined ? "--consistency stale" : "--data and the directory of another node";
+  const alternative = data === undefined ? "--consistency stale" : "--data and the directory of another node";
   throw new ProaError(
     data === undefined ? "NO_QUORUM" : "NOT_FOUND",
-    `The backup is incomplete: these spaces are missing: ${missing.map((one) => one.space).join(", ")}`,
-    { hint: `everything else was saved; to save a missing space, try --space NAME with ${elsewhere}` },
+    `The backup is incomplete: these spaces are missing: ${missing.map((entry) => entry.space).join(", ")}`,
+    { hint: `everything else was saved; to save a missing space, try --space NAME with ${alternative}` },
   );
 }
 
 async function saveToFile(file: string, source: SnapshotSource, context: Context): Promise<Outcome> {
   const { output, globals } = context;
-  const target = (await OutputStream.open(file, context.deadline)) ?? new WholeFile(file);
+  const target = (await OutputStream.open(file, context.deadline)) ?? new AtomicFile(file);
   const encoder = new BackupEncoder();
   const save = async (space: string): Promise<SavedSpace> => {
     const saved = await readSpace(source, space, (bytes) => {
@@ -88,12 +88,12 @@ async function saveToFile(file: string, source: SnapshotSource, context: Context
         ? await saveSpaces(source, save, context, encoder)
         : { saved: [await save(globals.space)], missing: [] };
     target.append(encoder.finish());
-    if (target instanceof WholeFile) {
+    if (target instanceof AtomicFile) {
       previous = keepIfMoreComplete(file, outcome);
       target.commit();
     }
   } finally {
-    if (target instanceof WholeFile) target.abort();
+    if (target instanceof AtomicFile) target.abort();
     else target.close();
   }
   const { saved, missing } = outcome;
@@ -102,7 +102,7 @@ async function saveToFile(file: string, source: SnapshotSource, context: Context
   const { users } = main.snapshot.facts;
   const text = [
     savedText(main, isStdout ? "" : ` to ${file}`),
-    ...others.map((one) => savedText(one, ` of the space ${one.space}`)),
+    ...others.map((entry) => savedText(entry, ` of the space ${entry.space}`)),
     ...(users === undefined || users === 0 ? [] : [`saved ${String(users)} users, their roles, and the settings`]),
     ...(previous === undefined
       ? []
@@ -112,8 +112,8 @@ async function saveToFile(file: string, source: SnapshotSource, context: Context
     output.note(`only the space ${globals.space} is saved; with no space selected, the file holds the whole cluster`);
   if (isStdout) output.note(text);
   else {
-    const spaces = saved.map((one) => ({ space: one.space, ...factsOf(one) }));
-    output.confirmation({ file, ...factsOf(main), spaces, missing, user_count: users, previous }, text);
+    const spaces = saved.map((entry) => ({ space: entry.space, ...fieldsOf(entry) }));
+    output.confirmation({ file, ...fieldsOf(main), spaces, missing, user_count: users, previous }, text);
   }
   return outcome;
 }
@@ -122,7 +122,7 @@ async function saveToDirectory(directory: string, source: SnapshotSource, contex
   mkdirSync(directory, { recursive: true });
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const save = async (space: string): Promise<SavedSpace> => {
-    const target = new WholeFile(fileOf(space));
+    const target = new AtomicFile(fileOf(space));
     try {
       const saved = await readSpace(source, space, (bytes) => {
         target.append(bytes);
@@ -134,12 +134,12 @@ async function saveToDirectory(directory: string, source: SnapshotSource, contex
     }
   };
   const { saved, missing } = await saveSpaces(source, save, context, null);
-  const spaces = saved.map((one) => ({ space: one.space, file: fileOf(one.space), ...factsOf(one) }));
+  const spaces = saved.map((entry) => ({ space: entry.space, file: fileOf(entry.space), ...fieldsOf(entry) }));
   // A restore would mistake a file from an earlier run for part of this backup.
   const outdated = missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
-  const previous = outdated.map(setAside);
+  const previous = outdated.map(renameToOld);
   const text = [
-    ...saved.map((one) => savedText(one, ` to ${fileOf(one.space)}`)),
+    ...saved.map((entry) => savedText(entry, ` to ${fileOf(entry.space)}`)),
     ...previous.map((file) => `kept the file of an earlier backup as ${file}`),
   ].join("\n");
   context.output.confirmation({ directory, spaces, missing, ...(previous.length > 0 && { previous }) }, text);
@@ -176,14 +176,14 @@ async function saveSpaces(
 async function readSpace(
   source: SnapshotSource,
   space: string,
-  take: (bytes: Uint8Array) => void,
+  onChunk: (bytes: Uint8Array) => void,
 ): Promise<SavedSpace> {
-  const ends = new SnapshotEnds();
+  const headAndTail = new HeadAndTailBuffer();
   const report = await source.read(space, (bytes) => {
-    take(bytes);
-    ends.append(bytes);
+    onChunk(bytes);
+    headAndTail.append(bytes);
   });
-  const snapshot = new SavedSnapshot(ends);
+  const snapshot = new SavedSnapshot(headAndTail);
   snapshot.close();
   return { space, snapshot, report };
 }
@@ -194,7 +194,7 @@ async function readSpace(
  */
 function keepIfMoreComplete(file: string, { saved, missing }: Outcome): string | undefined {
   if (missing.length === 0 || !existsSync(file)) return undefined;
-  const bytes = openFileBytes(file);
+  const bytes = openRandomAccessFile(file);
   try {
     const before = [...new BackupFile(bytes).others.keys()];
     if (before.every((name) => saved.some(({ space }) => space === name))) return undefined;
@@ -204,22 +204,22 @@ function keepIfMoreComplete(file: string, { saved, missing }: Outcome): string |
   } finally {
     bytes.close();
   }
-  return setAside(realpathSync(file));
+  return renameToOld(realpathSync(file));
 }
 
 /** Renames a file to a free name that ends in `.old`, and returns that name. */
-function setAside(path: string): string {
-  const kept = freePath(`${path}.old`);
+function renameToOld(path: string): string {
+  const kept = unusedPath(`${path}.old`);
   renameSync(path, kept);
   return kept;
 }
 
-function factsOf({ snapshot, report }: SavedSpace): Readonly<Record<string, unknown>> {
-  return { ...snapshotFacts(snapshot), ...report?.facts };
+function fieldsOf({ snapshot, report }: SavedSpace): Readonly<Record<string, unknown>> {
+  return { ...snapshotInfo(snapshot), ...report?.facts };
 }
 
 function savedText({ snapshot, report }: SavedSpace, suffix: string): string {
-  return `saved ${sizeText(snapshotFacts(snapshot))}${suffix}${report === null ? "" : `\n${report.text}`}`;
+  return `saved ${sizeText(snapshotInfo(snapshot))}${suffix}${report === null ? "" : `\n${report.text}`}`;
 }
 
 /** Exceeds the header of any snapshot, including the member list. */
@@ -228,7 +228,7 @@ const firstBytesMax = 256 * 1024;
 const lastBytesMax = 4096;
 
 /** Keeps the first and last bytes of a streamed snapshot, which hold its metadata, and discards the rest. */
-class SnapshotEnds implements FileBytes {
+class HeadAndTailBuffer implements RandomAccessFile {
   size = 0;
   private readonly first: Uint8Array[] = [];
   private firstBytes = 0;

@@ -6,8 +6,8 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { bytesText } from "../../output/bytes_text.ts";
 import { table } from "../../output/table.ts";
-import { spaceFileName } from "./facts.ts";
-import { readRules } from "../../../src/client/http/user_requests.ts";
+import { spaceFileName } from "./metadata.ts";
+import { readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
@@ -19,7 +19,7 @@ import { type BackupStatus, scheduleIn } from "../../../src/service/backup/sched
 import { type BackupTarget, listBackups } from "../../../src/service/backup/target.ts";
 
 export async function showStatus(context: Context): Promise<void> {
-  const status = (await readRules(clientOf(context), "/v1/backup", "show the backups")) as BackupStatus;
+  const status = (await readAccessPolicy(clientOf(context), "/v1/backup", "show the backups")) as BackupStatus;
   const { state, to, interval_ms: intervalMs, keep, last, error } = status;
   const rows = {
     state,
@@ -50,7 +50,7 @@ export function notePausedBackups({ records }: Store, output: Context["output"])
 
 export async function listAt({ address }: { readonly address: string }, context: Context): Promise<void> {
   const target = await targetAt(address, context);
-  const backups = (await listBackups(target)).map((one) => ({ ...one, address: target.addressOf(one.name) }));
+  const backups = (await listBackups(target)).map((backup) => ({ ...backup, address: target.addressOf(backup.name) }));
   context.output.result({ backups }, () =>
     table(
       [{ title: "NAME" }, { title: "SIZE", align: "right" }],
@@ -113,7 +113,7 @@ async function newestIn(target: BackupTarget, { output }: Context): Promise<stri
   const newest = backups.at(-1);
   if (newest === undefined) return null;
   output.note(`using the newest backup: ${target.addressOf(newest.name)}`);
-  const complete = backups.findLast((one) => one.complete);
+  const complete = backups.findLast((backup) => backup.complete);
   if (complete !== undefined && complete !== newest)
     output.note(`it is partial; the newest complete backup is ${target.addressOf(complete.name)}`);
   if (backups.some(({ cluster }) => cluster !== newest.cluster))

@@ -4,8 +4,8 @@ import type { ProaError } from "../../../src/lib/errors.ts";
 export interface SnapshotSource {
   /** The names of the spaces other than `default`. */
   otherSpaces(): Promise<readonly string[]>;
-  /** Passes the saved snapshot of `space` to `take`. Rejects with a `ProaError` unless all of it was passed. */
-  read(space: string, take: (bytes: Uint8Array) => void): Promise<ReadReport | null>;
+  /** Passes the saved snapshot of `space` to `onChunk`. Rejects with a `ProaError` unless all of it was passed. */
+  read(space: string, onChunk: (bytes: Uint8Array) => void): Promise<ReadReport | null>;
 }
 
 /** The source's report on a space that it has read. */

@@ -20,7 +20,7 @@ import {
   type Identity,
   type StoredLog,
 } from "../../../src/storage/mod.ts";
-import { decodeMembership, defaultSpace, payloadProblem, type Space } from "../../../src/wire/mod.ts";
+import { decodeMembership, defaultSpace, unsupportedPayloadReason, type Space } from "../../../src/wire/mod.ts";
 
 export interface Survivor {
   readonly identity: Identity;
@@ -107,7 +107,7 @@ class SurvivorReader {
   private membership: Membership | null = null;
   private certain = { index: 0, revision: 1 };
   private readonly leftOut: string[] = [];
-  private readonly damagedSnapshots: { readonly index: Index; readonly problem: string }[] = [];
+  private readonly corruptSnapshots: { readonly index: Index; readonly problem: string }[] = [];
 
   constructor(
     private readonly log: StoredLog,
@@ -125,8 +125,8 @@ class SurvivorReader {
         const reader = snapshots.open(name);
         const store = new Store();
         const sink = store.restore(id.index);
-        reader.readAll((piece) => {
-          sink.push(piece);
+        reader.readAll((chunk) => {
+          sink.push(chunk);
         });
         sink.finish();
         reader.close();
@@ -137,7 +137,7 @@ class SurvivorReader {
         return;
       } catch (error) {
         if (!(error instanceof CorruptError)) throw error;
-        this.damagedSnapshots.push({ index: id.index, problem: error.message });
+        this.corruptSnapshots.push({ index: id.index, problem: error.message });
       }
     }
   }
@@ -147,27 +147,27 @@ class SurvivorReader {
     const { log, group } = this;
     const { first, last } = log.bounds(group);
     const committed = log.committed(group)?.index ?? 0;
-    if (log.damagedFrame !== null)
-      this.leftOut.push(`the entries after frame ${String(log.damagedFrame)} of raft.db-wal, which is corrupt`);
+    if (log.corruptFrame !== null)
+      this.leftOut.push(`the entries after frame ${String(log.corruptFrame)} of raft.db-wal, which is corrupt`);
     const from = this.last.index + 1;
     if (from > last) return;
     if (from < first)
       return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${String(first)}`);
-    for (const place of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
-      const { index, entry } = place;
-      const problem = entry === null ? place.problem : this.problemOf(entry);
-      if (problem !== null && index >= from) return this.leaveOut({ from: index, to: last }, problem);
-      if (problem !== null && entry !== null) return this.leaveOut({ from, to: last }, problem);
+    for (const inspected of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
+      const { index, entry } = inspected;
+      const error = entry === null ? inspected.problem : this.errorOf(entry);
+      if (error !== null && index >= from) return this.leaveOut({ from: index, to: last }, error);
+      if (error !== null && entry !== null) return this.leaveOut({ from, to: last }, error);
       if (entry === null || index < from) continue;
       this.apply(entry);
       if (index <= committed) this.certain = { index, revision: this.store.revision };
     }
   }
 
-  private problemOf(entry: Entry): string | null {
+  private errorOf(entry: Entry): string | null {
     const { index, term, kind, payload } = entry;
     if (index === this.last.index && term !== this.last.term) return "the snapshot belongs to another log";
-    return kind === "commands" && index > this.last.index ? payloadProblem(payload) : null;
+    return kind === "commands" && index > this.last.index ? unsupportedPayloadReason(payload) : null;
   }
 
   private apply(entry: Entry): void {
@@ -182,8 +182,8 @@ class SurvivorReader {
 
   result(identity: Identity): Omit<Survivor, "alarm"> {
     const { store, last, certain } = this;
-    const lost = this.damagedSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
-    const leftOut = [...lost.map(({ problem }) => problem), ...this.leftOut];
+    const lost = this.corruptSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
+    const leftOut = [...lost.map(({ problem: error }) => error), ...this.leftOut];
     return { identity, store, last, certain, leftOut, membership: this.membership ?? this.firstMembership() };
   }
 

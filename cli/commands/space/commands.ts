@@ -27,10 +27,11 @@ const create = command({
     ),
   },
   examples: [
-    { command: "proa space create team-a", does: "then: proa kv put --space team-a greeting hello" },
-    { command: "proa space create team-b --quota 1GiB", does: "so that it cannot fill the memory of the nodes" },
+    { command: "proa space create team-a", description: "then: proa kv put --space team-a greeting hello" },
+    { command: "proa space create team-b --quota 1GiB", description: "so that it cannot fill the memory of the nodes" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).create({ ...args, ...options }, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).create({ ...args, ...options }, context),
 });
 
 const ls = command({
@@ -39,10 +40,10 @@ const ls = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa space ls", does: "the space default always exists and is listed first" },
-    { command: "proa space ls --json | jq -r '.spaces[].name'", does: "for a script" },
+    { command: "proa space ls", description: "the space default always exists and is listed first" },
+    { command: "proa space ls --json | jq -r '.spaces[].name'", description: "for a script" },
   ],
-  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -51,8 +52,8 @@ const show = command({
   description: "Exits with 5 if the space does not exist.",
   args: { name },
   options: {},
-  examples: [{ command: "proa space show team-a", does: "its voters, its leader, its keys and its quota" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).show(args, context),
+  examples: [{ command: "proa space show team-a", description: "its voters, its leader, its keys and its quota" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const set = command({
@@ -65,10 +66,10 @@ const set = command({
     quota: option("size", sizeOr("none"), "the size limit for keys and values, or none"),
   },
   examples: [
-    { command: "proa space set team-a --quota 2GiB", does: "let a full space accept puts again" },
-    { command: "proa space set team-a --voters 2,3,4", does: "move the space without downtime" },
+    { command: "proa space set team-a --quota 2GiB", description: "let a full space accept puts again" },
+    { command: "proa space set team-a --voters 2,3,4", description: "move the space without downtime" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).set({ ...args, ...options }, context),
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).set({ ...args, ...options }, context),
 });
 
 const rm = command({
@@ -81,10 +82,11 @@ const rm = command({
   args: { name },
   options: { yes: flag("skip the confirmation", "y") },
   examples: [
-    { command: "proa snapshot save --space team-a team-a.snapshot", does: "back up the space first" },
-    { command: "proa space rm team-a --yes", does: "in a script" },
+    { command: "proa snapshot save --space team-a team-a.snapshot", description: "back up the space first" },
+    { command: "proa space rm team-a --yes", description: "in a script" },
   ],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).remove({ ...args, ...options }, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const spaceCommands = [create, ls, show, set, rm];

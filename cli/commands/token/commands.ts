@@ -20,10 +20,10 @@ const create = command({
     fromFile: option("file", pathText, "register the pre-shared token in this file; - is stdin"),
   },
   examples: [
-    { command: "proa token create --ttl 1h", does: "for proa node start --join HOST --token TOKEN" },
-    { command: "proa token create --from-file token.txt --ttl 0", does: "register a token of your own" },
+    { command: "proa token create --ttl 1h", description: "for proa node start --join HOST --token TOKEN" },
+    { command: "proa token create --from-file token.txt --ttl 0", description: "register a token of your own" },
   ],
-  run: async ({ options }, context) => (await import("./verbs.ts")).create(options, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).create(options, context),
 });
 
 const ls = command({
@@ -31,8 +31,8 @@ const ls = command({
   summary: "List the ids and expiry times of join tokens",
   args: {},
   options: {},
-  examples: [{ command: "proa token ls", does: "the cluster does not store the tokens themselves" }],
-  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+  examples: [{ command: "proa token ls", description: "the cluster does not store the tokens themselves" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const revoke = command({
@@ -41,8 +41,8 @@ const revoke = command({
   description: "Members that joined with the token stay in the cluster and can restart.",
   args: { token: required(text, "the token, or its id from proa token ls") },
   options: {},
-  examples: [{ command: "proa token revoke 3f9a1c07b2e4", does: "by its id" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).revoke(args, context),
+  examples: [{ command: "proa token revoke 3f9a1c07b2e4", description: "by its id" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).revoke(args, context),
 });
 
 export const tokenCommands = [create, ls, revoke];

@@ -1,11 +1,11 @@
 /** Addresses of dashboards. */
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
-import { secretIn } from "../../../src/demo/fault_files.ts";
+import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 
 /** The dashboard opens on `space`, if one is given. */
-export async function dashboard(
+export async function dashboardUrl(
   service: string,
   { security = processSecurity(), space = null }: { readonly security?: Security; readonly space?: string | null } = {},
 ): Promise<string> {
@@ -17,10 +17,10 @@ export async function dashboard(
 /**
  * Includes the secret that lets the page control the demo. The browser never sends the fragment after # in a request.
  */
-export async function demoDashboard(
+export async function demoDashboardUrl(
   { layout, security }: LocalCluster,
   service: string,
   space: string | null = null,
 ): Promise<string> {
-  return `${await dashboard(service, { security, space })}#${secretIn(layout.faultsDirectory)}`;
+  return `${await dashboardUrl(service, { security, space })}#${ensureSecret(layout.faultsDirectory)}`;
 }

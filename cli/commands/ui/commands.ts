@@ -15,10 +15,10 @@ const ui = command({
     dir: option("directory", text, "the directory of a demo that was started with --dir"),
   },
   examples: [
-    { command: "proa ui", does: "the current context, the running demo or the default ports" },
-    { command: "proa ui -e 10.0.0.1:5001", does: "a remote cluster" },
-    { command: "proa ui --space team-a", does: "show the nodes, events and keys of one space" },
-    { command: "proa ui --print", does: "for a browser on another machine, through a tunnel" },
+    { command: "proa ui", description: "the current context, the running demo or the default ports" },
+    { command: "proa ui -e 10.0.0.1:5001", description: "a remote cluster" },
+    { command: "proa ui --space team-a", description: "show the nodes, events and keys of one space" },
+    { command: "proa ui --print", description: "for a browser on another machine, through a tunnel" },
   ],
   run: async ({ options }, context) => (await import("./open.ts")).openDashboard(options, context),
 });

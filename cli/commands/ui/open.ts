@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import type { Context, Environment } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { clusterIn } from "../demo/cluster.ts";
-import { dashboard, demoDashboard } from "./address.ts";
+import { dashboardUrl, demoDashboardUrl } from "./address.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -18,12 +18,12 @@ export interface UiOptions {
 
 export async function openDashboard({ print, dir }: UiOptions, context: Context): Promise<void> {
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
-  const own = demo === null ? [] : servicesOf(demo);
-  const endpoints = dir === undefined ? endpointsOf(context) : own;
+  const demoServices = demo === null ? [] : servicesOf(demo);
+  const endpoints = dir === undefined ? endpointsOf(context) : demoServices;
   const security = dir === undefined ? undefined : demo?.security;
   const service =
-    (await firstToAnswer(endpoints, security, answerMs)) ??
-    (await firstToAnswer(endpoints, security, Math.max(1, context.deadline - performance.now())));
+    (await firstResponding(endpoints, security, responseTimeoutMs)) ??
+    (await firstResponding(endpoints, security, Math.max(1, context.deadline - performance.now())));
   if (service === null) {
     throw new ProaError(
       "UNREACHABLE",
@@ -35,9 +35,9 @@ export async function openDashboard({ print, dir }: UiOptions, context: Context)
   }
   const { space } = context.globals;
   const url =
-    demo !== null && own.includes(service)
-      ? await demoDashboard(demo, service, space)
-      : await dashboard(service, { space });
+    demo !== null && demoServices.includes(service)
+      ? await demoDashboardUrl(demo, service, space)
+      : await dashboardUrl(service, { space });
   const isOpened = !print && (await openInBrowser(url, context.env));
   context.output.result({ url, opened: isOpened }, () => `${url}\n`);
   if (!print && !isOpened) context.output.note("no browser found; open the URL manually");
@@ -49,20 +49,20 @@ function servicesOf(demo: LocalCluster): readonly string[] {
 }
 
 /** Uses a route that needs no authentication. */
-async function firstToAnswer(
+async function firstResponding(
   endpoints: readonly string[],
   security: Security | undefined,
   timeoutMs: number,
 ): Promise<string | null> {
-  const limits = { beginWithinMs: timeoutMs, endWithinMs: timeoutMs };
-  const ends = await Promise.all(
+  const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+  const results = await Promise.all(
     endpoints.map((at) => exchange(at, { method: "GET", path: "/livez" }, limits, security)),
   );
-  return endpoints.find((_, at) => ends[at]?.kind === "answered") ?? null;
+  return endpoints.find((_, at) => results[at]?.kind === "answered") ?? null;
 }
 
 /** Milliseconds. */
-const answerMs = 1000;
+const responseTimeoutMs = 1000;
 
 /** False if there is no browser. Without a display, the opener would start a text browser in this terminal. */
 function openInBrowser(url: string, env: Environment): Promise<boolean> {
@@ -84,6 +84,6 @@ function openInBrowser(url: string, env: Environment): Promise<boolean> {
 function openerFor(env: Environment): readonly [string, ...string[]] | null {
   if (process.platform === "darwin") return ["open"];
   if (process.platform === "win32") return ["rundll32", "url.dll,FileProtocolHandler"];
-  const hasScreen = Boolean(env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? env["BROWSER"]);
-  return hasScreen ? ["xdg-open"] : null;
+  const hasDisplay = Boolean(env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? env["BROWSER"]);
+  return hasDisplay ? ["xdg-open"] : null;
 }

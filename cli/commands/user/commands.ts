@@ -18,11 +18,11 @@ const add = command({
     noPassword: flag("the user authenticates with a client certificate"),
   },
   examples: [
-    { command: "proa user add ada --role app", does: "asks for the password twice" },
-    { command: "openssl rand -hex 16 | tee ada.password | proa user add ada", does: "from a script" },
+    { command: "proa user add ada --role app", description: "asks for the password twice" },
+    { command: "openssl rand -hex 16 | tee ada.password | proa user add ada", description: "from a script" },
   ],
   run: async ({ args, options }, context) =>
-    (await import("./verbs.ts")).add({ ...args, ...options, role: options.role ?? [] }, context),
+    (await import("./subcommands.ts")).add({ ...args, ...options, role: options.role ?? [] }, context),
 });
 
 const passwd = command({
@@ -31,8 +31,9 @@ const passwd = command({
   description: "Reads the new password as proa user add does. Users may change their own password.",
   args: { name },
   options: { noPassword: flag("remove the password; the user authenticates with a client certificate") },
-  examples: [{ command: "proa user passwd ada --user ada", does: "asks for the old and the new password" }],
-  run: async ({ args, options }, context) => (await import("./verbs.ts")).passwd({ ...args, ...options }, context),
+  examples: [{ command: "proa user passwd ada --user ada", description: "asks for the old and the new password" }],
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).passwd({ ...args, ...options }, context),
 });
 
 const grant = command({
@@ -40,8 +41,8 @@ const grant = command({
   summary: "Grant a role to a user",
   args: { name, role },
   options: {},
-  examples: [{ command: "proa user grant ada app", does: "takes effect at the next request" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).changeRoles("grant", args, context),
+  examples: [{ command: "proa user grant ada app", description: "takes effect at the next request" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).changeRoles("grant", args, context),
 });
 
 const revoke = command({
@@ -50,8 +51,8 @@ const revoke = command({
   description: "Also cancels the user's watches on keys that the user can no longer read.",
   args: { name, role },
   options: {},
-  examples: [{ command: "proa user revoke ada app", does: "takes effect immediately" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).changeRoles("revoke", args, context),
+  examples: [{ command: "proa user revoke ada app", description: "takes effect immediately" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).changeRoles("revoke", args, context),
 });
 
 const ls = command({
@@ -59,8 +60,8 @@ const ls = command({
   summary: "List users and their roles",
   args: {},
   options: {},
-  examples: [{ command: "proa user ls", does: "needs the role root" }],
-  run: async (_input, context) => (await import("./verbs.ts")).ls(context),
+  examples: [{ command: "proa user ls", description: "needs the role root" }],
+  run: async (_input, context) => (await import("./subcommands.ts")).ls(context),
 });
 
 const show = command({
@@ -68,8 +69,8 @@ const show = command({
   summary: "Show a user's roles and permissions",
   args: { name },
   options: {},
-  examples: [{ command: "proa user show ada --user ada", does: "your own permissions" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).show(args, context),
+  examples: [{ command: "proa user show ada --user ada", description: "your own permissions" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).show(args, context),
 });
 
 const rm = command({
@@ -78,8 +79,8 @@ const rm = command({
   description: "The last user with the role root cannot be deleted while authentication is enabled.",
   args: { name },
   options: {},
-  examples: [{ command: "proa user rm ada", does: "also invalidates the user's tokens and connections" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).remove(args, context),
+  examples: [{ command: "proa user rm ada", description: "also invalidates the user's tokens and connections" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).remove(args, context),
 });
 
 export const userCommands = [add, passwd, grant, revoke, ls, show, rm];

@@ -12,10 +12,10 @@ const leader = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa wait leader --timeout 30s", does: "after a start" },
-    { command: "proa demo kill leader && proa wait leader", does: "until another node has taken over" },
+    { command: "proa wait leader --timeout 30s", description: "after a start" },
+    { command: "proa demo kill leader && proa wait leader", description: "until another node has taken over" },
   ],
-  run: async (_input, context) => (await import("./verbs.ts")).waitForLeader(context),
+  run: async (_input, context) => (await import("./subcommands.ts")).waitForLeader(context),
 });
 
 const ready = command({
@@ -26,10 +26,10 @@ const ready = command({
   args: {},
   options: {},
   examples: [
-    { command: "proa wait ready && proa kv put greeting hello", does: "wait for the cluster, then write" },
-    { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", does: "for one node after its restart" },
+    { command: "proa wait ready && proa kv put greeting hello", description: "wait for the cluster, then write" },
+    { command: "proa wait ready -e 127.0.0.1:5002 --timeout 1m", description: "for one node after its restart" },
   ],
-  run: async (_input, context) => (await import("./verbs.ts")).waitUntilReady(context),
+  run: async (_input, context) => (await import("./subcommands.ts")).waitUntilReady(context),
 });
 
 const members = command({
@@ -39,8 +39,8 @@ const members = command({
   description: "Returns when the leader reports these voters. Exits with 124 if --timeout expires.",
   args: { ids: required(idList, "the voter ids, such as 1,2,4") },
   options: {},
-  examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", does: "until node 4 votes" }],
-  run: async ({ args }, context) => (await import("./verbs.ts")).waitForMembers(args.ids, context),
+  examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", description: "until node 4 votes" }],
+  run: async ({ args }, context) => (await import("./subcommands.ts")).waitForMembers(args.ids, context),
 });
 
 export const waitCommands = [leader, ready, members];

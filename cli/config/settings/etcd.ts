@@ -1,6 +1,6 @@
 /** Node settings: the etcd API. */
 import { addressOfUrl } from "../../../src/lib/member_url.ts";
-import { commandCeilings } from "../../../src/wire/limits.ts";
+import { commandHardLimits } from "../../../src/wire/limits.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
 import { byteSize, duration, integer, list, text } from "../../parser/values.ts";
 import { durationText, optionalSetting, switchOption } from "./setting.ts";
@@ -105,6 +105,6 @@ function memberUrl(value: string): string {
 
 function requestSize(value: string): number {
   const bytes = byteSize(value);
-  if (bytes > commandCeilings.valueBytesMax) throw new InvalidValueError("expected at most 7680KiB");
+  if (bytes > commandHardLimits.valueBytesMax) throw new InvalidValueError("expected at most 7680KiB");
   return bytes;
 }

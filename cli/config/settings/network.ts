@@ -10,7 +10,7 @@ const mtuMin = 512;
 /** The largest UDP payload over IPv4. */
 const mtuMax = 65_507;
 const tlsModes = ["required", "both"] as const;
-const certificateNeeds = ["required", "optional"] as const;
+const clientCertModes = ["required", "optional"] as const;
 
 export const networkSettings = {
   transport: setting({
@@ -86,11 +86,11 @@ export const networkSettings = {
   }),
   clientCerts: optionalSetting({
     key: "tls.client_certs",
-    shape: { kind: "choice", words: certificateNeeds },
+    shape: { kind: "choice", words: clientCertModes },
     sample: "required",
     option: option(
       "need",
-      choice(...certificateNeeds),
+      choice(...clientCertModes),
       "whether clients need a certificate: required (the default with --cert) or optional (the default with --init or a token)",
     ),
     toml: (value) => value,

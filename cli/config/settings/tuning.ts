@@ -3,7 +3,7 @@ import { option } from "../../parser/command.ts";
 import { byteSize, choice, duration, integer } from "../../parser/values.ts";
 import { optionalSetting, setting, durationText } from "./setting.ts";
 
-const memoryUses = ["normal", "small"] as const;
+const memoryModes = ["normal", "small"] as const;
 
 export const tuningSettings = {
   electionTimeout: setting({
@@ -48,11 +48,11 @@ export const tuningSettings = {
   }),
   memory: setting({
     key: "memory",
-    shape: { kind: "choice", words: memoryUses },
+    shape: { kind: "choice", words: memoryModes },
     sample: "small",
     option: option(
       "use",
-      choice(...memoryUses),
+      choice(...memoryModes),
       "normal, or small to trade throughput for memory; always small if the memory limit is below 1GiB",
       { defaultText: "normal" },
     ),

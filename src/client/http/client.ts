@@ -5,14 +5,14 @@
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
-import { Discovery, type Setback } from "../discovery.ts";
+import { Discovery, type EndpointFailure } from "../discovery.ts";
 import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind } from "../retry.ts";
-import { exchange, setbackOf } from "./exchange.ts";
-import type { Exchange, HttpAnswer, HttpRequest } from "./exchange.ts";
-import { explainedBySpaces, pathInSpace } from "../space_path.ts";
+import { exchange, endpointFailureOf } from "./exchange.ts";
+import type { Exchange, HttpResponse, HttpRequest } from "./exchange.ts";
+import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
 
-const tooLate: Setback = { reason: "no time left to send the request" };
+const noTimeLeft: EndpointFailure = { reason: "no time left to send the request" };
 
 export interface HttpClientOptions {
   /** At least one `host:port`. Endpoints are tried in this order. */
@@ -27,7 +27,7 @@ export interface HttpClientOptions {
 
 export interface ClientRequest extends HttpRequest {
   /** The operation's name in error messages, after "Cannot ": "put greeting". */
-  readonly doing: string;
+  readonly operationName: string;
   /** Marks a write that may be retried after an unknown outcome, under this request id or a generated one. */
   readonly once?: { readonly id: string | undefined };
 }
@@ -36,20 +36,20 @@ export interface ClientRequest extends HttpRequest {
 export type RequestIdChoice = string | null | undefined;
 
 /** A request and what its attempts have shown so far. */
-interface Sending {
+interface RequestState {
   readonly request: ClientRequest;
   readonly kind: RequestKind;
   readonly attempts: Attempts;
   /** The request id. A generated id is null until a response gives the applied index that the id begins with. */
   id: string | null;
   /** The longest time that a node took to reject the request; null before the first rejection. */
-  refusalMs: number | null;
+  rejectionMs: number | null;
 }
 
 /** How long a read waits for one endpoint before it tries the next, in milliseconds; doubles with each round. */
-const readShareMs = 1000;
+const readAttemptMs = 1000;
 /** The timeout of one readiness probe, in milliseconds; doubles with each round. */
-const probeShareMs = 500;
+const probeAttemptMs = 500;
 /** The maximum part of the timeout that is reserved for the response to travel back, in milliseconds. */
 const marginMsMax = 50;
 
@@ -60,13 +60,13 @@ const sendMsMin = 2;
  * The minimum time left to retry a rejected write, in milliseconds. A late response would turn "not applied" into
  * "unknown".
  */
-const againMsMin = 50;
+const retryMsMin = 50;
 
 /** The errors of a write that a node held, waiting for a leader, until its timeout. */
-const waitsForLeader: ReadonlySet<string> = new Set(["NO_LEADER", "TRANSFERRING"]);
+const leaderWaitCodes: ReadonlySet<string> = new Set(["NO_LEADER", "TRANSFERRING"]);
 
 /** Errors that are the store's result for a request id. They also settle earlier attempts whose responses were lost. */
-const storeResults: ReadonlySet<string> = new Set([
+const storeResultCodes: ReadonlySet<string> = new Set([
   "PRECONDITION_FAILED",
   "NOT_FOUND",
   "LEASE_NOT_FOUND",
@@ -87,68 +87,68 @@ export class HttpClient {
   }
 
   /** The successful response to a request that changes nothing. Throws the server's error, or exit 3 at the deadline. */
-  read(request: ClientRequest): Promise<HttpAnswer> {
+  read(request: ClientRequest): Promise<HttpResponse> {
     return this.send(request, "read");
   }
 
   /** The successful response to a request that changes something. Throws as {@link read}, and OUTCOME_UNKNOWN. */
-  write(request: ClientRequest): Promise<HttpAnswer> {
+  write(request: ClientRequest): Promise<HttpResponse> {
     return this.send(request, request.once === undefined ? "write" : "identified");
   }
 
-  /** Queries all endpoints in parallel. If none responds within `shareMs`, retries with a longer timeout. */
-  async askEach(
+  /** Queries all endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. */
+  async queryEach(
     endpoints: readonly string[],
     request: HttpRequest,
-    shareMs: number,
+    attemptMs: number,
   ): Promise<readonly (Exchange & { readonly endpoint: string })[]> {
     let results: readonly (Exchange & { readonly endpoint: string })[] = [];
     await this.network.search({
-      shareMs,
+      attemptMs,
       round: async (limitMs) => {
         results = await Promise.all(
           endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
         );
         const isSlow = results.some((result) => result.kind === "failed" && result.reason === "no response");
-        const hasAnswer = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
-        return isSlow && !hasAnswer ? null : results;
+        const hasResponse = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
+        return isSlow && !hasResponse ? null : results;
       },
-      remainingMs: () => (this.remainingMs() < shareMs ? 0 : this.remainingMs()),
+      remainingMs: () => (this.remainingMs() < attemptMs ? 0 : this.remainingMs()),
     });
     return results;
   }
 
-  /** Sends one request to one endpoint. Waits longer than `beginWithinMs` if the network has been slow. */
-  async ask(endpoint: string, asked: HttpRequest, beginWithinMs: number): Promise<Exchange> {
-    const request = { ...asked, path: pathInSpace(asked.path, this.options.space ?? null) };
+  /** Sends one request to one endpoint. Waits longer than `headersTimeoutMs` if the network has been slow. */
+  async ask(endpoint: string, original: HttpRequest, headersTimeoutMs: number): Promise<Exchange> {
+    const request = { ...original, path: pathInSpace(original.path, this.options.space ?? null) };
     const startedAt = performance.now();
-    const endWithinMs = this.remainingMs();
+    const totalTimeoutMs = this.remainingMs();
     const result = await exchange(endpoint, request, {
-      beginWithinMs: Math.min(Math.max(beginWithinMs, this.network.travelMs), endWithinMs),
-      endWithinMs,
+      headersTimeoutMs: Math.min(Math.max(headersTimeoutMs, this.network.travelMs), totalTimeoutMs),
+      totalTimeoutMs,
     });
-    if (result.kind === "answered" && result.answer.status < 500) this.network.measure(performance.now() - startedAt);
-    const said = result.kind === "answered" ? String(result.answer.status) : result.reason;
+    if (result.kind === "answered" && result.response.status < 500) this.network.measure(performance.now() - startedAt);
+    const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;
     const elapsedMs = (performance.now() - startedAt).toFixed(1);
-    this.options.trace(`${endpoint} ${request.method} ${request.path}: ${said}, ${elapsedMs} ms`);
+    this.options.trace(`${endpoint} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`);
     return result;
   }
 
   /** The error if no endpoint accepted the request in time: the last rejection, a timeout, or UNREACHABLE. */
-  private giveUp({ doing }: ClientRequest, { setbacks, tried, refusal }: Discovery): ProaError {
-    if (refusal) {
-      const hint = refusal.hint === undefined ? {} : { hint: refusal.hint };
-      const final = [...setbacks.values()].every((setback) => setback.refusal?.code === "REMOVED"); // permanent
-      return new ProaError(refusal.code, refusal.message, { ...hint, applied: "no", tried, final });
+  private finalError({ operationName }: ClientRequest, { failures, tried, rejection }: Discovery): ProaError {
+    if (rejection) {
+      const hint = rejection.hint === undefined ? {} : { hint: rejection.hint };
+      const final = [...failures.values()].every((failure) => failure.rejection?.code === "REMOVED"); // permanent
+      return new ProaError(rejection.code, rejection.message, { ...hint, applied: "no", tried, final });
     }
-    const isDeserted = setbacks.size > 0 && [...setbacks.values()].every(({ isAbsent }) => isAbsent);
-    if (this.remainingMs() === 0 && !isDeserted) {
-      return new ProaError("READ_TIMEOUT", `Cannot ${doing}: timed out`, {
+    const areAllDown = failures.size > 0 && [...failures.values()].every(({ isDown }) => isDown);
+    if (this.remainingMs() === 0 && !areAllDown) {
+      return new ProaError("READ_TIMEOUT", `Cannot ${operationName}: timed out`, {
         hint: "allow more time, such as --timeout 1m, or look for a slow node: proa cluster status",
         tried,
       });
     }
-    return new ProaError("UNREACHABLE", `Cannot ${doing}: no endpoint responds`, {
+    return new ProaError("UNREACHABLE", `Cannot ${operationName}: no endpoint responds`, {
       hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
       tried,
     });
@@ -158,104 +158,123 @@ export class HttpClient {
     return Math.max(0, this.options.deadline - performance.now());
   }
 
-  private async send(request: ClientRequest, kind: RequestKind): Promise<HttpAnswer> {
-    const sending: Sending = { request, kind, attempts: new Attempts(), id: request.once?.id ?? null, refusalMs: null };
+  private async send(request: ClientRequest, kind: RequestKind): Promise<HttpResponse> {
+    const state: RequestState = {
+      request,
+      kind,
+      attempts: new Attempts(),
+      id: request.once?.id ?? null,
+      rejectionMs: null,
+    };
     const discovery = new Discovery(this.options.endpoints, systemClock);
-    const answer = await discovery.search({
-      shareMs: kind === "read" ? readShareMs : probeShareMs,
-      round: (shareMs) => this.tryEndpoints(sending, discovery, shareMs),
-      remainingMs: (rounds) => (rounds > 1 && discovery.isHopeless ? 0 : this.remainingMs()),
+    const response = await discovery.search({
+      attemptMs: kind === "read" ? readAttemptMs : probeAttemptMs,
+      round: (attemptMs) => this.tryEndpoints(state, discovery, attemptMs),
+      remainingMs: (rounds) => (rounds > 1 && discovery.allFailedPermanently ? 0 : this.remainingMs()),
     });
-    if (answer !== null) return answer;
-    throw sending.attempts.isUncertain ? unknownOutcome(sending) : this.giveUp(request, discovery);
+    if (response !== null) return response;
+    throw state.attempts.isUncertain ? unknownOutcome(state) : this.finalError(request, discovery);
   }
 
-  private async tryEndpoints(sending: Sending, { setbacks }: Discovery, shareMs: number): Promise<HttpAnswer | null> {
+  private async tryEndpoints(
+    state: RequestState,
+    { failures }: Discovery,
+    attemptMs: number,
+  ): Promise<HttpResponse | null> {
     const { endpoints } = this.options;
-    const isRead = sending.kind === "read";
+    const isRead = state.kind === "read";
     // If no endpoint responded in the last round, the network is slow: dividing the time again would fail them all.
-    const isSlow = endpoints.every((endpoint) => setbacks.get(endpoint)?.reason === "no response");
+    const isSlow = endpoints.every((endpoint) => failures.get(endpoint)?.reason === "no response");
     for (const [at, endpoint] of endpoints.entries()) {
       const remainingMs = this.remainingMs();
       if (remainingMs === 0) break;
-      const fairMs = remainingMs / (endpoints.length - at);
+      const evenShareMs = remainingMs / (endpoints.length - at);
       const limitMs =
-        endpoints.length === 1 ? remainingMs : isSlow ? Math.min(remainingMs, 2 * shareMs) : Math.min(fairMs, shareMs);
-      const unready = isRead ? null : await this.checkReady(endpoint, sending, limitMs);
-      const result = unready ?? (await this.attempt(endpoint, sending, isRead ? limitMs : Infinity));
+        endpoints.length === 1
+          ? remainingMs
+          : isSlow
+            ? Math.min(remainingMs, 2 * attemptMs)
+            : Math.min(evenShareMs, attemptMs);
+      const readinessFailure = isRead ? null : await this.checkReady(endpoint, state, limitMs);
+      const result = readinessFailure ?? (await this.attempt(endpoint, state, isRead ? limitMs : Infinity));
       if ("status" in result) return result;
       // An attempt that the deadline cut short must not hide the reason of an earlier one.
-      const isCutShort = fairMs < (isRead ? readShareMs : probeShareMs) && !result.refusal && result.isAbsent !== true;
-      if (!(isCutShort || result === tooLate) || !setbacks.has(endpoint)) setbacks.set(endpoint, result);
+      const isCutShort =
+        evenShareMs < (isRead ? readAttemptMs : probeAttemptMs) && !result.rejection && result.isDown !== true;
+      if (!(isCutShort || result === noTimeLeft) || !failures.has(endpoint)) failures.set(endpoint, result);
     }
     return null;
   }
 
   /** Null if the write can be sent to `endpoint` now. */
-  private async checkReady(endpoint: string, sending: Sending, limitMs: number): Promise<Setback | null> {
+  private async checkReady(endpoint: string, state: RequestState, limitMs: number): Promise<EndpointFailure | null> {
     const probe = await this.ask(endpoint, { method: "GET", path: "/readyz" }, limitMs);
-    if (probe.kind === "failed") return setbackOf(probe);
-    const { answer } = probe;
-    const error = answer.status < 500 ? errorOf(answer) : null; // such as a space that does not exist
-    if (error !== null) requireRetry(sending, endpoint, { kind: "refused", error, isTransient: false });
-    if (answer.status !== 200)
-      return refusedBy(parseServerError(answer.body, answer.status) ?? notReady(sending.request, answer));
-    const { refusalMs } = sending;
-    if (this.remainingMs() < (refusalMs === null ? sendMsMin : againMsMin + 2 * refusalMs)) return tooLate;
-    if (sending.kind === "identified") sending.id ??= newRequestId(answer);
+    if (probe.kind === "failed") return endpointFailureOf(probe);
+    const { response } = probe;
+    const error = response.status < 500 ? errorOf(response) : null; // such as a space that does not exist
+    if (error !== null) requireRetry(state, endpoint, { kind: "refused", error, isTransient: false });
+    if (response.status !== 200)
+      return rejectionFailure(parseServerError(response.body, response.status) ?? notReady(state.request, response));
+    const { rejectionMs } = state;
+    if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
+    if (state.kind === "identified") state.id ??= newRequestId(response);
     return null;
   }
 
-  private async attempt(endpoint: string, sending: Sending, shareMs: number): Promise<HttpAnswer | Setback> {
-    const { kind } = sending;
+  private async attempt(
+    endpoint: string,
+    state: RequestState,
+    attemptMs: number,
+  ): Promise<HttpResponse | EndpointFailure> {
+    const { kind } = state;
     const timeoutMs = attemptTimeoutMs(kind, {
       remainingMs: this.remainingMs(),
-      shareMs,
+      attemptMs,
       travelMs: this.network.travelMs,
     });
     const sentAt = performance.now();
     // Attempts get shorter near the deadline. Missing a slightly late rejection would turn "not applied" into "unknown".
-    const graceMs = kind === "identified" && sending.refusalMs !== null ? probeShareMs : 0;
-    const result = await this.ask(endpoint, withTimeout(withId(sending), timeoutMs), timeoutMs + graceMs);
+    const graceMs = kind === "identified" && state.rejectionMs !== null ? probeAttemptMs : 0;
+    const result = await this.ask(endpoint, withTimeout(withId(state), timeoutMs), timeoutMs + graceMs);
     if (result.kind === "failed") {
-      requireRetry(sending, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
-      return setbackOf(result);
+      requireRetry(state, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
+      return endpointFailureOf(result);
     }
-    const { status, headers } = result.answer;
-    const error = errorOf(result.answer);
-    if (error === null) return result.answer;
+    const { status, headers } = result.response;
+    const error = errorOf(result.response);
+    if (error === null) return result.response;
     const isTransient =
       kind === "read"
         ? status === 503 || status === 504
         : error.applied === "no" && (status === 503 || headers.has("Retry-After"));
-    if (!isTransient && storeResults.has(error.code)) throw error;
-    requireRetry(sending, endpoint, { kind: "refused", error, isTransient });
+    if (!isTransient && storeResultCodes.has(error.code)) throw error;
+    requireRetry(state, endpoint, { kind: "refused", error, isTransient });
     // A node that waited for a leader used up the time that it was given, which says nothing about its speed.
-    const tookMs = waitsForLeader.has(error.code) ? 0 : performance.now() - sentAt;
-    if (isTransient) sending.refusalMs = Math.max(sending.refusalMs ?? 0, tookMs);
-    return refusedBy(error);
+    const tookMs = leaderWaitCodes.has(error.code) ? 0 : performance.now() - sentAt;
+    if (isTransient) state.rejectionMs = Math.max(state.rejectionMs ?? 0, tookMs);
+    return rejectionFailure(error);
   }
 }
 
 /** Throws the final error of the request unless the retry rules allow another attempt. */
-function requireRetry(sending: Sending, endpoint: string, failure: Failure): void {
-  const verdict = sending.attempts.after(sending.kind, endpoint, failure);
+function requireRetry(state: RequestState, endpoint: string, failure: Failure): void {
+  const verdict = state.attempts.after(state.kind, endpoint, failure);
   if (verdict === "retry") return;
-  throw verdict === "fail" && failure.kind === "refused" ? failure.error : unknownOutcome(sending);
+  throw verdict === "fail" && failure.kind === "refused" ? failure.error : unknownOutcome(state);
 }
 
 /** The `once` option of a write with this request id. */
-export function onceOf(requestId: RequestIdChoice): Pick<ClientRequest, "once"> {
+export function idempotencyOf(requestId: RequestIdChoice): Pick<ClientRequest, "once"> {
   return requestId === null ? {} : { once: { id: requestId } };
 }
 
-/** Generates a request id that begins with the applied index reported by `answer`. */
-function newRequestId(answer: HttpAnswer): string {
+/** Generates a request id that begins with the applied index reported by `response`. */
+function newRequestId(response: HttpResponse): string {
   const name = Array.from(crypto.getRandomValues(new Uint8Array(10)), (byte) => byte.toString(16).padStart(2, "0"));
-  return `${answer.headers.get("X-Proa-Applied") ?? "0"}-${name.join("")}`;
+  return `${response.headers.get("X-Proa-Applied") ?? "0"}-${name.join("")}`;
 }
 
-function withId({ request, id }: Sending): ClientRequest {
+function withId({ request, id }: RequestState): ClientRequest {
   return id === null ? request : { ...request, headers: { ...request.headers, "Idempotency-Key": id } };
 }
 
@@ -266,13 +285,13 @@ function withTimeout(request: ClientRequest, timeoutMs: number): HttpRequest {
 }
 
 /** The error in a response; null for a success. */
-function errorOf(answer: HttpAnswer): ProaError | null {
-  if (answer.status >= 200 && answer.status < 300) return null;
-  const error = parseServerError(answer.body, answer.status);
-  if (error !== null) return explainedBySpaces(error, answer.endpoint);
+function errorOf(response: HttpResponse): ProaError | null {
+  if (response.status >= 200 && response.status < 300) return null;
+  const error = parseServerError(response.body, response.status);
+  if (error !== null) return withSpacesUpgradeError(error, response.endpoint);
   return new ProaError(
     "INTERNAL",
-    `Cannot read the response of ${answer.endpoint}: HTTP ${answer.status} without an error`,
+    `Cannot read the response of ${response.endpoint}: HTTP ${response.status} without an error`,
     {
       hint: "compare proa version with the version that proa cluster status --json shows",
       applied: "unknown",
@@ -280,21 +299,21 @@ function errorOf(answer: HttpAnswer): ProaError | null {
   );
 }
 
-function refusedBy(refusal: ProaError): Setback {
-  return { reason: refusal.message, refusal, isPermanent: refusal.code === "REMOVED" };
+function rejectionFailure(rejection: ProaError): EndpointFailure {
+  return { reason: rejection.message, rejection, isPermanent: rejection.code === "REMOVED" };
 }
 
-function notReady({ doing }: ClientRequest, answer: HttpAnswer): ProaError {
-  const body = parseJson(answer.body);
+function notReady({ operationName }: ClientRequest, response: HttpResponse): ProaError {
+  const body = parseJson(response.body);
   const { reasons, elsewhere } = isRecord(body) ? body : {};
-  const why = (Array.isArray(reasons) ? reasons.map(String).join(", ") : "") || "the node is not ready";
-  const message = `Cannot ${doing}: ${why}`;
+  const reason = (Array.isArray(reasons) ? reasons.map(String).join(", ") : "") || "the node is not ready";
+  const message = `Cannot ${operationName}: ${reason}`;
   if (Array.isArray(elsewhere)) return new ProaError("REMOVED", message, { hint: `ask ${elsewhere.join(",")}` });
   return new ProaError("NO_LEADER", message, { hint: "see which nodes are missing: proa cluster status" });
 }
 
-function unknownOutcome({ request: { doing }, attempts: { lost: tried }, id }: Sending): ProaError {
-  const message = `The outcome is unknown: ${doing} was sent, and no response arrived`;
+function unknownOutcome({ request: { operationName }, attempts: { lost: tried }, id }: RequestState): ProaError {
+  const message = `The outcome is unknown: ${operationName} was sent, and no response arrived`;
   if (id === null)
     return new ProaError("OUTCOME_UNKNOWN", message, {
       hint: "check the outcome before you retry: proa kv get, proa cluster status",

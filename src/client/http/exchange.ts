@@ -5,7 +5,7 @@ import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity } from "../security.ts";
 import type { Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate } from "./fetch_failure.ts";
-import type { Setback } from "../discovery.ts";
+import type { EndpointFailure } from "../discovery.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -20,7 +20,7 @@ export interface HttpRequest {
   readonly take?: (body: ReadableStream<Uint8Array>, endpoint: string) => Promise<void>;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly endpoint: string;
   readonly status: number;
   readonly headers: Headers;
@@ -29,15 +29,15 @@ export interface HttpAnswer {
 
 export type Exchange =
   /** A node responded, with any status. */
-  | { readonly kind: "answered"; readonly answer: HttpAnswer }
-  /** `sent`: whether a node may have received the request. `refusal`: the certificate error, if any. */
-  | { readonly kind: "failed"; readonly sent: "no" | "maybe"; readonly reason: string; readonly refusal?: ProaError };
+  | { readonly kind: "answered"; readonly response: HttpResponse }
+  /** `sent`: whether a node may have received the request. `rejection`: the certificate error, if any. */
+  | { readonly kind: "failed"; readonly sent: "no" | "maybe"; readonly reason: string; readonly rejection?: ProaError };
 
 export interface ExchangeLimits {
   /** The timeout for the response headers, in milliseconds. */
-  readonly beginWithinMs: number;
+  readonly headersTimeoutMs: number;
   /** The timeout for the complete response, in milliseconds. */
-  readonly endWithinMs: number;
+  readonly totalTimeoutMs: number;
 }
 
 /** The time allowed for diagnosing a TLS failure on a fast network. */
@@ -55,24 +55,24 @@ export async function exchange(
   const abort = (): void => {
     controller.abort();
   };
-  const endTimer = setTimeout(abort, limits.endWithinMs);
-  const beginTimer = setTimeout(abort, limits.beginWithinMs);
+  const totalTimer = setTimeout(abort, limits.totalTimeoutMs);
+  const headersTimer = setTimeout(abort, limits.headersTimeoutMs);
   try {
-    const known = security.materialFor(endpoint);
+    const material = security.materialFor(endpoint);
     const response = await fetchOnce(`http://${endpoint}${request.path}`, {
-      tls: known instanceof Promise ? await known : known,
+      tls: material instanceof Promise ? await material : material,
       method: request.method,
       headers: { ...authorizationHeaders(processAuthorization()), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
       signal: controller.signal,
     });
-    clearTimeout(beginTimer);
-    const taken = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
-    if (taken !== undefined && response.body !== null) {
-      clearTimeout(endTimer);
-      await taken(response.body, endpoint);
+    clearTimeout(headersTimer);
+    const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
+    if (consumeBody !== undefined && response.body !== null) {
+      clearTimeout(totalTimer);
+      await consumeBody(response.body, endpoint);
     }
-    const body = new Uint8Array(taken === undefined ? await response.arrayBuffer() : []);
+    const body = new Uint8Array(consumeBody === undefined ? await response.arrayBuffer() : []);
     if (!response.headers.get("X-Proa-Node")) {
       return {
         kind: "failed",
@@ -80,21 +80,21 @@ export async function exchange(
         reason: `not a proa node${response.ok ? "" : `: HTTP ${response.status}`}`,
       };
     }
-    return { kind: "answered", answer: { endpoint, status: response.status, headers: response.headers, body } };
+    return { kind: "answered", response: { endpoint, status: response.status, headers: response.headers, body } };
   } catch (error) {
     if (error instanceof ProaError) throw error;
     const failure = classifyFetchFailure(error);
     // The diagnosis repeats the handshake, so it may take as long as the failed attempt.
     const diagnosisMs = diagnosisMsMin + 2 * (performance.now() - startedAt);
-    const refusal = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
-    return { kind: "failed", ...failure, ...(refusal === null ? {} : { refusal }) };
+    const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
+    return { kind: "failed", ...failure, ...(rejection === null ? {} : { rejection }) };
   } finally {
-    clearTimeout(beginTimer);
-    clearTimeout(endTimer);
+    clearTimeout(headersTimer);
+    clearTimeout(totalTimer);
   }
 }
 
-/** Converts a failed exchange to a {@link Setback}. */
-export function setbackOf({ sent, reason, refusal }: Extract<Exchange, { kind: "failed" }>): Setback {
-  return refusal === undefined ? { reason, isAbsent: sent === "no" } : { reason, refusal, isPermanent: true };
+/** Converts a failed exchange to a {@link EndpointFailure}. */
+export function endpointFailureOf({ sent, reason, rejection }: Extract<Exchange, { kind: "failed" }>): EndpointFailure {
+  return rejection === undefined ? { reason, isDown: sent === "no" } : { reason, rejection, isPermanent: true };
 }

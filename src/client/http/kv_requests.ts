@@ -1,22 +1,22 @@
 /** The HTTP requests for keys and values, and the parsing of their responses (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
-import { percentEncode, shownKey } from "../keys/key_text.ts";
+import { percentEncode, displayKey } from "../keys/key_text.ts";
 import type { Consistency } from "../operation.ts";
-import { jsonAnswer, malformed, numberField, numberHeader } from "./answer_fields.ts";
-import { onceOf } from "./client.ts";
+import { jsonBody, malformedResponse, numberField, numberHeader } from "./response_fields.ts";
+import { idempotencyOf } from "./client.ts";
 import type { ClientRequest, HttpClient, RequestIdChoice } from "./client.ts";
 
 /** The precondition of a write; null for an unconditional write. */
 export type Condition = { readonly kind: "absent" } | { readonly kind: "revision"; readonly revision: number } | null;
 
 /** The lease of a put: an existing lease, a new lease with this TTL, or null for none. */
-export type Hanging =
+export type LeaseChoice =
   | { readonly kind: "lease"; readonly id: number }
   | { readonly kind: "ttl"; readonly ttl: string }
   | null;
 
-export interface PutAnswer {
+export interface PutResponse {
   readonly revision: number;
   readonly mod_revision: number;
   /** The lease that was granted with the put. */
@@ -47,19 +47,19 @@ export async function getKey(
   request: { readonly key: Uint8Array; readonly consistency: Consistency; readonly revision: number | null },
 ): Promise<ReadValue> {
   const { key, consistency, revision } = request;
-  const answer = await client.read({
+  const response = await client.read({
     method: "GET",
     path: `${keyPath(key)}&consistency=${consistency}${revisionQuery(revision)}`,
-    doing: `get ${shownKey(key)}`,
+    operationName: `get ${displayKey(key)}`,
   });
   const facts = {
-    create_revision: numberHeader(answer, "X-Proa-Create-Revision"),
-    mod_revision: numberHeader(answer, "X-Proa-Mod-Revision"),
-    version: numberHeader(answer, "X-Proa-Version"),
-    lease: numberHeader(answer, "X-Proa-Lease"),
-    revision: numberHeader(answer, "X-Proa-Revision"),
+    create_revision: numberHeader(response, "X-Proa-Create-Revision"),
+    mod_revision: numberHeader(response, "X-Proa-Mod-Revision"),
+    version: numberHeader(response, "X-Proa-Version"),
+    lease: numberHeader(response, "X-Proa-Lease"),
+    revision: numberHeader(response, "X-Proa-Revision"),
   };
-  return { value: answer.body, facts };
+  return { value: response.body, facts };
 }
 
 /** Writes one key. Throws PRECONDITION_FAILED, OUTCOME_UNKNOWN. */
@@ -69,33 +69,33 @@ export async function putKey(
     key,
     value,
     condition,
-    hanging = null,
+    leaseChoice = null,
     requestId,
   }: {
     readonly key: Uint8Array;
     readonly value: Uint8Array<ArrayBuffer>;
     readonly condition: Condition;
-    readonly hanging?: Hanging;
+    readonly leaseChoice?: LeaseChoice;
     readonly requestId?: RequestIdChoice;
   },
-): Promise<PutAnswer> {
-  const answer = await client.write({
+): Promise<PutResponse> {
+  const response = await client.write({
     method: "PUT",
-    path: `${keyPath(key)}${hangingQuery(hanging)}`,
+    path: `${keyPath(key)}${leaseQuery(leaseChoice)}`,
     headers: { "Content-Type": "application/octet-stream", ...conditionHeader(condition) },
     body: value,
-    ...onceOf(requestId),
-    doing: `put ${shownKey(key)}`,
+    ...idempotencyOf(requestId),
+    operationName: `put ${displayKey(key)}`,
   });
-  const body = jsonAnswer(answer);
+  const body = jsonBody(response);
   const revisions = {
-    revision: numberField(answer, body, "revision"),
-    mod_revision: numberField(answer, body, "mod_revision"),
+    revision: numberField(response, body, "revision"),
+    mod_revision: numberField(response, body, "mod_revision"),
   };
-  return hanging?.kind === "ttl" ? { ...revisions, lease: numberField(answer, body, "lease") } : revisions;
+  return leaseChoice?.kind === "ttl" ? { ...revisions, lease: numberField(response, body, "lease") } : revisions;
 }
 
-export interface Deletion {
+export interface DeleteResponse {
   readonly revision: number;
   readonly deleted: number;
 }
@@ -104,14 +104,14 @@ export interface Deletion {
 export function deleteKey(
   client: HttpClient,
   request: { readonly key: Uint8Array; readonly condition: Condition; readonly requestId?: RequestIdChoice },
-): Promise<Deletion> {
+): Promise<DeleteResponse> {
   const { key, condition, requestId } = request;
   return requestDeletion(client, {
     method: "DELETE",
     path: keyPath(key),
     headers: conditionHeader(condition),
-    ...onceOf(requestId),
-    doing: `delete ${shownKey(key)}`,
+    ...idempotencyOf(requestId),
+    operationName: `delete ${displayKey(key)}`,
   });
 }
 
@@ -119,12 +119,12 @@ export function deleteKey(
 export function deleteRange(
   client: HttpClient,
   { range, requestId }: { readonly range: KeyRange; readonly requestId?: RequestIdChoice },
-): Promise<Deletion> {
+): Promise<DeleteResponse> {
   return requestDeletion(client, {
     method: "DELETE",
     path: `/v1/kv?${rangeQuery(range)}`,
-    ...onceOf(requestId),
-    doing: "delete a range of keys",
+    ...idempotencyOf(requestId),
+    operationName: "delete a range of keys",
   });
 }
 
@@ -151,12 +151,12 @@ export async function listKeys(
   const limit = request.limit === null ? "" : `&limit=${request.limit}`;
   const keysOnly = request.keysOnly ? "&keys_only=true" : "";
   const path = `/v1/kv?${rangeQuery(request.range)}&consistency=${request.consistency}${limit}${keysOnly}${revisionQuery(request.revision)}`;
-  const answer = await client.read({ method: "GET", path, doing: "list keys" });
-  const body = jsonAnswer(answer);
+  const response = await client.read({ method: "GET", path, operationName: "list keys" });
+  const body = jsonBody(response);
   const { kvs, more, next } = body;
-  if (!Array.isArray(kvs) || !kvs.every(isRecord)) throw malformed(answer, "kvs");
-  if (more === true && typeof next !== "string") throw malformed(answer, "next");
-  const revision = numberField(answer, body, "revision");
+  if (!Array.isArray(kvs) || !kvs.every(isRecord)) throw malformedResponse(response, "kvs");
+  if (more === true && typeof next !== "string") throw malformedResponse(response, "next");
+  const revision = numberField(response, body, "revision");
   return { revision, kvs, next: more === true && typeof next === "string" ? next : null };
 }
 
@@ -181,17 +181,17 @@ export async function keyHistory(
 ): Promise<HistoryPage> {
   const { key, below, limit, consistency } = request;
   const from = below === null ? "" : `&below=${below}`;
-  const atMost = limit === null ? "" : `&limit=${limit}`;
-  const path = `/v1/history?key=${percentEncode(key)}&consistency=${consistency}${from}${atMost}`;
-  const answer = await client.read({ method: "GET", path, doing: `read the history of ${shownKey(key)}` });
-  const body = jsonAnswer(answer);
+  const limitQuery = limit === null ? "" : `&limit=${limit}`;
+  const path = `/v1/history?key=${percentEncode(key)}&consistency=${consistency}${from}${limitQuery}`;
+  const response = await client.read({ method: "GET", path, operationName: `read the history of ${displayKey(key)}` });
+  const body = jsonBody(response);
   const { versions, more } = body;
-  if (!Array.isArray(versions) || !versions.every(isRecord)) throw malformed(answer, "versions");
+  if (!Array.isArray(versions) || !versions.every(isRecord)) throw malformedResponse(response, "versions");
   return {
-    revision: numberField(answer, body, "revision"),
-    compacted_revision: numberField(answer, body, "compacted_revision"),
+    revision: numberField(response, body, "revision"),
+    compacted_revision: numberField(response, body, "compacted_revision"),
     versions,
-    below: more === true ? numberField(answer, body, "below") : null,
+    below: more === true ? numberField(response, body, "below") : null,
   };
 }
 
@@ -213,15 +213,15 @@ export async function runTxn(
     json,
     requestId,
     fingerprint,
-    doing = "run the transaction",
+    operationName = "run the transaction",
   }: {
     readonly json: string;
     readonly requestId?: RequestIdChoice;
     readonly fingerprint?: string;
-    readonly doing?: string;
+    readonly operationName?: string;
   },
 ): Promise<TxnOutcome> {
-  const answer = await client.write({
+  const response = await client.write({
     method: "POST",
     path: "/v1/txn",
     headers: {
@@ -229,14 +229,14 @@ export async function runTxn(
       ...(fingerprint !== undefined && { "Idempotency-Fingerprint": fingerprint }),
     },
     body: new TextEncoder().encode(json),
-    ...onceOf(requestId),
-    doing,
+    ...idempotencyOf(requestId),
+    operationName,
   });
-  const body = jsonAnswer(answer);
+  const body = jsonBody(response);
   const { succeeded, results } = body;
-  if (typeof succeeded !== "boolean") throw malformed(answer, "succeeded");
-  if (!Array.isArray(results) || !results.every(isRecord)) throw malformed(answer, "results");
-  return { succeeded, revision: numberField(answer, body, "revision"), results };
+  if (typeof succeeded !== "boolean") throw malformedResponse(response, "succeeded");
+  if (!Array.isArray(results) || !results.every(isRecord)) throw malformedResponse(response, "results");
+  return { succeeded, revision: numberField(response, body, "revision"), results };
 }
 
 /** All keys that begin with `prefix`. */
@@ -244,10 +244,10 @@ export function prefixRange(prefix: Uint8Array): KeyRange {
   return { start: prefix, end: prefixEnd(prefix) };
 }
 
-async function requestDeletion(client: HttpClient, request: ClientRequest): Promise<Deletion> {
-  const answer = await client.write(request);
-  const body = jsonAnswer(answer);
-  return { revision: numberField(answer, body, "revision"), deleted: numberField(answer, body, "deleted") };
+async function requestDeletion(client: HttpClient, request: ClientRequest): Promise<DeleteResponse> {
+  const response = await client.write(request);
+  const body = jsonBody(response);
+  return { revision: numberField(response, body, "revision"), deleted: numberField(response, body, "deleted") };
 }
 
 function revisionQuery(revision: number | null): string {
@@ -259,9 +259,9 @@ function keyPath(key: Uint8Array): string {
   return `/v1/kv?key=${percentEncode(key)}`;
 }
 
-function hangingQuery(hanging: Hanging): string {
-  if (hanging === null) return "";
-  return hanging.kind === "lease" ? `&lease=${hanging.id}` : `&ttl=${hanging.ttl}`;
+function leaseQuery(leaseChoice: LeaseChoice): string {
+  if (leaseChoice === null) return "";
+  return leaseChoice.kind === "lease" ? `&lease=${leaseChoice.id}` : `&ttl=${leaseChoice.ttl}`;
 }
 
 function rangeQuery({ start, end }: KeyRange): string {

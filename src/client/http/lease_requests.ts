@@ -1,21 +1,21 @@
 /** The HTTP requests for leases, and the parsing of their responses (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
 import { percentDecode } from "../keys/key_text.ts";
-import { jsonAnswer, malformed, numberField } from "./answer_fields.ts";
-import { onceOf } from "./client.ts";
+import { jsonBody, malformedResponse, numberField } from "./response_fields.ts";
+import { idempotencyOf } from "./client.ts";
 import type { HttpClient, RequestIdChoice } from "./client.ts";
-import type { HttpAnswer } from "./exchange.ts";
-import type { Deletion } from "./kv_requests.ts";
+import type { HttpResponse } from "./exchange.ts";
+import type { DeleteResponse } from "./kv_requests.ts";
 
 /** The response to a grant or a renewal. */
-export interface Granted {
+export interface GrantResponse {
   readonly id: number;
   readonly ttl_ms: number;
   readonly revision: number;
 }
 
 /** The leader's view of a lease. */
-export interface LeaseFacts {
+export interface LeaseInfo {
   readonly id: number;
   readonly ttl_ms: number;
   readonly remaining_ms: number;
@@ -26,7 +26,7 @@ export interface LeaseFacts {
 
 export interface LeasePage {
   readonly revision: number;
-  readonly lease: LeaseFacts;
+  readonly lease: LeaseInfo;
   /** The JSON objects as the server sent them. */
   readonly keys: readonly Readonly<Record<string, unknown>>[];
   /** The start key of the next page; null on the last page. */
@@ -37,7 +37,7 @@ export interface LeasesPage {
   readonly revision: number;
   /** The total number of leases. */
   readonly count: number;
-  readonly leases: readonly LeaseFacts[];
+  readonly leases: readonly LeaseInfo[];
   /** The `after` parameter for the next page; null on the last page. */
   readonly next: number | null;
 }
@@ -46,28 +46,33 @@ export interface LeasesPage {
 export async function grantLease(
   client: HttpClient,
   request: { readonly ttl: string; readonly id: number | undefined; readonly requestId: RequestIdChoice },
-): Promise<Granted> {
+): Promise<GrantResponse> {
   const { ttl, id, requestId } = request;
-  const answer = await client.write({
+  const response = await client.write({
     method: "POST",
     path: "/v1/leases",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify({ ttl, id }),
-    ...onceOf(requestId),
-    doing: "grant a lease",
+    ...idempotencyOf(requestId),
+    operationName: "grant a lease",
   });
-  return grantedOf(answer);
+  return parseGrant(response);
 }
 
 /** Revokes a lease. Throws LEASE_NOT_FOUND, OUTCOME_UNKNOWN. */
 export async function revokeLease(
   client: HttpClient,
   { id, requestId }: { readonly id: number; readonly requestId: RequestIdChoice },
-): Promise<Deletion> {
+): Promise<DeleteResponse> {
   const path = `/v1/leases/${id}`;
-  const answer = await client.write({ method: "DELETE", path, ...onceOf(requestId), doing: `revoke lease ${id}` });
-  const body = jsonAnswer(answer);
-  return { revision: numberField(answer, body, "revision"), deleted: numberField(answer, body, "deleted") };
+  const response = await client.write({
+    method: "DELETE",
+    path,
+    ...idempotencyOf(requestId),
+    operationName: `revoke lease ${id}`,
+  });
+  const body = jsonBody(response);
+  return { revision: numberField(response, body, "revision"), deleted: numberField(response, body, "deleted") };
 }
 
 /** One page of all leases, in the order of their grants. */
@@ -77,15 +82,15 @@ export async function listLeases(
 ): Promise<LeasesPage> {
   const parts = [...(after === 0 ? [] : [`after=${after}`]), ...(limit === null ? [] : [`limit=${limit}`])];
   const path = `/v1/leases?${parts.join("&")}`;
-  const answer = await client.read({ method: "GET", path, doing: "list leases" });
-  const body = jsonAnswer(answer);
+  const response = await client.read({ method: "GET", path, operationName: "list leases" });
+  const body = jsonBody(response);
   const { leases, more } = body;
-  if (!Array.isArray(leases) || !leases.every(isRecord)) throw malformed(answer, "leases");
+  if (!Array.isArray(leases) || !leases.every(isRecord)) throw malformedResponse(response, "leases");
   return {
-    revision: numberField(answer, body, "revision"),
-    count: numberField(answer, body, "count"),
-    leases: leases.map((lease) => factsOf(answer, lease)),
-    next: more === true ? numberField(answer, body, "next") : null,
+    revision: numberField(response, body, "revision"),
+    count: numberField(response, body, "count"),
+    leases: leases.map((lease) => parseLeaseInfo(response, lease)),
+    next: more === true ? numberField(response, body, "next") : null,
   };
 }
 
@@ -94,32 +99,37 @@ export async function showLease(
   client: HttpClient,
   { id, start, limit }: { readonly id: number; readonly start: string; readonly limit: number | null },
 ): Promise<LeasePage> {
-  const atMost = limit === null ? "" : `&limit=${limit}`;
-  const path = `/v1/leases/${id}?start=${start}${atMost}`;
-  const answer = await client.read({ method: "GET", path, doing: `show lease ${id}` });
-  const body = jsonAnswer(answer);
+  const limitQuery = limit === null ? "" : `&limit=${limit}`;
+  const path = `/v1/leases/${id}?start=${start}${limitQuery}`;
+  const response = await client.read({ method: "GET", path, operationName: `show lease ${id}` });
+  const body = jsonBody(response);
   const { keys, more, next } = body;
-  if (!Array.isArray(keys) || !keys.every(isRecord)) throw malformed(answer, "keys");
-  const following = more === true && typeof next === "string" ? percentDecode(next) : null;
-  if (more === true && following === null) throw malformed(answer, "next");
-  return { revision: numberField(answer, body, "revision"), lease: factsOf(answer, body), keys, next: following };
-}
-
-function grantedOf(answer: HttpAnswer): Granted {
-  const body = jsonAnswer(answer);
+  if (!Array.isArray(keys) || !keys.every(isRecord)) throw malformedResponse(response, "keys");
+  const nextKey = more === true && typeof next === "string" ? percentDecode(next) : null;
+  if (more === true && nextKey === null) throw malformedResponse(response, "next");
   return {
-    id: numberField(answer, body, "id"),
-    ttl_ms: numberField(answer, body, "ttl_ms"),
-    revision: numberField(answer, body, "revision"),
+    revision: numberField(response, body, "revision"),
+    lease: parseLeaseInfo(response, body),
+    keys,
+    next: nextKey,
   };
 }
 
-function factsOf(answer: HttpAnswer, fields: Readonly<Record<string, unknown>>): LeaseFacts {
+function parseGrant(response: HttpResponse): GrantResponse {
+  const body = jsonBody(response);
   return {
-    id: numberField(answer, fields, "id"),
-    ttl_ms: numberField(answer, fields, "ttl_ms"),
-    remaining_ms: numberField(answer, fields, "remaining_ms"),
+    id: numberField(response, body, "id"),
+    ttl_ms: numberField(response, body, "ttl_ms"),
+    revision: numberField(response, body, "revision"),
+  };
+}
+
+function parseLeaseInfo(response: HttpResponse, fields: Readonly<Record<string, unknown>>): LeaseInfo {
+  return {
+    id: numberField(response, fields, "id"),
+    ttl_ms: numberField(response, fields, "ttl_ms"),
+    remaining_ms: numberField(response, fields, "remaining_ms"),
     bound: fields["bound"] === true,
-    key_count: numberField(answer, fields, "key_count"),
+    key_count: numberField(response, fields, "key_count"),
   };
 }

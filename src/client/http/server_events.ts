@@ -6,10 +6,10 @@ export interface ServerEvent {
   readonly data: string;
 }
 
-/** Calls `take` with each complete event until the stream ends. Skips comments, which servers send as keep-alives. */
+/** Calls `onEvent` with each complete event until the stream ends. Skips comments, which servers send as keep-alives. */
 export async function readServerEvents(
   body: ReadableStream<Uint8Array>,
-  take: (event: ServerEvent) => void,
+  onEvent: (event: ServerEvent) => void,
 ): Promise<void> {
   const decoder = new TextDecoder();
   let text = "";
@@ -19,7 +19,7 @@ export async function readServerEvents(
     if (end === -1) continue;
     for (const block of text.slice(0, end).split("\n\n")) {
       const event = eventOf(block);
-      if (event !== null) take(event);
+      if (event !== null) onEvent(event);
     }
     text = text.slice(end + 2);
   }

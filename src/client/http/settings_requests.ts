@@ -1,10 +1,10 @@
 /** The settings of the cluster over HTTP (docs/reference/http.md). */
-import { jsonAnswer } from "./answer_fields.ts";
+import { jsonBody } from "./response_fields.ts";
 import type { HttpClient } from "./client.ts";
 
 /** All settings of the cluster. */
 export async function readSettings(client: HttpClient): Promise<Readonly<Record<string, unknown>>> {
-  return jsonAnswer(await client.read({ method: "GET", path: "/v1/settings", doing: "read the settings" }));
+  return jsonBody(await client.read({ method: "GET", path: "/v1/settings", operationName: "read the settings" }));
 }
 
 /** Changes settings, and returns all settings after the change. Throws OUTCOME_UNKNOWN. */
@@ -12,12 +12,12 @@ export async function changeSettings(
   client: HttpClient,
   settings: Readonly<Record<string, number | string>>,
 ): Promise<Readonly<Record<string, unknown>>> {
-  const answer = await client.write({
+  const response = await client.write({
     method: "PATCH",
     path: "/v1/settings",
     headers: { "Content-Type": "application/json" },
     body: new TextEncoder().encode(JSON.stringify(settings)),
-    doing: "change settings",
+    operationName: "change settings",
   });
-  return jsonAnswer(answer);
+  return jsonBody(response);
 }

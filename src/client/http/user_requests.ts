@@ -1,30 +1,30 @@
 /** Users, roles and their enforcement over HTTP (docs/operating/users.md). */
-import { jsonAnswer } from "./answer_fields.ts";
+import { jsonBody } from "./response_fields.ts";
 import type { HttpClient } from "./client.ts";
 
 export type Json = Readonly<Record<string, unknown>>;
 
 /** Reads the JSON object at `path`. */
-export async function readRules(client: HttpClient, path: string, doing: string): Promise<Json> {
-  return jsonAnswer(await client.read({ method: "GET", path, doing }));
+export async function readAccessPolicy(client: HttpClient, path: string, operationName: string): Promise<Json> {
+  return jsonBody(await client.read({ method: "GET", path, operationName }));
 }
 
 /** Changes users, roles or enforcement. Throws OUTCOME_UNKNOWN if no response arrives. */
-export async function changeRules(
+export async function changeAccessPolicy(
   client: HttpClient,
   {
     method,
     path,
-    doing,
+    operationName,
     body,
   }: {
     readonly method: "POST" | "PATCH" | "DELETE";
     readonly path: string;
-    readonly doing: string;
+    readonly operationName: string;
     readonly body?: Json;
   },
 ): Promise<Json> {
-  const sent =
+  const content =
     body === undefined ? {} : { body: JSON.stringify(body), headers: { "Content-Type": "application/json" } };
-  return jsonAnswer(await client.write({ method, path, doing, ...sent }));
+  return jsonBody(await client.write({ method, path, operationName, ...content }));
 }

@@ -3,10 +3,10 @@ import { durationMs } from "../../lib/duration.ts";
 import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
-import { leaseError, readGranted } from "../../wire/mod.ts";
+import { leaseError, readGrantedLease } from "../../wire/mod.ts";
 import type { CommandResult, KeyRange, PutCommand } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { bytesOfJson, isHalfText, jsonBytes } from "./key_text.ts";
+import { bytesOfJson, hasLoneSurrogate, jsonBytes } from "./key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation } from "./operations.ts";
 
@@ -43,7 +43,7 @@ export function batchOperation(value: unknown): Operation<BatchResult> {
   const unknown = Object.keys(value).find((name) => name !== "op" && !known.includes(name));
   if (unknown !== undefined) throw invalid(`${String(op)} has no field ${JSON.stringify(unknown)}`);
   if (op === "put") return putOf(value);
-  if (op === "get") return mapped(getOperation(neededBytes(value, "key"), latest), foundResult);
+  if (op === "get") return mapResult(getOperation(requiredBytes(value, "key"), latest), foundResult);
   return deletionOf(value);
 }
 
@@ -58,8 +58,8 @@ export function putCommandOf(fields: Fields): PutCommand {
   const [lease, ttlMs] = [leaseField(fields), ttlField(fields)];
   if (lease !== null && ttlMs !== null) throw invalid("lease and ttl are mutually exclusive");
   return {
-    key: neededBytes(fields, "key"),
-    value: neededBytes(fields, "value"),
+    key: requiredBytes(fields, "key"),
+    value: requiredBytes(fields, "value"),
     ifRevision: ifAbsent === true ? 0 : revision,
     ...(lease !== null && { lease }),
     ...(ttlMs !== null && { ttlMs }),
@@ -68,10 +68,10 @@ export function putCommandOf(fields: Fields): PutCommand {
 
 function putOf(fields: Fields): Operation<BatchResult> {
   const command = putCommandOf(fields);
-  return mapped(
+  return mapResult(
     putOperation(command),
-    conditional("put", (result) => {
-      const granted = command.ttlMs === undefined ? {} : { lease: readGranted(result).id };
+    conditionalResult("put", (result) => {
+      const granted = command.ttlMs === undefined ? {} : { lease: readGrantedLease(result).id };
       return { revision: result.revision, mod_revision: result.modRevision, ...granted };
     }),
   );
@@ -94,14 +94,14 @@ function ttlField({ ttl }: Fields): number | null {
 function deletionOf(fields: Fields): Operation<BatchResult> {
   const range = rangeOf(fields);
   const key = optionalBytes(fields, "key");
-  const result = conditional("delete", ({ revision, changed }) => ({ revision, deleted: changed }));
+  const result = conditionalResult("delete", ({ revision, changed }) => ({ revision, deleted: changed }));
   if (range === null) {
     if (key === null) throw invalid("del needs a key, a prefix, or a start");
-    return mapped(deleteOperation({ key, ifRevision: revisionField(fields) }), result);
+    return mapResult(deleteOperation({ key, ifRevision: revisionField(fields) }), result);
   }
   if (key !== null) throw invalid("a key and a range are mutually exclusive");
   if (revisionField(fields) !== null) throw invalid("if_rev is for one key, not for a range");
-  return mapped(deleteRangeOperation(range), result);
+  return mapResult(deleteRangeOperation(range), result);
 }
 
 /** The range that `fields` specify; null if none of prefix, start and end is given. */
@@ -124,7 +124,7 @@ function revisionField({ if_rev: revision }: Fields): number | null {
 }
 
 /** The required bytes field `name`. Throws INVALID_REQUEST. */
-export function neededBytes(fields: Fields, name: string): Uint8Array {
+export function requiredBytes(fields: Fields, name: string): Uint8Array {
   const bytes = optionalBytes(fields, name);
   if (bytes === null) throw invalid(`${name} is missing`);
   return bytes;
@@ -136,7 +136,7 @@ export function optionalBytes(fields: Fields, name: string): Uint8Array | null {
   if (text === undefined && base64 === undefined) return null;
   if (text !== undefined && base64 !== undefined) throw invalid(`${name} is given twice, as text and in base64`);
   if (text !== undefined && typeof text !== "string") throw invalid(`${name} is not text`);
-  if (text !== undefined && isHalfText(text)) {
+  if (text !== undefined && hasLoneSurrogate(text)) {
     throw invalid(`${name} has an unpaired surrogate: give its bytes as ${name}_b64`);
   }
   const bytes = bytesOfJson(name, fields);
@@ -147,11 +147,11 @@ export function optionalBytes(fields: Fields, name: string): Uint8Array | null {
 function foundResult(found: KeyValue | null): BatchResult {
   if (found === null) return { ok: false, error: new ProaError("NOT_FOUND", "Cannot get: there is no such key") };
   const { createRevision, modRevision, version, lease } = found;
-  const stamps = { create_revision: createRevision, mod_revision: modRevision, version, lease };
-  return { ok: true, fields: { ...jsonBytes("value", found.value), ...stamps } };
+  const metadata = { create_revision: createRevision, mod_revision: modRevision, version, lease };
+  return { ok: true, fields: { ...jsonBytes("value", found.value), ...metadata } };
 }
 
-function conditional(
+function conditionalResult(
   action: string,
   fieldsOf: (result: CommandResult) => Readonly<Record<string, unknown>>,
 ): (result: CommandResult) => BatchResult {
@@ -160,12 +160,12 @@ function conditional(
     const missing = leaseError(action, result);
     if (missing !== null) return { ok: false, error: missing };
     const { modRevision } = result;
-    const why = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
-    const error = new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${why}`, { revision: modRevision });
+    const reason = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
+    const error = new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, { revision: modRevision });
     return { ok: false, error };
   };
 }
 
-function mapped<T>(operation: Operation<T>, resultOf: (value: T) => BatchResult): Operation<BatchResult> {
+function mapResult<T>(operation: Operation<T>, resultOf: (value: T) => BatchResult): Operation<BatchResult> {
   return { ...operation, decode: (reader) => resultOf(operation.decode(reader)) };
 }

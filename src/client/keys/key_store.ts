@@ -3,25 +3,25 @@ import type {
   CallOptions,
   Condition,
   ConditionFailed,
-  Deleted,
-  Hanging,
+  DeleteResult,
+  LeaseOptions,
   RangeOptions,
   ReadOptions,
   WatchOptions,
   WatchSelection,
-  Written,
+  WriteResult,
 } from "../calls.ts";
 import type { WatchedRevision } from "../watch/watch.ts";
 import type { Bytes, KeyValue } from "./key_value.ts";
 import type { Selection } from "./selection.ts";
 
-export type PutOptions = CallOptions & Hanging & Partial<Condition>;
+export type PutOptions = CallOptions & LeaseOptions & Partial<Condition>;
 export type DeleteOptions = CallOptions & { readonly ifRevision?: number };
 
 export interface KeyStore {
   get(key: Bytes, options?: ReadOptions): Promise<KeyValue | null>;
-  put(key: Bytes, value: Bytes, options?: PutOptions): Promise<Written | ConditionFailed>;
-  delete(key: Bytes, options?: DeleteOptions): Promise<Deleted | ConditionFailed>;
+  put(key: Bytes, value: Bytes, options?: PutOptions): Promise<WriteResult | ConditionFailed>;
+  delete(key: Bytes, options?: DeleteOptions): Promise<DeleteResult | ConditionFailed>;
   scan(selection: Selection, options?: RangeOptions): AsyncGenerator<KeyValue, void, void>;
   watch(selection: WatchSelection, options?: WatchOptions): AsyncGenerator<WatchedRevision, void, void>;
 }

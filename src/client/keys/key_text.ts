@@ -65,20 +65,20 @@ export function jsonBytes(name: string, bytes: Uint8Array): Readonly<Record<stri
 }
 
 /** Whether `text` has an unpaired surrogate, such as `"\ud800"`. It has no UTF-8 form: encoders write U+FFFD. */
-export function isHalfText(text: string): boolean {
+export function hasLoneSurrogate(text: string): boolean {
   return !text.isWellFormed();
 }
 
 /** The inverse of {@link jsonBytes}; null if `record` has neither property, or if its value cannot be decoded. */
 export function bytesOfJson(name: string, record: Readonly<Record<string, unknown>>): Uint8Array<ArrayBuffer> | null {
   const text = record[name];
-  if (typeof text === "string") return isHalfText(text) ? null : utf8Encoder.encode(text);
+  if (typeof text === "string") return hasLoneSurrogate(text) ? null : utf8Encoder.encode(text);
   const base64 = record[`${name}_b64`];
   return typeof base64 === "string" ? base64Decode(base64) : null;
 }
 
 /** Formats a key for a message: verbatim if it is short printable ASCII, otherwise percent-encoded and truncated. */
-export function shownKey(key: Uint8Array): string {
+export function displayKey(key: Uint8Array): string {
   const text = utf8Text(key.subarray(0, 65));
   return text !== null && /^[\x21-\x7e]{1,64}$/.test(text) ? text : percentEncode(key.subarray(0, 64));
 }

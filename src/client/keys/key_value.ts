@@ -12,8 +12,8 @@ export function bytesOf(bytes: Bytes, what = "key"): Uint8Array {
   if (typeof bytes === "string") return utf8.encode(bytes);
   // Not instanceof: test runners such as Jest hand out arrays of another realm.
   if (ArrayBuffer.isView(bytes) && bytes.BYTES_PER_ELEMENT === 1) return bytes;
-  const advice = what === "value" ? " (client.json() stores other values)" : "";
-  throw wrongType(what, `a string or Uint8Array${advice}`, bytes);
+  const hint = what === "value" ? " (client.json() stores other values)" : "";
+  throw wrongType(what, `a string or Uint8Array${hint}`, bytes);
 }
 
 /** The metadata of a key. */

@@ -2,15 +2,15 @@
 import type { ByteReader } from "../../lib/byte_reader.ts";
 import { successor } from "../../lib/key_order.ts";
 import {
-  boundProblem,
+  validateBoundLength,
   defaultCommandLimits,
-  keyProblem,
-  readGetAnswer,
-  readHistoryAnswer,
-  readRangeAnswer,
+  validateKeyLength,
+  readGetResponse,
+  readHistoryResponse,
+  readRangeResponse,
   readResult,
-  ttlProblem,
-  valueProblem,
+  validateTtl,
+  validateValueLength,
   writeDelete,
   writeDeleteRange,
   writeGetAt,
@@ -25,11 +25,11 @@ import type {
   KeyRange,
   PutCommand,
   RangeRequest,
-  Refused,
+  ValidationFailure,
 } from "../../wire/mod.ts";
 import type { Consistency, Operation } from "../operation.ts";
 import { NotAppliedError } from "../outcomes.ts";
-import { shownKey } from "./key_text.ts";
+import { displayKey } from "./key_text.ts";
 import { KeyValue } from "./key_value.ts";
 
 /** Bytes of a command or query besides keys and values, roughly. */
@@ -40,18 +40,18 @@ const rangeBytes = 64 * 1024;
 
 export function putOperation(command: PutCommand): Operation<CommandResult> {
   const { key, value } = command;
-  const doing = `put ${shownKey(key)}`;
-  check(keyProblem("put", key.length) ?? valueProblem("put", value.length, defaultCommandLimits));
-  if (command.ttlMs !== undefined) check(ttlProblem("put", command.ttlMs));
-  return write(doing, key.length + value.length, (writer) => {
+  const operationName = `put ${displayKey(key)}`;
+  check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, defaultCommandLimits));
+  if (command.ttlMs !== undefined) check(validateTtl("put", command.ttlMs));
+  return write(operationName, key.length + value.length, (writer) => {
     writePut(writer, command);
   });
 }
 
 export function deleteOperation(command: DeleteCommand): Operation<CommandResult> {
   const { key } = command;
-  check(keyProblem("delete", key.length));
-  return write(`delete ${shownKey(key)}`, key.length, (writer) => {
+  check(validateKeyLength("delete", key.length));
+  return write(`delete ${displayKey(key)}`, key.length, (writer) => {
     writeDelete(writer, command);
   });
 }
@@ -68,17 +68,17 @@ export function getOperation(
   key: Uint8Array,
   { consistency, revision }: { readonly consistency: Consistency; readonly revision: number | null },
 ): Operation<KeyValue | null> {
-  check(keyProblem("get", key.length));
+  check(validateKeyLength("get", key.length));
   return {
     kind: "read",
     consistency,
-    doing: `get ${shownKey(key)}`,
+    operationName: `get ${displayKey(key)}`,
     bytes: getBytes + key.length,
     encode: (writer) => {
       writeGetAt(writer, { key, revision });
     },
     decode: (reader) => {
-      const { state } = readGetAnswer(reader);
+      const { state } = readGetResponse(reader);
       return state === null ? null : new KeyValue(key, state.value.slice(), state);
     },
   };
@@ -98,7 +98,7 @@ export function rangeOperation(query: RangeRequest, consistency: Consistency): O
   return {
     kind: "read",
     consistency,
-    doing: "list keys",
+    operationName: "list keys",
     bytes: rangeBytes,
     encode: (writer) => {
       writeRange(writer, query);
@@ -108,7 +108,7 @@ export function rangeOperation(query: RangeRequest, consistency: Consistency): O
 }
 
 function readPage(reader: ByteReader): RangePage {
-  const { revision, more, items } = readRangeAnswer(reader);
+  const { revision, more, items } = readRangeResponse(reader);
   const copies = items.map(({ key, state }) => new KeyValue(key.slice(), state.value.slice(), state));
   const last = copies.at(-1);
   return { revision, items: copies, next: more && last !== undefined ? successor(last.key) : null };
@@ -137,17 +137,17 @@ export interface HistoryPage {
 /** Reads one page of a key's versions. Rejects an invalid key before sending. */
 export function historyOperation(query: Omit<HistoryQuery, "kind">, consistency: Consistency): Operation<HistoryPage> {
   const { key } = query;
-  check(keyProblem("read the history", key.length));
+  check(validateKeyLength("read the history", key.length));
   return {
     kind: "read",
     consistency,
-    doing: `read the history of ${shownKey(key)}`,
+    operationName: `read the history of ${displayKey(key)}`,
     bytes: rangeBytes,
     encode: (writer) => {
       writeHistory(writer, query);
     },
     decode: (reader) => {
-      const { revision, compactedRevision, more, versions: states } = readHistoryAnswer(reader);
+      const { revision, compactedRevision, more, versions: states } = readHistoryResponse(reader);
       const versions = states.map((state) => ({
         revision: state.modRevision,
         item: state.version === 0 ? null : new KeyValue(key, state.value.slice(), state),
@@ -157,11 +157,11 @@ export function historyOperation(query: Omit<HistoryQuery, "kind">, consistency:
   };
 }
 
-function write(doing: string, bytes: number, encode: Operation<unknown>["encode"]): Operation<CommandResult> {
+function write(operationName: string, bytes: number, encode: Operation<unknown>["encode"]): Operation<CommandResult> {
   return {
     kind: "write",
     consistency: "linearizable",
-    doing,
+    operationName,
     bytes: overheadBytes + bytes,
     encode,
     decode: readResult,
@@ -169,10 +169,10 @@ function write(doing: string, bytes: number, encode: Operation<unknown>["encode"
 }
 
 function checkRange(action: string, { start, end }: KeyRange): void {
-  check(boundProblem(action, "start", start.length) ?? boundProblem(action, "end", end?.length ?? 0));
+  check(validateBoundLength(action, "start", start.length) ?? validateBoundLength(action, "end", end?.length ?? 0));
 }
 
 /** Rejects locally a request that every node would reject. */
-function check(problem: Refused | null): void {
-  if (problem !== null) throw new NotAppliedError(problem.code, problem.message);
+function check(error: ValidationFailure | null): void {
+  if (error !== null) throw new NotAppliedError(error.code, error.message);
 }

@@ -16,7 +16,7 @@ export interface Difference {
 /** `unchanged`: the key has its old value already. The last three are the reasons why a key was not reverted. */
 export type RevertOutcome = "restored" | "deleted" | "unchanged" | "conflict" | "lease_expired" | "lock";
 
-export interface Reverted {
+export interface RevertResult {
   readonly key: Uint8Array;
   readonly outcome: RevertOutcome;
 }
@@ -51,10 +51,10 @@ export async function* differences(
 export async function* revert(
   client: Client,
   changes: AsyncIterable<Difference> | Iterable<Difference>,
-): AsyncGenerator<Reverted, void, void> {
+): AsyncGenerator<RevertResult, void, void> {
   let batches: Difference[][] = [];
   let bytes = 0;
-  const flush = async (): Promise<readonly Reverted[]> =>
+  const flush = async (): Promise<readonly RevertResult[]> =>
     (await Promise.all(batches.map((batch) => revertBatch(client, batch)))).flat();
   for await (const change of changes) {
     if (isLockKey(change.key)) {
@@ -79,7 +79,7 @@ export async function* revert(
 }
 
 /** If the transaction fails, its halves are tried separately, down to the single keys that cannot be reverted. */
-async function revertBatch(client: Client, batch: readonly Difference[]): Promise<readonly Reverted[]> {
+async function revertBatch(client: Client, batch: readonly Difference[]): Promise<readonly RevertResult[]> {
   const failure = await tryBatch(client, batch);
   if (failure === null)
     return batch.map(({ key, before }) => ({ key, outcome: before === null ? "deleted" : "restored" }));

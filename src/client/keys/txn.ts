@@ -24,7 +24,7 @@ import type { Selection } from "./selection.ts";
 import { checkFields, onlyField, type Shape } from "../arguments.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
-type Compared =
+type ComparisonOperand =
   | { readonly exists: boolean }
   | { readonly value: Bytes; readonly is?: CompareRelation }
   | { readonly version: number; readonly is?: CompareRelation }
@@ -36,7 +36,7 @@ type Compared =
  * A condition on a key, or on every key of a range. An empty range compares like a missing key. The first transaction
  * with a range condition rejects with `UPGRADE_NEEDED` if any node runs a version without that feature.
  */
-export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & Compared;
+export type TxnCondition = ({ readonly key: Bytes } | { readonly every: Selection }) & ComparisonOperand;
 
 export type TxnStep =
   /** If `lease` does not exist, the whole transaction rejects with `LEASE_NOT_FOUND`, and changes nothing. */
@@ -87,7 +87,7 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
   return {
     kind: "write",
     consistency: "linearizable",
-    doing: "run the transaction",
+    operationName: "run the transaction",
     bytes: command.length,
     encode: (writer) => {
       writer.bytes(command);
@@ -165,10 +165,10 @@ function comparisonOf(condition: TxnCondition): Comparison {
   onlyField(condition, Object.keys(targets), "condition");
   if ("exists" in condition && (typeof condition.exists !== "boolean" || "is" in condition))
     throw invalidCall("Invalid condition: exists must be true or false, and cannot be combined with is");
-  const about = comparedOf(condition);
-  if ("exists" in condition) return { ...about, target: "version", relation: condition.exists ? ">" : "=", operand: 0 };
+  const range = comparedRangeOf(condition);
+  if ("exists" in condition) return { ...range, target: "version", relation: condition.exists ? ">" : "=", operand: 0 };
   const relation = condition.is ?? "=";
-  if ("value" in condition) return { ...about, target: "value", relation, operand: bytesOf(condition.value, "value") };
+  if ("value" in condition) return { ...range, target: "value", relation, operand: bytesOf(condition.value, "value") };
   const [target, operand] =
     "version" in condition
       ? (["version", condition.version] as const)
@@ -177,11 +177,11 @@ function comparisonOf(condition: TxnCondition): Comparison {
         : "lease" in condition
           ? (["lease", condition.lease] as const)
           : (["mod_revision", condition.modRevision] as const);
-  if (Number.isSafeInteger(operand) && operand >= 0) return { ...about, target, relation, operand };
+  if (Number.isSafeInteger(operand) && operand >= 0) return { ...range, target, relation, operand };
   throw invalidCall(`Cannot compare: ${target} is ${operand}, not a non-negative integer`);
 }
 
-function comparedOf(condition: TxnCondition): Pick<Comparison, "key" | "end"> {
+function comparedRangeOf(condition: TxnCondition): Pick<Comparison, "key" | "end"> {
   if ("key" in condition) return { key: bytesOf(condition.key) };
   const { start, end } = rangeOf(condition.every);
   return { key: start, end };

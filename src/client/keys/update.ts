@@ -6,7 +6,7 @@ import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { conflictPauseMs, pause } from "../retry.ts";
 import type { KeyStore } from "./key_store.ts";
-import { percentEncode, shownKey, utf8Text } from "./key_text.ts";
+import { percentEncode, displayKey, utf8Text } from "./key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
@@ -21,7 +21,7 @@ interface Increment {
 type Sum = PromiseSettledResult<number | bigint>;
 
 /** Queued increments that are written together. */
-interface Burst {
+interface IncrementBatch {
   readonly increments: Increment[];
   readonly sums: Promise<readonly Sum[]>;
 }
@@ -29,7 +29,7 @@ interface Burst {
 export class Updater {
   /** The last queued update of each key. A client's own updates of a key take turns instead of conflicting. */
   private readonly queues = new Map<string, Promise<unknown>>();
-  private readonly bursts = new Map<string, Burst>();
+  private readonly bursts = new Map<string, IncrementBatch>();
 
   constructor(
     private readonly store: KeyStore,
@@ -43,8 +43,8 @@ export class Updater {
     const { timeoutMs = this.timeoutMs, signal } = options;
     const deadline = this.clock.now() + timeoutMs;
     const name = percentEncode(key);
-    const turn = this.queues.get(name) ?? Promise.resolve();
-    const done = pause(this.clock, timeoutMs, { signal, until: turn }).then(() =>
+    const previous = this.queues.get(name) ?? Promise.resolve();
+    const done = pause(this.clock, timeoutMs, { signal, until: previous }).then(() =>
       this.run(key, change, deadline, signal),
     );
     const settled = done.catch(() => undefined);
@@ -59,8 +59,8 @@ export class Updater {
     checkFields(options, shapes.call, "incr options");
     const isShared = options.timeoutMs === undefined && options.signal === undefined;
     const name = percentEncode(key);
-    let burst = isShared ? this.bursts.get(name) : undefined;
-    if (burst === undefined) {
+    let batch = isShared ? this.bursts.get(name) : undefined;
+    if (batch === undefined) {
       const increments: Increment[] = [];
       const close = (): void => {
         if (this.bursts.get(name)?.increments === increments) this.bursts.delete(name);
@@ -69,11 +69,11 @@ export class Updater {
         close();
         return sumsOf(key, found, increments);
       };
-      burst = { increments, sums: this.update(key, change, options).finally(close) };
-      if (isShared) this.bursts.set(name, burst);
+      batch = { increments, sums: this.update(key, change, options).finally(close) };
+      if (isShared) this.bursts.set(name, batch);
     }
-    const at = burst.increments.push(increment) - 1;
-    const sum = (await burst.sums)[at];
+    const at = batch.increments.push(increment) - 1;
+    const sum = (await batch.sums)[at];
     assert(sum !== undefined, "an increment joined a burst after its write");
     if (sum.status === "rejected") throw sum.reason;
     return sum.value;
@@ -85,7 +85,7 @@ export class Updater {
       if (timeoutMs > 0) return { timeoutMs, signal };
       throw new NotAppliedError(
         "OVERLOADED",
-        `Cannot update ${shownKey(key)}: timed out before a write without conflict`,
+        `Cannot update ${displayKey(key)}: timed out before a write without conflict`,
       );
     };
     for (let conflicts = 1; ; conflicts++) {
@@ -150,7 +150,7 @@ async function sumsOf(
 /** The sum has the type of `by`. Throws PRECONDITION_FAILED if there is no such sum. */
 function counterSum(key: Uint8Array, before: bigint | null, by: number | bigint): number | bigint {
   const failure = (reason: string): Error =>
-    new NotAppliedError("PRECONDITION_FAILED", `Cannot add to ${shownKey(key)}: ${reason}`);
+    new NotAppliedError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`);
   if (before === null) throw failure("its value is not an integer");
   const sum = before + BigInt(by);
   if (BigInt.asIntN(64, sum) !== sum) throw failure(`${sum} has more than 64 bits`);

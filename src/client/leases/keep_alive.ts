@@ -18,7 +18,7 @@ export interface KeepAliveOptions {
 }
 
 /** The pause after a failed renewal, as a fraction of the TTL. */
-const pauseShare = 1 / 20;
+const retryDelayFraction = 1 / 20;
 
 export class KeepAlive {
   private readonly options: KeepAliveOptions;
@@ -47,7 +47,9 @@ export class KeepAlive {
     const { timers, validity } = this.options;
     const now = timers.now();
     if (now >= validity.lostAt)
-      this.lose(`no renewal of its lease was confirmed for ${Math.round(validity.silentMs(now))} ms${this.denial}`);
+      this.lose(
+        `no renewal of its lease was confirmed for ${Math.round(validity.unconfirmedMs(now))} ms${this.denial}`,
+      );
     return !this.ended;
   }
 
@@ -85,7 +87,7 @@ export class KeepAlive {
       if (denied !== undefined) this.denial = ` (${denied})`;
       if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
-      else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * pauseShare);
+      else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * retryDelayFraction);
       return;
     }
     if (this.ended) return;

@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { leasesPageMax } from "../../wire/mod.ts";
 import type { GrantedLease, LeaseView } from "../../wire/mod.ts";
-import type { CallOptions, Deleted, OperationRunner } from "../calls.ts";
+import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
@@ -51,7 +51,7 @@ export interface KeepAliveCallOptions extends CallOptions {
   readonly onRenewed?: ((lease: GrantedLease) => void) | undefined;
 }
 
-interface LeasePorts {
+interface LeaseDependencies {
   readonly client: OperationRunner;
   readonly clock: ClientClock;
   /** Aborted when the client is closed. */
@@ -60,7 +60,7 @@ interface LeasePorts {
 
 /** The methods of {@link Client.lease}. */
 export class ClientLeases {
-  constructor(private readonly ports: LeasePorts) {}
+  constructor(private readonly ports: LeaseDependencies) {}
 
   /** Grants a lease. Attach keys with the `lease` option of {@link Client.put}. */
   async grant(options: GrantOptions): Promise<GrantedLease> {
@@ -75,7 +75,7 @@ export class ClientLeases {
   }
 
   /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
-  async revoke(id: number, options: CallOptions = {}): Promise<Deleted> {
+  async revoke(id: number, options: CallOptions = {}): Promise<DeleteResult> {
     checkFields(options, shapes.call, "revoke options");
     const { revision, changed } = await this.ports.client.run(revokeOperation(checkedId(id)), options);
     return { ok: true, revision, deleted: changed };
@@ -92,7 +92,7 @@ export class ClientLeases {
     const { lease, keys, more } = await this.ports.client.run(leaseQueryOperation(query), options);
     if (lease === null) return null;
     const last = keys.at(-1);
-    return { lease: shown(lease), keys, next: more && last !== undefined ? successor(last) : null };
+    return { lease: toLease(lease), keys, next: more && last !== undefined ? successor(last) : null };
   }
 
   /** A page of all leases. */
@@ -103,7 +103,7 @@ export class ClientLeases {
     const { after = 0, limit = leasesPageMax } = options;
     const query = { after, limit: checkedLimit(limit) };
     const { count, leases, more } = await this.ports.client.run(leasesQueryOperation(query), options);
-    return { count, leases: leases.map(shown), next: more ? (leases.at(-1)?.granted ?? null) : null };
+    return { count, leases: leases.map(toLease), next: more ? (leases.at(-1)?.granted ?? null) : null };
   }
 
   /**
@@ -117,10 +117,10 @@ export class ClientLeases {
     const sentAt = clock.now();
     const granted = await this.renew(id, options);
     const kept = new KeptLease(granted, sentAt, { client, clock, onRenewed: options.onRenewed });
-    const ends = options.signal === undefined ? [closing] : [closing, options.signal];
-    const end = AbortSignal.any(ends);
-    if (end.aborted) kept.stop();
-    end.addEventListener("abort", () => {
+    const stopSignals = options.signal === undefined ? [closing] : [closing, options.signal];
+    const stopSignal = AbortSignal.any(stopSignals);
+    if (stopSignal.aborted) kept.stop();
+    stopSignal.addEventListener("abort", () => {
       kept.stop();
     });
     return kept;
@@ -187,7 +187,7 @@ export class KeptLease {
   }
 }
 
-function shown({ id, ttlMs, remainingMs, bound, keyCount }: LeaseView): Lease {
+function toLease({ id, ttlMs, remainingMs, bound, keyCount }: LeaseView): Lease {
   return { id, ttlMs, remainingMs, bound, keyCount };
 }
 

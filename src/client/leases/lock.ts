@@ -3,8 +3,8 @@ import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
-import { Place } from "./lock_queue.ts";
-import type { LockPorts } from "./lock_queue.ts";
+import { LockWaiter } from "./lock_queue.ts";
+import type { LockDependencies } from "./lock_queue.ts";
 import { WaitLimit } from "./wait_limit.ts";
 
 export interface LockOptions {
@@ -34,13 +34,13 @@ export class Lock {
   readonly key: string;
   /** A fencing token, higher than that of every earlier holder: the revision at which {@link key} was created. */
   readonly token: number;
-  private readonly place: Place;
+  private readonly place: LockWaiter;
 
-  constructor(name: string, place: Place) {
+  constructor(name: string, waiter: LockWaiter) {
     this.name = name;
-    this.key = place.key;
-    this.token = place.token;
-    this.place = place;
+    this.key = waiter.key;
+    this.token = waiter.token;
+    this.place = waiter;
   }
 
   /**
@@ -53,7 +53,7 @@ export class Lock {
 
   /** The time until which the lock is guaranteed to be held, in `performance.now()` milliseconds. */
   get heldUntil(): number {
-    return this.place.validity.goneAt;
+    return this.place.validity.expiresAt;
   }
 
   /** Throws LOCK_LOST if the lock is lost. Use it when timers may have been delayed. */
@@ -75,19 +75,19 @@ export class Lock {
  * Waits for the lock `name`. Rejects with a {@link NotAppliedError} (WAIT_TIMEOUT on timeout), or with the signal's
  * reason.
  */
-export async function takeLock(name: string, options: LockOptions, ports: LockPorts): Promise<Lock> {
+export async function acquireLock(name: string, options: LockOptions, dependencies: LockDependencies): Promise<Lock> {
   const { ttlMs = ttlMsDefault, holders = 1, value = "", onRenewed } = options;
   const prefix = lockKeyPrefix(name);
   if (!(Number.isSafeInteger(holders) && holders > 0)) {
     throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a positive integer`);
   }
-  const limit = new WaitLimit(options, { clock: ports.clock, name });
+  const limit = new WaitLimit(options, { clock: dependencies.clock, name });
   try {
     for (;;) {
-      const place = await Place.take({ prefix, ttlMs, value, name }, { ...ports, limit });
-      if (place !== null && (await place.waitForTurn({ prefix, holders }, limit))) {
-        const lock = new Lock(name, place);
-        place.onRenewed = () => onRenewed?.(lock);
+      const waiter = await LockWaiter.take({ prefix, ttlMs, value, name }, { ...dependencies, limit });
+      if (waiter !== null && (await waiter.waitForTurn({ prefix, holders }, limit))) {
+        const lock = new Lock(name, waiter);
+        waiter.onRenewed = () => onRenewed?.(lock);
         return lock;
       }
     }

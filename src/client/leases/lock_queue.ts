@@ -3,7 +3,7 @@
  * first keys hold the lock. Every other owner watches for the deletion of an earlier key.
  */
 import { ProaError } from "../../lib/errors.ts";
-import { passingCodes } from "../call_errors.ts";
+import { transientCodes } from "../call_errors.ts";
 import type { OperationRunner, RangeOptions, WatchOptions, WatchSelection } from "../calls.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
@@ -25,7 +25,7 @@ export interface LockClient extends OperationRunner {
   watch(selection: WatchSelection, options: WatchOptions): AsyncGenerator<WatchedRevision, void, void>;
 }
 
-export interface LockPorts {
+export interface LockDependencies {
   readonly client: LockClient;
   readonly clock: ClientClock;
   /** Aborted when the client is closed. */
@@ -38,7 +38,7 @@ export interface LockPorts {
 const releaseMsMin = 2000;
 
 /** An entry in the queue of a lock: a key on a lease that is renewed automatically. */
-export class Place {
+export class LockWaiter {
   readonly key: string;
   readonly validity: LeaseValidity;
   onRenewed: () => void = () => undefined;
@@ -50,11 +50,11 @@ export class Place {
   private readonly closing: AbortSignal;
   private readonly timeoutMs: number;
   private created = 0;
-  private left: Promise<void> | null = null;
+  private leaving: Promise<void> | null = null;
 
   private constructor(
     { key, lease, validity, name }: { key: string; lease: number; validity: LeaseValidity; name: string },
-    { client, clock, closing, timeoutMs }: LockPorts,
+    { client, clock, closing, timeoutMs }: LockDependencies,
   ) {
     this.key = key;
     this.timeoutMs = timeoutMs;
@@ -79,25 +79,25 @@ export class Place {
 
   /** Joins the end of the queue. Returns null if that took so long that the lease has already expired. */
   static async take(
-    wanted: { readonly prefix: string; readonly ttlMs: number; readonly value: Bytes; readonly name: string },
-    ports: LockPorts & { readonly limit: WaitLimit },
-  ): Promise<Place | null> {
-    const { client, clock, limit } = ports;
-    const { prefix, ttlMs, value, name } = wanted;
-    let place: Place | null = null;
+    request: { readonly prefix: string; readonly ttlMs: number; readonly value: Bytes; readonly name: string },
+    dependencies: LockDependencies & { readonly limit: WaitLimit },
+  ): Promise<LockWaiter | null> {
+    const { client, clock, limit } = dependencies;
+    const { prefix, ttlMs, value, name } = request;
+    let waiter: LockWaiter | null = null;
     try {
       const sentAt = clock.now();
       const { id: lease } = await client.run(grantOperation(ttlMs), limit.call);
       const validity = new LeaseValidity({ ttlMs, sentAt });
-      place = new Place({ key: `${prefix}${lease}`, lease, validity, name }, ports);
-      const command = { key: bytesOf(place.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
+      waiter = new LockWaiter({ key: `${prefix}${lease}`, lease, validity, name }, dependencies);
+      const command = { key: bytesOf(waiter.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
       const { status, modRevision } = await client.run(putOperation(command), limit.call);
-      place.created = modRevision;
-      if (status === "ok") return place;
-      await place.abandon();
+      waiter.created = modRevision;
+      if (status === "ok") return waiter;
+      await waiter.abandon();
       return null;
     } catch (error) {
-      await place?.abandon();
+      await waiter?.abandon();
       throw limit.reasonFor(error);
     }
   }
@@ -125,15 +125,15 @@ export class Place {
       for (;;) {
         const { queue, revision } = await this.queue(prefix, signal);
         if (!queue.some(({ keyText }) => keyText === this.key)) break; // its lease has ended
-        const before = queue.filter(({ createRevision }) => createRevision < this.token);
-        if (before.length < holders) return !this.lost.aborted;
+        const predecessors = queue.filter(({ createRevision }) => createRevision < this.token);
+        if (predecessors.length < holders) return !this.lost.aborted;
         // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
-        const watched = holders === 1 ? { key: lastOf(before).key } : { prefix };
+        const watched = holders === 1 ? { key: lastOf(predecessors).key } : { prefix };
         const changes = this.client.watch(watched, { from: revision + 1, only: "delete", signal });
         for await (const { events } of changes) if (events.length > 0) break;
       }
     } catch (error) {
-      if (limit.signal.aborted || !(this.lost.aborted || isPassing(error))) {
+      if (limit.signal.aborted || !(this.lost.aborted || isTransient(error))) {
         await this.abandon();
         throw limit.signal.aborted ? limit.signal.reason : error;
       }
@@ -164,13 +164,13 @@ export class Place {
     const timeoutMs = this.lost.aborted
       ? releaseMsMin
       : Math.max(releaseMsMin, Math.min(this.validity.ttlMs / 3, this.timeoutMs));
-    this.left ??= this.client.run(revokeOperation(this.lease), { timeoutMs }).then(
+    this.leaving ??= this.client.run(revokeOperation(this.lease), { timeoutMs }).then(
       () => undefined,
       (error: unknown) => {
         if (!(error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) throw error;
       },
     );
-    return this.left;
+    return this.leaving;
   }
 
   /** Like {@link leave}, but ignores failure: the entry then expires with its lease. */
@@ -180,13 +180,13 @@ export class Place {
 }
 
 /** Whether to rejoin the queue and retry. If no node responds, rejoining fails soon enough. */
-function isPassing(error: unknown): boolean {
+function isTransient(error: unknown): boolean {
   if (!(error instanceof NotAppliedError)) return false;
-  return passingCodes.has(error.code) || error.code === "UNREACHABLE" || error.code === "COMPACTED";
+  return transientCodes.has(error.code) || error.code === "UNREACHABLE" || error.code === "COMPACTED";
 }
 
-function lastOf(before: readonly KeyValue[]): KeyValue {
-  return before.reduce((last, item) => (item.createRevision > last.createRevision ? item : last));
+function lastOf(predecessors: readonly KeyValue[]): KeyValue {
+  return predecessors.reduce((last, item) => (item.createRevision > last.createRevision ? item : last));
 }
 
 function lockLost(name: string, reason: string): ProaError {

@@ -1,11 +1,11 @@
 /** Encodes the client library's lease commands and queries, and decodes their responses. */
 import {
   leaseError,
-  readGranted,
-  readLeaseAnswer,
-  readLeasesAnswer,
+  readGrantedLease,
+  readLeaseResponse,
+  readLeasesResponse,
   readResult,
-  ttlProblem,
+  validateTtl,
   writeLease,
   writeLeaseQuery,
   writeLeasesQuery,
@@ -13,10 +13,10 @@ import {
 import type {
   CommandResult,
   GrantedLease,
-  LeaseAnswer,
+  LeaseResponse,
   LeaseCommand,
   LeaseQuery,
-  LeasesAnswer,
+  LeasesResponse,
   LeasesQuery,
 } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
@@ -25,18 +25,18 @@ import { NotAppliedError } from "../outcomes.ts";
 const leaseBytes = 64;
 
 /** The estimated size of a query, which is dominated by its response. */
-const answerBytes = 64 * 1024;
+const responseBytes = 64 * 1024;
 
 /** Grants a lease with this TTL. With id 0, the store chooses the id. */
 export function grantOperation(ttlMs: number, id = 0): Operation<GrantedLease> {
-  const problem = ttlProblem("grant a lease", ttlMs);
-  if (problem !== null) throw new NotAppliedError(problem.code, problem.message);
-  return leaseOperation("grant a lease", { kind: "grant", id, ttlMs }, readGranted);
+  const error = validateTtl("grant a lease", ttlMs);
+  if (error !== null) throw new NotAppliedError(error.code, error.message);
+  return leaseOperation("grant a lease", { kind: "grant", id, ttlMs }, readGrantedLease);
 }
 
 /** Resets the lease's TTL. Fails with LEASE_NOT_FOUND if the lease does not exist. */
 export function renewOperation(id: number): Operation<GrantedLease> {
-  return leaseOperation(`renew lease ${id}`, { kind: "renew", id }, readGranted);
+  return leaseOperation(`renew lease ${id}`, { kind: "renew", id }, readGrantedLease);
 }
 
 /** Revokes the lease and deletes its keys in one revision. Fails with LEASE_NOT_FOUND if it does not exist. */
@@ -45,48 +45,52 @@ export function revokeOperation(id: number): Operation<CommandResult> {
 }
 
 /** One lease, with a page of its keys. */
-export function leaseQueryOperation(query: Omit<LeaseQuery, "kind">): Operation<LeaseAnswer> {
+export function leaseQueryOperation(query: Omit<LeaseQuery, "kind">): Operation<LeaseResponse> {
   return {
     kind: "read",
     consistency: "linearizable",
-    doing: `show lease ${query.id}`,
-    bytes: answerBytes,
+    operationName: `show lease ${query.id}`,
+    bytes: responseBytes,
     encode: (writer) => {
       writeLeaseQuery(writer, query);
     },
     decode: (reader) => {
-      const answer = readLeaseAnswer(reader);
-      return { ...answer, keys: answer.keys.map((key) => key.slice()) };
+      const response = readLeaseResponse(reader);
+      return { ...response, keys: response.keys.map((key) => key.slice()) };
     },
   };
 }
 
 /** One page of all leases. */
-export function leasesQueryOperation(query: Omit<LeasesQuery, "kind">): Operation<LeasesAnswer> {
+export function leasesQueryOperation(query: Omit<LeasesQuery, "kind">): Operation<LeasesResponse> {
   return {
     kind: "read",
     consistency: "linearizable",
-    doing: "list leases",
-    bytes: answerBytes,
+    operationName: "list leases",
+    bytes: responseBytes,
     encode: (writer) => {
       writeLeasesQuery(writer, query);
     },
-    decode: readLeasesAnswer,
+    decode: readLeasesResponse,
   };
 }
 
-function leaseOperation<T>(doing: string, command: LeaseCommand, valueOf: (result: CommandResult) => T): Operation<T> {
+function leaseOperation<T>(
+  operationName: string,
+  command: LeaseCommand,
+  valueOf: (result: CommandResult) => T,
+): Operation<T> {
   return {
     kind: "write",
     consistency: "linearizable",
-    doing,
+    operationName,
     bytes: leaseBytes,
     encode: (writer) => {
       writeLease(writer, command);
     },
     decode: (reader) => {
       const result = readResult(reader);
-      const error = leaseError(doing, result);
+      const error = leaseError(operationName, result);
       if (error !== null) throw error;
       return valueOf(result);
     },

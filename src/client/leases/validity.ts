@@ -5,11 +5,11 @@
  */
 
 /** When the next renewal is sent, as a fraction of the time to live, like the two below. */
-const renewAfter = 1 / 3;
+const renewFraction = 1 / 3;
 /** When the lease counts as lost, unless a renewal was confirmed. */
-const lostAfter = 7 / 10;
+const lostFraction = 7 / 10;
 /** When everything that relies on the lease must have stopped. The rest is a margin for clock drift and late processes. */
-const goneAfter = 9 / 10;
+const expiryFraction = 9 / 10;
 
 /** Times are on one monotonic clock, in milliseconds. */
 export class LeaseValidity {
@@ -28,22 +28,22 @@ export class LeaseValidity {
   }
 
   /** The time since the newest confirmed renewal was sent. */
-  silentMs(now: number): number {
+  unconfirmedMs(now: number): number {
     return now - this.confirmedAt;
   }
 
   /** When the next renewal should be sent. */
   get renewAt(): number {
-    return this.confirmedAt + this.ttlMs * renewAfter;
+    return this.confirmedAt + this.ttlMs * renewFraction;
   }
 
   /** When the lease counts as lost, unless another renewal is confirmed before. */
   get lostAt(): number {
-    return this.confirmedAt + this.ttlMs * lostAfter;
+    return this.confirmedAt + this.ttlMs * lostFraction;
   }
 
   /** When the store may end the lease: everything that relies on it must have stopped. */
-  get goneAt(): number {
-    return this.confirmedAt + this.ttlMs * goneAfter;
+  get expiresAt(): number {
+    return this.confirmedAt + this.ttlMs * expiryFraction;
   }
 }

@@ -8,8 +8,8 @@ export class WaitLimit {
   readonly signal: AbortSignal;
   private readonly clock: ClientClock;
   private readonly deadline: number;
-  private readonly given: AbortSignal | undefined;
-  private readonly over = new AbortController();
+  private readonly callerSignal: AbortSignal | undefined;
+  private readonly timeout = new AbortController();
   private readonly cancelTimer: () => void;
 
   constructor(
@@ -18,27 +18,27 @@ export class WaitLimit {
   ) {
     if (!(timeoutMs > 0)) throw invalidCall(`Cannot wait for ${timeoutMs} ms: the timeout must be positive`);
     this.clock = clock;
-    this.given = signal;
+    this.callerSignal = signal;
     this.deadline = clock.now() + timeoutMs;
-    this.signal = AbortSignal.any(signal === undefined ? [this.over.signal] : [this.over.signal, signal]);
+    this.signal = AbortSignal.any(signal === undefined ? [this.timeout.signal] : [this.timeout.signal, signal]);
     this.cancelTimer =
       timeoutMs === Infinity
         ? () => undefined
         : clock.at(this.deadline, () => {
-            this.over.abort(tooLate(name, timeoutMs));
+            this.timeout.abort(lockTimeoutError(name, timeoutMs));
           });
   }
 
   /** Options for requests during the wait. They time out themselves, so that an unreachable cluster is reported. */
   get call(): CallOptions {
     const remainingMs = this.deadline - this.clock.now();
-    if (remainingMs === Infinity) return { signal: this.given };
-    return { signal: this.given, timeoutMs: Math.max(1, remainingMs) };
+    if (remainingMs === Infinity) return { signal: this.callerSignal };
+    return { signal: this.callerSignal, timeoutMs: Math.max(1, remainingMs) };
   }
 
   /** The error for a failure to join the queue. An entry that was created anyway expires with its lease. */
   reasonFor(error: unknown): unknown {
-    if (this.given?.aborted === true) return this.given.reason;
+    if (this.callerSignal?.aborted === true) return this.callerSignal.reason;
     if (!(error instanceof UnknownOutcomeError)) return error;
     return new NotAppliedError("NO_QUORUM", error.message, { tried: error.tried, cause: error });
   }
@@ -48,6 +48,6 @@ export class WaitLimit {
   }
 }
 
-function tooLate(name: string, timeoutMs: number): NotAppliedError {
+function lockTimeoutError(name: string, timeoutMs: number): NotAppliedError {
   return new NotAppliedError("WAIT_TIMEOUT", `Cannot lock ${name}: it was still held after ${timeoutMs} ms`);
 }

@@ -14,11 +14,11 @@ import type { RpcRequest, RpcResponse } from "../../wire/mod.ts";
 import { pathInSpace } from "../space_path.ts";
 import { processSecurity } from "../security.ts";
 import type { Security } from "../security.ts";
-import { passingCodes } from "../call_errors.ts";
+import { transientCodes } from "../call_errors.ts";
 import type { Failure } from "../retry.ts";
 
 /** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
-const open = 1;
+const openState = 1;
 
 /** How a request on a connection can end. */
 export type RpcOutcome =
@@ -64,7 +64,7 @@ export class RpcConnection {
   private readonly calls = new Map<number, Call>();
   private socket: WebSocket | null = null;
   /** Whether the TLS settings for the node are still being determined. There is no socket until then. */
-  private isAsking = false;
+  private isResolvingTls = false;
   private cancelConnectTimer: (() => void) | null = null;
   private lastRequestId = 0;
   private lastHeardAt = -Infinity;
@@ -78,7 +78,7 @@ export class RpcConnection {
   }
 
   get isOpen(): boolean {
-    return this.socket?.readyState === open;
+    return this.socket?.readyState === openState;
   }
 
   /** The number of requests that await a response. */
@@ -109,12 +109,12 @@ export class RpcConnection {
     this.writer.bytes(request.body);
     this.calls.set(call.requestId, call);
     this.deadlines.add(call);
-    if (socket?.readyState === open) {
+    if (socket?.readyState === openState) {
       socket.send(this.writer.peek());
       return;
     }
     call.unsent = this.writer.take();
-    if (socket === null && !this.isAsking) this.connect();
+    if (socket === null && !this.isResolvingTls) this.connect();
   }
 
   /** Closes the connection permanently. Sent requests end as `lost`, the others as `notSent`. */
@@ -127,24 +127,24 @@ export class RpcConnection {
   private connect(): void {
     const { endpoint, security = processSecurity() } = this.options;
     try {
-      const known = security.materialFor(endpoint);
-      if (!(known instanceof Promise)) return this.open(known);
-      this.isAsking = true;
-      known.then(
+      const material = security.materialFor(endpoint);
+      if (!(material instanceof Promise)) return this.open(material);
+      this.isResolvingTls = true;
+      material.then(
         (tls) => {
-          this.isAsking = false;
+          this.isResolvingTls = false;
           if (this.calls.size > 0) this.open(tls);
         },
-        (error: unknown) => this.giveUp(error),
+        (error: unknown) => this.failPending(error),
       );
     } catch (error) {
-      this.giveUp(error);
+      this.failPending(error);
     }
   }
 
   /** Fails the waiting requests because the certificate files are unreadable. */
-  private giveUp(error: unknown): void {
-    this.isAsking = false;
+  private failPending(error: unknown): void {
+    this.isResolvingTls = false;
     if (!(error instanceof ProaError)) throw error;
     this.disconnect(error.message);
   }
@@ -231,7 +231,7 @@ export class RpcConnection {
 export function failureOf(outcome: Exclude<RpcOutcome, { kind: "done" }>): Failure {
   if (outcome.kind !== "refused") return outcome;
   const { error } = outcome;
-  return { kind: "refused", error, isTransient: error.applied === "no" && passingCodes.has(error.code) };
+  return { kind: "refused", error, isTransient: error.applied === "no" && transientCodes.has(error.code) };
 }
 
 /** The decoded response, or a string that says why it cannot be decoded. */

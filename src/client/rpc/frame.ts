@@ -25,7 +25,7 @@ export interface Call {
   /** The attempt count of its previous frame, carried over to the next one. */
   tries: number;
   /** Why the latest try failed. */
-  refusal: ProaError | null;
+  rejection: ProaError | null;
 }
 
 /** The maximum size of a frame in bytes. Larger frames are no faster. */
@@ -37,7 +37,7 @@ export interface FrameEvents {
   /** Called with each route that is found for the frame. */
   onRoute(frame: Frame, route: Route): void;
   /** Every node rejects this client. */
-  onRefused(frame: Frame, error: ProaError): void;
+  onRejected(frame: Frame, error: ProaError): void;
 }
 
 export class Frame implements RouteWaiter {
@@ -126,7 +126,7 @@ export class Frame implements RouteWaiter {
     this.events.onRoute(this, route);
   }
 
-  onRefused(error: ProaError): void {
-    this.events.onRefused(this, error);
+  onRejected(error: ProaError): void {
+    this.events.onRejected(this, error);
   }
 }

@@ -4,8 +4,15 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
-import { defaultCommandLimits, onceProblem, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
-import { abortReason, closedError, damagedAnswer, noNodeServes, unknownOutcome, unreachable } from "../call_errors.ts";
+import { defaultCommandLimits, onceStatusError, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
+import {
+  abortReason,
+  closedError,
+  corruptResponseError,
+  noAvailableNodeError,
+  unknownOutcome,
+  unreachable,
+} from "../call_errors.ts";
 import type { Operation } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
 import { failureOf, type RpcOutcome } from "./connection.ts";
@@ -27,9 +34,9 @@ export interface PipelineOptions {
 }
 
 /** The bytes in flight above which calls are queued. It exceeds the bandwidth-delay product of any network. */
-const flightBytesMax = 16 * 1024 * 1024;
+const inFlightBytesMax = 16 * 1024 * 1024;
 /** How long to wait for one node before trying another, in milliseconds; doubles with each attempt. */
-const shareMs = 1000;
+const attemptMs = 1000;
 
 /** A rejected frame is split into this many parts. With two, a node would check each call of a large frame 13 times. */
 const splitPartsMax = 16;
@@ -43,7 +50,7 @@ export class Pipeline {
   private flushDeferred = false;
   private inFlightBytes = 0;
   /** The size in bytes of a recent response to one query. Reads in flight are limited by their response size. */
-  private answerBytes = 0;
+  private responseBytes = 0;
   private closed = false;
 
   constructor(options: PipelineOptions) {
@@ -62,7 +69,7 @@ export class Pipeline {
     const { signal } = limits;
     return new Promise((resolve: (value: T) => void, reject: (error: unknown) => void) => {
       if (signal?.aborted === true) return reject(abortReason(signal, "call"));
-      if (this.closed) return reject(outcomeError(closedError(operation.doing)));
+      if (this.closed) return reject(outcomeError(closedError(operation.operationName)));
       const call: Call = {
         operation,
         deadline: this.options.clock.now() + limits.timeoutMs,
@@ -75,7 +82,7 @@ export class Pipeline {
         inFlightBytes: 0,
         frame: null,
         tries: 0,
-        refusal: null,
+        rejection: null,
       };
       this.deadlines.add(call);
       this.queue.push(call);
@@ -87,9 +94,14 @@ export class Pipeline {
   close(): void {
     this.closed = true;
     for (const call of this.deadlines.clear()) {
-      const { doing, kind } = call.operation;
-      const mayHaveLeft = call.phase === "sent" && kind === "write";
-      this.fail(call, mayHaveLeft ? unknownOutcome(doing, triedOf(call, "the client was closed")) : closedError(doing));
+      const { operationName, kind } = call.operation;
+      const mayHaveBeenSent = call.phase === "sent" && kind === "write";
+      this.fail(
+        call,
+        mayHaveBeenSent
+          ? unknownOutcome(operationName, attemptLines(call, "the client was closed"))
+          : closedError(operationName),
+      );
     }
     this.queue.clear();
   }
@@ -106,18 +118,18 @@ export class Pipeline {
   /** Batches queued calls into frames by kind, up to the in-flight limit. */
   private flush(): void {
     const open = new Map<string, Frame>();
-    while (this.inFlightBytes < flightBytesMax) {
+    while (this.inFlightBytes < inFlightBytesMax) {
       const call = this.queue.shift();
       if (call === undefined) break;
       if (call.phase === "ended") continue;
       const { kind, consistency } = call.operation;
-      const bytes = kind === "read" ? Math.max(call.operation.bytes, this.answerBytes) : call.operation.bytes;
-      const lane = `${kind} ${consistency}`;
-      let frame = open.get(lane);
+      const bytes = kind === "read" ? Math.max(call.operation.bytes, this.responseBytes) : call.operation.bytes;
+      const frameKey = `${kind} ${consistency}`;
+      let frame = open.get(frameKey);
       if (frame?.hasRoomFor(bytes) !== true) {
         if (frame !== undefined) this.launch(frame);
         frame = this.newFrame();
-        open.set(lane, frame);
+        open.set(frameKey, frame);
       }
       call.inFlightBytes = bytes;
       this.inFlightBytes += bytes;
@@ -129,9 +141,9 @@ export class Pipeline {
   private newFrame(): Frame {
     return new Frame({
       onRoute: (frame, route) => this.send(frame, route),
-      onRefused: (frame, error) => {
-        this.failAll(frame, ({ doing }) =>
-          frame.attempts.isUncertain ? unknownOutcome(doing, [...frame.attempts.lost, error.message]) : error,
+      onRejected: (frame, error) => {
+        this.failAll(frame, ({ operationName }) =>
+          frame.attempts.isUncertain ? unknownOutcome(operationName, [...frame.attempts.lost, error.message]) : error,
         );
       },
     });
@@ -150,64 +162,69 @@ export class Pipeline {
     writer.reset();
     const count = frame.encode(writer);
     for (const call of frame.calls) if (call.phase === "waiting") call.phase = "sent";
-    const request = { kind, consistency, hops: 0, group: 0, timeoutMs: this.answerTimeoutMs(frame), count };
+    const request = { kind, consistency, hops: 0, group: 0, timeoutMs: this.responseTimeoutMs(frame), count };
     const sentAt = this.options.clock.now();
     connection.request({ ...request, body: writer.peek() }, (outcome) => {
       if (outcome.kind === "done") router.discovery.measure(this.options.clock.now() - sentAt);
-      if ("response" in outcome) router.onAnswer(endpoint, outcome.response);
+      if ("response" in outcome) router.onResponse(endpoint, outcome.response);
       this.onOutcome(frame, endpoint, outcome);
     });
   }
 
-  private answerTimeoutMs({ deadline, kind, attempts }: Frame): number {
+  private responseTimeoutMs({ deadline, kind, attempts }: Frame): number {
     const { clock, router } = this.options;
     const { travelMs } = router.discovery;
-    const limits = { remainingMs: deadline - clock.now(), shareMs: shareMs * 2 ** attempts.count, travelMs };
+    const limits = { remainingMs: deadline - clock.now(), attemptMs: attemptMs * 2 ** attempts.count, travelMs };
     return Math.min(nodeTimeoutMsMax, Math.max(1, Math.ceil(attemptTimeoutMs(kind, limits))));
   }
 
   private onOutcome(frame: Frame, endpoint: string, outcome: RpcOutcome): void {
     if (outcome.kind === "done") return this.complete(frame, endpoint, outcome.response);
     const { router } = this.options;
-    const verdict = frame.attempts.after(frame.kind, endpoint, failureOf(outcome));
+    const decision = frame.attempts.after(frame.kind, endpoint, failureOf(outcome));
     const error =
-      outcome.kind === "refused" ? outcome.error : unreachable(frame.first.doing, `${endpoint}: ${outcome.reason}`);
+      outcome.kind === "refused"
+        ? outcome.error
+        : unreachable(frame.first.operationName, `${endpoint}: ${outcome.reason}`);
     const isOverloaded = error.code === "OVERLOADED";
     const isBatch = frame.calls.length > 1;
     if (outcome.kind !== "refused") router.onFailure(endpoint, outcome.reason);
-    else if (verdict === "retry" && !isOverloaded) router.onFailure(endpoint, error.message);
+    else if (decision === "retry" && !isOverloaded) router.onFailure(endpoint, error.message);
 
-    if (verdict === "unknown") this.failAll(frame, ({ doing }) => unknownOutcome(doing, frame.attempts.lost));
-    else if (verdict === "fail") {
+    if (decision === "unknown")
+      this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, frame.attempts.lost));
+    else if (decision === "fail") {
       const isOneInvalid = isBatch && outcome.kind === "refused" && outcome.response.status === "invalid";
       if (isOneInvalid) this.split(frame);
       else this.failAll(frame, () => error);
-    } else if (frame.kind === "read" && (outcome.kind === "lost" || (isOverloaded && isBatch))) this.readAgain(frame);
+    } else if (frame.kind === "read" && (outcome.kind === "lost" || (isOverloaded && isBatch))) this.retryReads(frame);
     else this.retry(frame, error);
   }
 
   private complete(frame: Frame, endpoint: string, { body, appliedIndex }: RpcResponse): void {
-    if (frame.first.kind === "read") this.answerBytes = Math.ceil(body.length / frame.calls.length);
+    if (frame.first.kind === "read") this.responseBytes = Math.ceil(body.length / frame.calls.length);
     try {
       if (frame.id === null) {
         this.settle(frame, new ByteReader(body));
         return;
       }
       const result = readResult(new ByteReader(body));
-      const problem = onceProblem(result.status);
-      if (problem === null) this.settle(frame, new ByteReader(result.body ?? new Uint8Array()));
+      const sessionError = onceStatusError(result.status);
+      if (sessionError === null) this.settle(frame, new ByteReader(result.body ?? new Uint8Array()));
       else if (frame.attempts.isUncertain) {
-        const tried = [...frame.attempts.lost, `${endpoint}: ${problem.message}`];
-        this.failAll(frame, ({ doing }) => (problem.applied === "no" ? unknownOutcome(doing, tried) : problem));
+        const tried = [...frame.attempts.lost, `${endpoint}: ${sessionError.message}`];
+        this.failAll(frame, ({ operationName }) =>
+          sessionError.applied === "no" ? unknownOutcome(operationName, tried) : sessionError,
+        );
       } else {
         // No earlier attempt can have been applied. The session was too old, or belonged to another cluster.
         frame.id = this.ids?.renewed(appliedIndex) ?? null;
         frame.attempts.count++;
-        this.retry(frame, problem);
+        this.retry(frame, sessionError);
       }
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      this.failAll(frame, (operation) => damagedAnswer(operation, `${endpoint}: ${error.message}`));
+      this.failAll(frame, (operation) => corruptResponseError(operation, `${endpoint}: ${error.message}`));
     }
   }
 
@@ -237,22 +254,22 @@ export class Pipeline {
   }
 
   /** Resends reads in the smallest batches: the response may have been too large for the node or the connection. */
-  private readAgain(frame: Frame): void {
-    this.answerBytes = defaultCommandLimits.valueBytesMax;
+  private retryReads(frame: Frame): void {
+    this.responseBytes = defaultCommandLimits.valueBytesMax;
     for (const call of frame.calls) {
       if (call.phase === "ended") continue;
       call.phase = "waiting";
       call.tries = frame.attempts.count;
       this.queue.push(call);
-      this.takeOff(call);
+      this.releaseInFlight(call);
     }
   }
 
   /** Sends the frame again after a pause. */
-  private retry(frame: Frame, refusal: ProaError): void {
+  private retry(frame: Frame, rejection: ProaError): void {
     for (const call of frame.calls) {
       if (call.phase === "sent" && !frame.attempts.isUncertain) call.phase = "waiting";
-      call.refusal = refusal;
+      call.rejection = rejection;
     }
     if (!frame.isWaiting) return;
     const { clock } = this.options;
@@ -266,20 +283,24 @@ export class Pipeline {
   }
 
   private expire(call: Call): void {
-    const { operation, refusal } = call;
-    if (this.mayHaveLeft(call)) {
-      this.fail(call, unknownOutcome(operation.doing, triedOf(call, "no response in time")));
-    } else this.fail(call, refusal ?? noNodeServes(operation.doing, this.options.router.discovery.tried));
+    const { operation, rejection } = call;
+    if (this.mayHaveBeenSent(call)) {
+      this.fail(call, unknownOutcome(operation.operationName, attemptLines(call, "no response in time")));
+    } else
+      this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery.tried));
   }
 
   private abort(call: Call, signal: AbortSignal): void {
-    if (this.mayHaveLeft(call)) {
-      this.fail(call, unknownOutcome(call.operation.doing, triedOf(call, "it was aborted"), signal.reason));
+    if (this.mayHaveBeenSent(call)) {
+      this.fail(
+        call,
+        unknownOutcome(call.operation.operationName, attemptLines(call, "it was aborted"), signal.reason),
+      );
     } else if (this.end(call)) call.reject(abortReason(signal, "call"));
   }
 
   /** Whether `call` is a write that may still take effect. Called before it ends without a response. */
-  private mayHaveLeft({ phase, operation, frame }: Call): boolean {
+  private mayHaveBeenSent({ phase, operation, frame }: Call): boolean {
     if (phase !== "sent" || operation.kind !== "write") return false;
     frame?.keepBytes();
     return true;
@@ -295,12 +316,12 @@ export class Pipeline {
     call.phase = "ended";
     call.release?.();
     this.deadlines.delete(call);
-    this.takeOff(call);
+    this.releaseInFlight(call);
     return true;
   }
 
   /** Releases the call's share of the in-flight limit, so that queued calls can be sent. */
-  private takeOff(call: Call): void {
+  private releaseInFlight(call: Call): void {
     this.inFlightBytes -= call.inFlightBytes;
     call.inFlightBytes = 0;
     if (this.queue.length > 0) this.deferFlush();
@@ -316,12 +337,12 @@ function onAbort(signal: AbortSignal, abort: () => void): () => void {
 }
 
 /** The lost attempts of `call`, followed by `last`, for an error message. */
-function triedOf({ frame }: Call, last: string): readonly string[] {
+function attemptLines({ frame }: Call, last: string): readonly string[] {
   return [...(frame?.attempts.lost ?? []), last];
 }
 
 /** A new session starts after this many entries, because the store is more likely to have forgotten an old one. */
-const entriesMax = 1000;
+const sessionEntriesMax = 1000;
 
 /** Generates the request ids of one client's writes (rule C1): a unique session name and an increasing number. */
 class RequestIds {
@@ -336,7 +357,7 @@ class RequestIds {
 
   /** A new request id. `appliedIndex` is the latest applied index that a node reported. */
   next(appliedIndex: number): RequestId {
-    if (Math.abs(appliedIndex - this.born) > entriesMax) this.born = appliedIndex;
+    if (Math.abs(appliedIndex - this.born) > sessionEntriesMax) this.born = appliedIndex;
     return { born: this.born, session: this.session, seq: ++this.lastSeq };
   }
 

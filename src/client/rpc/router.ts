@@ -7,7 +7,7 @@ import { ProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
 import { Discovery } from "../discovery.ts";
 import { nodeTimeoutMsMax, pause } from "../retry.ts";
-import { diagnose } from "../http/refusal.ts";
+import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport } from "../node_status.ts";
 import type { NodeReport } from "../node_status.ts";
 import type { Security } from "../security.ts";
@@ -42,13 +42,13 @@ export interface RouteWaiter {
   readonly isWaiting: boolean;
   onRoute(route: Route): void;
   /** Every node rejects this client permanently. */
-  onRefused(error: ProaError): void;
+  onRejected(error: ProaError): void;
 }
 
 /** How long a round waits for statuses, in milliseconds. A status that arrives later counts in the next round. */
-const surveyMs = { first: 500, longest: 4000 };
+const roundTimeoutMs = { first: 500, longest: 4000 };
 /** How long to wait for other endpoints to contradict the first node that claims to be leader, in milliseconds. */
-const objectionMs = 20;
+const leaderGraceMs = 20;
 
 const statusRequest = {
   kind: "status",
@@ -106,7 +106,7 @@ export class Router {
   }
 
   /** Records a response from `endpoint`. Starts a search if the response names a different leader. */
-  onAnswer(endpoint: string, { leader, appliedIndex }: Pick<RpcResponse, "leader" | "appliedIndex">): void {
+  onResponse(endpoint: string, { leader, appliedIndex }: Pick<RpcResponse, "leader" | "appliedIndex">): void {
     this.lastAppliedIndex = appliedIndex;
     if (endpoint !== this.current?.endpoint || leader === this.current.report.leader) return;
     if (leader === null) this.onFailure(endpoint, "it knows no leader");
@@ -116,7 +116,7 @@ export class Router {
 
   /** Records a failed request to `endpoint`. The next request searches for a route, which may be the same one. */
   onFailure(endpoint: string, reason: string): void {
-    this.discovery.setbacks.set(endpoint, { reason });
+    this.discovery.failures.set(endpoint, { reason });
     if (endpoint === this.current?.endpoint) this.current = null;
   }
 
@@ -131,15 +131,15 @@ export class Router {
   /** Searches until a node is found, no request waits any more, or every endpoint rejects this client. */
   private async search(): Promise<void> {
     this.searching = true;
-    const { setbacks } = this.discovery;
-    for (const [endpoint, { reason }] of setbacks) setbacks.set(endpoint, { reason }); // earlier verdicts may be outdated
+    const { failures } = this.discovery;
+    for (const [endpoint, { reason }] of failures) failures.set(endpoint, { reason }); // earlier verdicts may be outdated
     const found = await this.discovery.search({
-      shareMs: surveyMs.first,
-      round: (shareMs) => this.survey(Math.min(shareMs, surveyMs.longest)),
-      remainingMs: () => (this.current === null && this.isAwaited() ? Infinity : 0),
+      attemptMs: roundTimeoutMs.first,
+      round: (attemptMs) => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)),
+      remainingMs: () => (this.current === null && this.hasWaiters() ? Infinity : 0),
     });
     if (found instanceof ProaError) {
-      for (const waiter of this.waiters) waiter.onRefused(found);
+      for (const waiter of this.waiters) waiter.onRejected(found);
       this.waiters.clear();
     } else if (found !== null && !this.closed) this.adopt(found);
     this.closeProbes();
@@ -167,7 +167,7 @@ export class Router {
     this.candidates = [];
   }
 
-  private isAwaited(): boolean {
+  private hasWaiters(): boolean {
     for (const waiter of this.waiters) if (!waiter.isWaiting) this.waiters.delete(waiter);
     return this.waiters.size > 0;
   }
@@ -182,15 +182,15 @@ export class Router {
   /** One round. Returns the best node, or the error with which the cluster rejects this client. */
   private async survey(waitMs: number): Promise<Candidate | ProaError | null> {
     const known = (): readonly string[] => [...new Set([this.options.endpoints, ...this.learned.values()].flat())];
-    const asked = known();
-    if (this.candidates.length === 0) await this.probeAll(asked, waitMs);
+    const probed = known();
+    if (this.candidates.length === 0) await this.probeAll(probed, waitMs);
     if (bestOf(this.candidates)?.report.role !== "leader") {
       await this.probeAll(
-        known().filter((endpoint) => !asked.includes(endpoint)),
+        known().filter((endpoint) => !probed.includes(endpoint)),
         waitMs,
       );
     }
-    return bestOf(this.candidates) ?? (this.discovery.isHopeless ? this.discovery.refusal : null);
+    return bestOf(this.candidates) ?? (this.discovery.allFailedPermanently ? this.discovery.rejection : null);
   }
 
   /** Ends early once a node claims to lead and no other node has contradicted it for a moment. */
@@ -200,13 +200,13 @@ export class Router {
     const leaderFound = new Promise<void>((resolve) => (this.onLeaderFound = resolve));
     const all = Promise.all(endpoints.map((endpoint) => this.probe(endpoint)));
     await pause(clock, waitMs, { until: Promise.race([all, leaderFound]) });
-    await pause(clock, objectionMs, { until: all });
+    await pause(clock, leaderGraceMs, { until: all });
   }
 
   /** Uses a new connection: a late status must not end the requests in flight on another one. */
   private async probe(endpoint: string): Promise<void> {
     const { clock, security, authorization, space, endpoints } = this.options;
-    const { setbacks } = this.discovery;
+    const { failures } = this.discovery;
     const connection = new RpcConnection({
       endpoint,
       timers: clock,
@@ -216,27 +216,27 @@ export class Router {
       ...(authorization !== undefined && { authorization }),
     });
     this.probes.add(connection);
-    if (!setbacks.has(endpoint)) setbacks.set(endpoint, { reason: "no response in time" });
+    if (!failures.has(endpoint)) failures.set(endpoint, { reason: "no response in time" });
     const startedAt = clock.now();
     const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(statusRequest, resolve));
     if (!this.probes.has(connection)) return; // the search is over
     const elapsedMs = clock.now() - startedAt;
-    const report = this.reportIn(endpoint, outcome);
+    const report = this.parseProbe(endpoint, outcome);
     if (typeof report !== "string") {
-      setbacks.delete(endpoint);
+      failures.delete(endpoint);
       this.candidates.push({ endpoint, connection, report, elapsedMs });
-      if (report.role === "leader" || elapsedMs > surveyMs.first) this.onLeaderFound();
+      if (report.role === "leader" || elapsedMs > roundTimeoutMs.first) this.onLeaderFound();
       return;
     }
     connection.close();
     const isUnexplained = outcome.kind !== "done" && endpoints.includes(endpoint) && elapsedMs < nodeTimeoutMsMax;
-    const setback = isUnexplained ? await diagnose(endpoint, this.options, surveyMs.first + 2 * elapsedMs) : null;
-    const isBetter = setback !== null && (outcome.kind === "notSent" || setback.isPermanent === true);
-    if (this.probes.delete(connection)) setbacks.set(endpoint, isBetter ? setback : { reason: report });
+    const failure = isUnexplained ? await diagnose(endpoint, this.options, roundTimeoutMs.first + 2 * elapsedMs) : null;
+    const isBetter = failure !== null && (outcome.kind === "notSent" || failure.isPermanent === true);
+    if (this.probes.delete(connection)) failures.set(endpoint, isBetter ? failure : { reason: report });
   }
 
   /** The status of a usable node, or the reason why the node is not usable. Learns the addresses in the status. */
-  private reportIn(endpoint: string, outcome: RpcOutcome): NodeReport | string {
+  private parseProbe(endpoint: string, outcome: RpcOutcome): NodeReport | string {
     if (outcome.kind !== "done") return outcome.kind === "refused" ? outcome.error.message : outcome.reason;
     const report = parseNodeReport(outcome.response.body);
     if (report === null) return "its status cannot be read";

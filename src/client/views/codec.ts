@@ -1,6 +1,6 @@
 /** Converts between stored bytes and typed values: text, or JSON that a schema validates. */
 import { typeName, wrongType } from "../arguments.ts";
-import { shownKey } from "../keys/key_text.ts";
+import { displayKey } from "../keys/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 
@@ -27,7 +27,7 @@ export class ValidationError extends NotAppliedError {
     readonly key: Uint8Array,
     reason: string,
   ) {
-    super("INVALID_REQUEST", `Invalid value of ${shownKey(key)}: ${reason}`);
+    super("INVALID_REQUEST", `Invalid value of ${displayKey(key)}: ${reason}`);
   }
 }
 
@@ -45,14 +45,14 @@ export const textCodec: Codec<string, string> = {
       : Promise.reject(
           new ValidationError(key, `expected a string, got ${typeName(value)}; json() stores other values`),
         ),
-  decode: (item) => converted(item.key, () => item.text),
+  decode: (item) => tryConvert(item.key, () => item.text),
 };
 
 /** A write validates the value as it will be read back, so a field that JSON drops or changes is caught early. */
 export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefined): Codec<Output, Input> {
   if (schema !== undefined && !("~standard" in Object(schema))) throw wrongType("schema", "a Standard Schema", schema);
   const parse = async (key: Uint8Array, text: string): Promise<Output> => {
-    const value = await converted(key, (): unknown => JSON.parse(text));
+    const value = await tryConvert(key, (): unknown => JSON.parse(text));
     if (schema === undefined) return value as Output;
     const result = await schema["~standard"].validate(value);
     if (result.issues === undefined) return result.value;
@@ -60,7 +60,7 @@ export function jsonCodec<Output, Input>(schema: Schema<Input, Output> | undefin
   };
   return {
     async encode(key, value) {
-      const text = await converted(key, () => JSON.stringify(value, rejectLossy));
+      const text = await tryConvert(key, () => JSON.stringify(value, rejectLossy));
       return { text, value: await parse(key, text) };
     },
     decode: async (item) => parse(item.key, await textCodec.decode(item)),
@@ -78,7 +78,7 @@ function rejectLossy(name: string, value: unknown): unknown {
   return value;
 }
 
-function converted<T>(key: Uint8Array, convert: () => T): Promise<T> {
+function tryConvert<T>(key: Uint8Array, convert: () => T): Promise<T> {
   try {
     return Promise.resolve(convert());
   } catch (error) {

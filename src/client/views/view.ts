@@ -1,6 +1,6 @@
 /** A typed view of the keys under a prefix. */
 import { checkFields, shapes, wrongType } from "../arguments.ts";
-import type { CallOptions, ConditionFailed, Deleted, ReadOptions, Written } from "../calls.ts";
+import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResult } from "../calls.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf } from "../keys/key_value.ts";
 import type { KeyStamps, KeyValue } from "../keys/key_value.ts";
@@ -57,12 +57,12 @@ export class View<Output, Input = Output> {
   }
 
   /** Takes the conditions and lease options of `client.put`. */
-  async put(key: string, value: Input, options?: PutOptions): Promise<Written | ConditionFailed> {
+  async put(key: string, value: Input, options?: PutOptions): Promise<WriteResult | ConditionFailed> {
     const full = bytesOf(this.full(key));
     return this.client.store.put(full, (await this.codec.encode(full, value)).text, options);
   }
 
-  async delete(key: string, options?: DeleteOptions): Promise<Deleted | ConditionFailed> {
+  async delete(key: string, options?: DeleteOptions): Promise<DeleteResult | ConditionFailed> {
     return this.client.store.delete(this.full(key), options);
   }
 

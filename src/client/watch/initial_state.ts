@@ -3,7 +3,7 @@ import type { KeyRange } from "../../wire/mod.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { backoffMs, pause } from "../retry.ts";
-import { isPassing } from "./watch.ts";
+import { isTransient } from "./watch.ts";
 import type { WatchedRevision } from "./watch.ts";
 
 export interface StateRequest {
@@ -17,7 +17,7 @@ export interface StateRequest {
 }
 
 /** Fails like a watch, and also with COMPACTED if the revision is compacted before all pages are read. */
-export async function* stateThenChanges(request: StateRequest): AsyncGenerator<WatchedRevision, void, void> {
+export async function* watchWithInitialState(request: StateRequest): AsyncGenerator<WatchedRevision, void, void> {
   const { range, read, changes } = request;
   const first = await read(range, null);
   const { revision } = first;
@@ -27,20 +27,20 @@ export async function* stateThenChanges(request: StateRequest): AsyncGenerator<W
       yield { revision, events, initial: true };
     }
     if (page.next === null) break;
-    page = await readPersistently({ start: page.next, end: range.end }, revision, request);
+    page = await readWithRetry({ start: page.next, end: range.end }, revision, request);
   }
   yield { revision, events: [] };
   yield* changes(revision + 1);
 }
 
 /** Retries until a node responds, like a running watch. */
-async function readPersistently(range: KeyRange, revision: number, request: StateRequest): Promise<RangePage> {
+async function readWithRetry(range: KeyRange, revision: number, request: StateRequest): Promise<RangePage> {
   const { read, signal, clock } = request;
   for (let tries = 0; ; tries++) {
     try {
       return await read(range, revision);
     } catch (error) {
-      if (signal.aborted || !isPassing(error)) throw error;
+      if (signal.aborted || !isTransient(error)) throw error;
       await pause(clock, backoffMs(tries + 1), { signal });
     }
   }

@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { percentEncode } from "../keys/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
-import { isPassing } from "./watch.ts";
+import { isTransient } from "./watch.ts";
 
 /**
  * Yields all keys under `prefix`: first the current ones, then again after each revision that changes one. Reloads them
@@ -26,7 +26,7 @@ export async function* mirror(
       }
     } catch (error) {
       if (!(error instanceof ProaError) || signal?.aborted === true) throw error;
-      const isOutage = isReload && isPassing(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
+      const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
       if (!isOutage && error.code !== "COMPACTED" && error.code !== "FUTURE_REVISION") throw error;
     }
   }

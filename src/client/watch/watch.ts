@@ -1,9 +1,9 @@
 /** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { readChangesAnswer, writeChanges } from "../../wire/mod.ts";
-import type { Change, ChangesAnswer, ChangesPlace, ChangesQuery } from "../../wire/mod.ts";
-import { abortReason, futureWatch, passingCodes } from "../call_errors.ts";
+import { readChangesResponse, writeChanges } from "../../wire/mod.ts";
+import type { Change, ChangesResponse, ChangesPosition, ChangesQuery } from "../../wire/mod.ts";
+import { abortReason, futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax, pause } from "../retry.ts";
@@ -42,7 +42,7 @@ export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "prev
   readonly signal: AbortSignal;
 }
 
-interface WatchPorts {
+interface WatchDependencies {
   readonly router: Router;
   readonly clock: ClientClock;
 }
@@ -59,29 +59,29 @@ const jitterMs = 500;
 
 export async function* watchRange(
   request: WatchRequest,
-  ports: WatchPorts,
+  dependencies: WatchDependencies,
 ): AsyncGenerator<WatchedRevision, void, void> {
-  let place: ChangesPlace = { revision: Math.max(2, await request.begin), skip: 0 }; // revision 1 is the empty store
-  let reported = place.revision - 1;
-  let open: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
+  let position: ChangesPosition = { revision: Math.max(2, await request.begin), skip: 0 }; // revision 1 is the empty store
+  let reported = position.revision - 1;
+  let pending: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
   for (let isFirst = true; ; isFirst = false) {
-    const { changes, next, revision: reached } = await portion(request, { from: place, isFirst }, ports);
-    if (reached + 1 < place.revision) await refuseFuture(request, place.revision);
+    const { changes, next, revision: reached } = await fetchChanges(request, { from: position, isFirst }, dependencies);
+    if (reached + 1 < position.revision) await rejectFutureRevision(request, position.revision);
     for (const change of changes) {
       const revision = change.state.modRevision;
-      if (open !== null && open.revision !== revision) {
-        yield open;
-        reported = open.revision;
-        open = null;
+      if (pending !== null && pending.revision !== revision) {
+        yield pending;
+        reported = pending.revision;
+        pending = null;
       }
-      open ??= { revision, events: [] };
-      open.events.push(eventOf(change));
+      pending ??= { revision, events: [] };
+      pending.events.push(eventOf(change));
     }
-    place = next;
-    if (open !== null && open.revision < next.revision) {
-      yield open;
-      reported = open.revision;
-      open = null;
+    position = next;
+    if (pending !== null && pending.revision < next.revision) {
+      yield pending;
+      reported = pending.revision;
+      pending = null;
     }
     if (!request.progress || next.skip > 0 || next.revision - 1 <= reported) continue;
     reported = next.revision - 1;
@@ -94,27 +94,27 @@ export async function* watchRange(
  * changes would be mistaken for the expected ones. Throws FUTURE_REVISION in the second case. Assumes the first case
  * while no node can confirm the revision.
  */
-async function refuseFuture({ newest }: WatchRequest, from: number): Promise<void> {
+async function rejectFutureRevision({ newest }: WatchRequest, from: number): Promise<void> {
   try {
     const revision = await newest();
-    if (revision + 1 < from) throw outcomeError(futureWatch(from, revision));
+    if (revision + 1 < from) throw outcomeError(futureRevisionError(from, revision));
   } catch (error) {
-    if (!isPassing(error)) throw error;
+    if (!isTransient(error)) throw error;
   }
 }
 
 /** Whether a read that failed with `error` can succeed later. */
-export function isPassing(error: unknown): boolean {
-  return error instanceof ProaError && (passingCodes.has(error.code) || error.code === "UNREACHABLE");
+export function isTransient(error: unknown): boolean {
+  return error instanceof ProaError && (transientCodes.has(error.code) || error.code === "UNREACHABLE");
 }
 
 /** Fetches the next batch of changes from any node, retrying until one responds. */
-async function portion(
+async function fetchChanges(
   request: WatchRequest,
-  { from, isFirst }: { readonly from: ChangesPlace; readonly isFirst: boolean },
-  ports: WatchPorts,
-): Promise<ChangesAnswer> {
-  const { router, clock } = ports;
+  { from, isFirst }: { readonly from: ChangesPosition; readonly isFirst: boolean },
+  dependencies: WatchDependencies,
+): Promise<ChangesResponse> {
+  const { router, clock } = dependencies;
   const timeoutMs = isFirst ? firstPollMs : pollMs;
   const writer = new ByteWriter();
   writeChanges(writer, { ...request, from });
@@ -122,17 +122,17 @@ async function portion(
   for (const attempts = new Attempts(); ;) {
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** attempts.count, nodeTimeoutMsMax);
-    const { endpoint, outcome } = await ask({ query, timeoutMs, travelMs }, request.signal, router);
-    if (outcome.kind === "done") return changesIn(outcome.response.body);
-    const verdict = attempts.after("read", endpoint, failureOf(outcome));
-    if (outcome.kind === "refused" && verdict !== "retry") throw outcomeError(outcome.error);
+    const { endpoint, outcome } = await pollNode({ query, timeoutMs, travelMs }, request.signal, router);
+    if (outcome.kind === "done") return decodeChanges(outcome.response.body);
+    const decision = attempts.after("read", endpoint, failureOf(outcome));
+    if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
     router.onFailure(endpoint, outcome.kind === "refused" ? outcome.error.message : outcome.reason);
     await pause(clock, backoffMs(attempts.count), request);
   }
 }
 
 /** Polls one node. Rejects with the reason of `signal`, or if every node rejects this client. */
-function ask(
+function pollNode(
   { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
   signal: AbortSignal,
   router: Router,
@@ -150,13 +150,13 @@ function ask(
           { ...header, body: query },
           (outcome) => {
             signal.removeEventListener("abort", abort);
-            if ("response" in outcome) router.onAnswer(endpoint, outcome.response);
+            if ("response" in outcome) router.onResponse(endpoint, outcome.response);
             resolve({ endpoint, outcome });
           },
           travelMs,
         );
       },
-      onRefused(error: ProaError): void {
+      onRejected(error: ProaError): void {
         signal.removeEventListener("abort", abort);
         reject(outcomeError(error));
       },
@@ -167,9 +167,9 @@ function ask(
   });
 }
 
-function changesIn(body: Uint8Array): ChangesAnswer {
+function decodeChanges(body: Uint8Array): ChangesResponse {
   try {
-    return readChangesAnswer(body);
+    return readChangesResponse(body);
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
     throw new NotAppliedError("INTERNAL", `Cannot watch: the response is malformed: ${error.message}`);
@@ -177,8 +177,8 @@ function changesIn(body: Uint8Array): ChangesAnswer {
 }
 
 function eventOf({ key, state, previous }: Change): WatchEvent {
-  const own = key.slice();
-  const before = previous === null ? null : new KeyValue(own, previous.value.slice(), previous);
-  if (state.version === 0) return { kind: "delete", key: own, now: null, previous: before };
-  return { kind: "put", key: own, now: new KeyValue(own, state.value.slice(), state), previous: before };
+  const keyCopy = key.slice();
+  const before = previous === null ? null : new KeyValue(keyCopy, previous.value.slice(), previous);
+  if (state.version === 0) return { kind: "delete", key: keyCopy, now: null, previous: before };
+  return { kind: "put", key: keyCopy, now: new KeyValue(keyCopy, state.value.slice(), state), previous: before };
 }

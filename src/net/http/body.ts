@@ -5,14 +5,14 @@ import { headBytesMax } from "./limits.ts";
 import type { TimeSlice } from "./time_slice.ts";
 
 /** Body bytes that the handler has not read, above which the client is paused. */
-const waitingBytesMax = 256 * 1024;
+const bufferedBytesMax = 256 * 1024;
 /** The longest chunk size line or trailer line, with its line ending. */
 const lineBytesMax = 8 * 1024;
 const chunkSizeLine = /^([0-9a-f]{1,12})[ \t]*(?:;[\t\x20-\x7e\x80-\xff]*)?$/i;
 
-export interface BodyPort {
+export interface BodyCallbacks {
   /** The handler has started to read, so a client that expects "100 Continue" may send. */
-  wanted(): void;
+  onFirstRead(): void;
   pause(): void;
   resume(): void;
 }
@@ -32,7 +32,7 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
   /** HTTP/2 has its own framing: it passes an infinite length and calls {@link push}. */
   constructor(
     length: number | "chunked",
-    private readonly port: BodyPort,
+    private readonly port: BodyCallbacks,
   ) {
     this.left = length === "chunked" ? 0 : length;
     this.chunkState = length === "chunked" ? "size" : "none";
@@ -40,12 +40,12 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
   }
 
   /** Bytes still to arrive. Infinite if unknown. */
-  get missingBytes(): number {
+  get remainingBytes(): number {
     return this.complete ? 0 : this.chunkState === "none" ? this.left : Infinity;
   }
 
   /** Bytes that have arrived, and that the handler has not read. */
-  get waitingBytes(): number {
+  get bufferedBytes(): number {
     return this.waiting.length;
   }
 
@@ -54,7 +54,7 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
    * {@link BadRequest}.
    */
   take(input: InputBuffer, slice: TimeSlice): boolean {
-    if (this.failure !== null && this.missingBytes === Infinity) input.skip(); // the framing is lost
+    if (this.failure !== null && this.remainingBytes === Infinity) input.skip(); // the framing is lost
     while (!this.complete && input.length > 0) {
       if (this.chunkState === "none" || this.chunkState === "data") {
         const part = input.take(Math.min(this.left, input.length));
@@ -80,7 +80,7 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
     this.complete = isLast;
     if (this.failure !== null) return;
     this.waiting.push(part);
-    if (this.waiting.length > waitingBytesMax) this.port.pause();
+    if (this.waiting.length > bufferedBytesMax) this.port.pause();
     this.wake?.();
   }
 
@@ -100,7 +100,7 @@ export class RequestBody implements AsyncIterable<Uint8Array> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    this.port.wanted();
+    this.port.onFirstRead();
     for (;;) {
       if (this.waiting.length > 0) {
         const part = this.waiting.take();

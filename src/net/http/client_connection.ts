@@ -7,7 +7,7 @@ export interface ClientConnection {
   /** The verified client certificate; null if the certificate is missing or invalid. */
   readonly certificate: ClientCertificate | null;
   /** Why the presented certificate is invalid, such as "the certificate of ada expired on …"; otherwise null. */
-  readonly certificateProblem: string | null;
+  readonly certificateError: string | null;
 }
 
 /** A currently valid certificate, signed by a CA that this node trusts, whose private key the client holds. */
@@ -27,7 +27,7 @@ export interface ClientCertificate {
 export class PlainClient implements ClientConnection {
   readonly isEncrypted = false;
   readonly certificate = null;
-  readonly certificateProblem = null;
+  readonly certificateError = null;
 
   constructor(private readonly addressOf: () => string | undefined) {}
 

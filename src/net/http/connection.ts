@@ -20,9 +20,9 @@ const unchargedBytesMax = 16 * 1024;
 
 /** The first byte of a TLS handshake, and the fatal alert that a plaintext port replies with. */
 const tlsRecord = 0x16;
-const tlsRefusal = Uint8Array.of(21, 3, 1, 0, 2, 2, 40);
+const tlsHandshakeFailureAlert = Uint8Array.of(21, 3, 1, 0, 2, 2, 40);
 /** The HTTP/2 preface starts like a request head with this line. */
-const http2Line = "PRI * HTTP/2.0";
+const http2PrefaceLine = "PRI * HTTP/2.0";
 
 type PauseReason = "body" | "pipeline" | "turn";
 
@@ -40,7 +40,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   /** How much of `input` is known not to contain the end of the head. */
   private scannedBytes = 0;
   private body: RequestBody | null = null;
-  private switched: SwitchedProtocol | null = null;
+  private upgradedProtocol: SwitchedProtocol | null = null;
   private requests = 0;
   private isResponding = false;
   private isClosed = false;
@@ -71,27 +71,27 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   get idleSince(): number | null {
     if (this.stream.bufferedBytes > 0) return null;
     if (!this.isOpen) return this.activeAt;
-    if (this.isResponding) return this.hasPeerEnded ? this.output.quietSince : null;
-    return this.switched?.isIdle === false ? null : this.activeAt;
+    if (this.isResponding) return this.hasPeerEnded ? this.output.idleSince : null;
+    return this.upgradedProtocol?.isIdle === false ? null : this.activeAt;
   }
 
   data(bytes: Uint8Array): void {
-    if (this.switched !== null) {
+    if (this.upgradedProtocol !== null) {
       this.activeAt = performance.now();
-      return this.switched.data(bytes);
+      return this.upgradedProtocol.data(bytes);
     }
     this.input.push(bytes);
     this.advance();
   }
 
   drained(): void {
-    (this.switched ?? this.output).drained();
+    (this.upgradedProtocol ?? this.output).drained();
   }
 
   ended(): void {
     this.hasPeerEnded = true;
-    if (this.switched === null) this.advance();
-    else this.switched.ended();
+    if (this.upgradedProtocol === null) this.advance();
+    else this.upgradedProtocol.ended();
   }
 
   closed(): void {
@@ -101,13 +101,13 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     this.events.closed(this);
     this.body?.fail(new BadRequest(400, "the connection was closed"));
     this.output.close();
-    this.switched?.closed();
+    this.upgradedProtocol?.closed();
   }
 
   /** Closes the connection in an orderly way, after `response` if one is given. A running request is left alone. */
   finish(response: ServerResponse | null): void {
     if (!this.isOpen || this.isResponding) return;
-    if (this.switched !== null) return this.stream.guard(() => this.switched?.leave());
+    if (this.upgradedProtocol !== null) return this.stream.guard(() => this.upgradedProtocol?.shutDown());
     if (response !== null) this.output.send({ method: "GET", isOld: false }, response, false).catch(this.fail);
     this.end();
   }
@@ -128,12 +128,12 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     if (now - (this.headSince ?? now) > timeouts.headMs)
       this.reject(new BadRequest(408, "the request head did not arrive in time"));
     // Only a write distinguishes a half-closed client from a disconnected client, and an idle stream never writes.
-    if (this.hasPeerEnded && now - (this.output.quietSince ?? now) > timeouts.stallMs) this.destroy();
+    if (this.hasPeerEnded && now - (this.output.idleSince ?? now) > timeouts.stallMs) this.destroy();
     this.stream.guard(() => {
-      this.switched?.sweep?.(now, timeouts);
+      this.upgradedProtocol?.sweep?.(now, timeouts);
       if (now - this.pingedAt < timeouts.pingMs) return;
       this.pingedAt = now;
-      if (this.switched?.probe() === false) this.destroy();
+      if (this.upgradedProtocol?.probe() === false) this.destroy();
     });
   }
 
@@ -147,7 +147,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   /** Parses as much of the input as the current request allows. */
   private parse(): void {
     try {
-      while (this.isOpen && this.switched === null) {
+      while (this.isOpen && this.upgradedProtocol === null) {
         if (!this.takeBody()) return this.yieldTurn();
         const isInBody = this.body?.complete === false;
         if (this.isResponding) {
@@ -169,7 +169,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   /** Returns false if the time slice ran out. */
   private takeBody(): boolean {
     if (this.body === null || this.body.complete) return true;
-    if (this.body.missingBytes <= this.input.length) this.headSince = null;
+    if (this.body.remainingBytes <= this.input.length) this.headSince = null;
     return this.body.take(this.input, TimeSlice.of(this.client));
   }
 
@@ -182,19 +182,19 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   }
 
   private charge(): void {
-    const bytes = this.isClosed ? 0 : this.input.length + (this.body?.waitingBytes ?? 0);
+    const bytes = this.isClosed ? 0 : this.input.length + (this.body?.bufferedBytes ?? 0);
     if (bytes > unchargedBytesMax) this.stream.inputBudget.hold(this, bytes, "queued");
     else this.stream.inputBudget.release(this);
   }
 
   private readHead(): RequestHead | null {
     const { input } = this;
-    let blank = 0;
-    while (input.bytes[blank] === 13 || input.bytes[blank] === 10) blank++; // RFC 9112 §2.2
-    input.skip(blank);
+    let blankBytes = 0;
+    while (input.bytes[blankBytes] === 13 || input.bytes[blankBytes] === 10) blankBytes++; // RFC 9112 §2.2
+    input.skip(blankBytes);
     if (input.length === 0) return null;
     if (input.bytes[0] === tlsRecord) {
-      this.stream.write(tlsRefusal);
+      this.stream.write(tlsHandshakeFailureAlert);
       this.end();
       return null;
     }
@@ -210,7 +210,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     this.scannedBytes = 0;
     const text = bytes.toString("latin1", 0, bytes[end - 1] === 13 ? end - 1 : end);
     const { http2 } = this.options;
-    if (http2 !== undefined && this.requests === 0 && text === http2Line) {
+    if (http2 !== undefined && this.requests === 0 && text === http2PrefaceLine) {
       if (this.events.admit(this, null) === null) this.switchTo(http2(this.stream));
       else this.end();
       return null;
@@ -225,9 +225,9 @@ export class HttpConnection implements StreamReceiver, InputHolder {
       head.body === 0
         ? null
         : new RequestBody(head.body, {
-            wanted: () => {
-              const isMissing = this.body?.complete === false && this.input.length === 0;
-              if (expectsContinue && isMissing) this.output.write("HTTP/1.1 100 Continue\r\n\r\n");
+            onFirstRead: () => {
+              const isBodyPending = this.body?.complete === false && this.input.length === 0;
+              if (expectsContinue && isBodyPending) this.output.write("HTTP/1.1 100 Continue\r\n\r\n");
             },
             pause: () => this.setPause("body", true),
             resume: () => {
@@ -257,7 +257,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     }
     if (response.status === 101) return this.openWebSocket(response, request);
     const isRead =
-      body === null || body.complete || (!head.headers.has("expect") && body.missingBytes < pipelinedBytesMax);
+      body === null || body.complete || (!head.headers.has("expect") && body.remainingBytes < pipelinedBytesMax);
     const isDelimited = !head.isOld || !("transfer-encoding" in response.headers);
     const keepsAlive = head.keepsAlive && isRead && isDelimited && !(this.hasPeerEnded && this.input.length === 0);
     await this.output.send(head, response, keepsAlive);
@@ -278,7 +278,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   }
 
   private switchTo(protocol: SwitchedProtocol): void {
-    this.switched = protocol;
+    this.upgradedProtocol = protocol;
     this.body?.abandon();
     this.setPause("pipeline", false);
     this.stream.inputBudget.release(this);

@@ -1,13 +1,13 @@
 /** Decides which connections get a file descriptor. All ports that have the same limit share one budget. */
-import { contained } from "./failure_boundary.ts";
+import { catchInternalErrors } from "./failure_boundary.ts";
 import type { HttpConnection } from "./connection.ts";
 import type { ServerResponse } from "./response.ts";
 import type { ConnectionLimit, ServerRequest } from "./types.ts";
 
 /** Connections beyond the limit that may be open at once. The oldest is closed to make room for the next. */
-const excessMax = 8;
+const excessConnectionsMax = 8;
 /** How long such a connection has to prove that it comes from another node. */
-const identifyMs = 1000;
+const identifyTimeoutMs = 1000;
 
 const budgets = new WeakMap<ConnectionLimit, ConnectionBudget>();
 
@@ -28,15 +28,15 @@ export class ConnectionBudget {
   add(connection: HttpConnection): void {
     if (this.join(connection, this.clients, this.limit.connectionsMax())) return;
     const [oldest] = this.excess.keys();
-    if (oldest !== undefined && this.excess.size >= excessMax) {
+    if (oldest !== undefined && this.excess.size >= excessConnectionsMax) {
       this.reject(oldest);
       oldest.destroy();
     }
     this.excess.set(
       connection,
       setTimeout(
-        contained(() => this.reject(connection)),
-        identifyMs,
+        catchInternalErrors(() => this.reject(connection)),
+        identifyTimeoutMs,
       ),
     );
   }
@@ -49,7 +49,7 @@ export class ConnectionBudget {
     const isAdmitted =
       this.join(connection, this.clients, this.limit.connectionsMax()) ||
       (request !== null && reserve?.isPeer(request) === true && this.join(connection, this.peers, reserve.size()));
-    if (!isAdmitted) return this.limit.refuse();
+    if (!isAdmitted) return this.limit.rejectionResponse();
     this.excess.delete(connection);
     return null;
   }
@@ -67,7 +67,7 @@ export class ConnectionBudget {
   }
 
   private reject(connection: HttpConnection): void {
-    if (connection.isOpen) connection.finish(this.limit.refuse());
+    if (connection.isOpen) connection.finish(this.limit.rejectionResponse());
   }
 
   private join(connection: HttpConnection, pool: Set<HttpConnection>, sizeMax: number): boolean {
@@ -82,7 +82,7 @@ export class ConnectionBudget {
       if ((connection.idleSince ?? Infinity) > since) continue;
       connection.finish(null);
       connection.destroy();
-      this.limit.closedIdle();
+      this.limit.onIdleClosed();
       return true;
     }
     return false;

@@ -10,11 +10,11 @@ export function spareDescriptors(): number {
 
 /** How many files and connections this process may have open; infinite if the limit is unknown. */
 export function descriptorsMax(): number {
-  const text = process.platform === "linux" ? limitOfProc() : limitOfShell();
+  const text = process.platform === "linux" ? readLimitFromProc() : readLimitFromShell();
   return /^\d+$/.test(text) ? Number(text) : Infinity;
 }
 
-function limitOfProc(): string {
+function readLimitFromProc(): string {
   try {
     return /^Max open files +(\S+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? "";
   } catch {
@@ -22,7 +22,7 @@ function limitOfProc(): string {
   }
 }
 
-function limitOfShell(): string {
+function readLimitFromShell(): string {
   try {
     return execFileSync("/bin/sh", ["-c", "ulimit -n"], { encoding: "utf8" }).trim();
   } catch {

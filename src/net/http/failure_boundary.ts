@@ -16,7 +16,7 @@ const logLinesPerMinuteMax = 60;
 
 const counts: Record<FailureScope, number> = { connection: 0, request: 0, certificate: 0 };
 const loggers: Logger[] = [];
-const logged = { minute: 0, lines: 0 };
+const logRateWindow = { minute: 0, lines: 0 };
 
 /** Internal errors since the process started. Nodes embedded in one process share the counts. */
 export const internalErrorCounts: Readonly<Record<FailureScope, number>> = counts;
@@ -33,14 +33,16 @@ export function reportInternalError(scope: FailureScope, error: unknown): void {
   const logger = loggers.at(-1);
   if (logger === undefined || process.env[crashVariable] === "1") return throwUncaught(error);
   const minute = Math.floor(performance.now() / 60_000);
-  if (minute !== logged.minute) Object.assign(logged, { minute, lines: 0 });
-  if (++logged.lines > logLinesPerMinuteMax) return;
+  if (minute !== logRateWindow.minute) Object.assign(logRateWindow, { minute, lines: 0 });
+  if (++logRateWindow.lines > logLinesPerMinuteMax) return;
   const stack = error instanceof Error ? (error.stack ?? null) : null;
   logger.log("error", "internal error", { scope, error: String(error), stack });
 }
 
 /** Wraps a callback of request code that a timer or the node calls, so that an exception is an internal error. */
-export function contained<Args extends unknown[]>(callback: (...args: Args) => unknown): (...args: Args) => void {
+export function catchInternalErrors<Args extends unknown[]>(
+  callback: (...args: Args) => unknown,
+): (...args: Args) => void {
   return (...args) => {
     try {
       callback(...args);

@@ -14,9 +14,10 @@ export class RequestHeaders {
 
   /** Joins repeated headers into a list (RFC 9110 §5.3). Throws {@link BadRequest} if `name` may not repeat. */
   add(name: string, value: string): void {
-    const before = this.values.get(name);
-    if (before !== undefined && single.has(name)) throw new BadRequest(400, `the header ${name} is repeated`);
-    this.values.set(name, before === undefined ? value : `${before}, ${value}`);
+    const previous = this.values.get(name);
+    if (previous !== undefined && singletonHeaders.has(name))
+      throw new BadRequest(400, `the header ${name} is repeated`);
+    this.values.set(name, previous === undefined ? value : `${previous}, ${value}`);
   }
 
   set(name: string, value: string): void {
@@ -51,7 +52,7 @@ const requestLine = /^([!#$%&'*+.^_`|~\w-]+) ([\x21-\xff]+) HTTP\/(\d)\.(\d)$/;
 /** No two parts of this pattern can match the same character, so matching takes linear time. */
 const headerLine = /^([!#$%&'*+.^_`|~\w-]+):([\t\x20-\x7e\x80-\xff]*)$/;
 /** Headers that must not repeat, because two parsers could then see different requests. */
-const single = new Set(["host", "content-length", "transfer-encoding", "authorization", "origin"]);
+const singletonHeaders = new Set(["host", "content-length", "transfer-encoding", "authorization", "origin"]);
 
 /** Reads a head without its last empty line. Throws {@link BadRequest}. */
 export function parseHead(text: string): RequestHead {
@@ -61,16 +62,16 @@ export function parseHead(text: string): RequestHead {
   if (major !== "1") throw new BadRequest(505, `the version is HTTP/${major}.${minor}, not HTTP/1.1`);
   const headers = new RequestHeaders();
   for (const line of lines) headers.add(...parseField(line));
-  const isOld = minor === "0";
+  const isHttp10 = minor === "0";
   const connection = tokens(headers.get("connection"));
-  const keepsAlive = !connection.includes("close") && (!isOld || connection.includes("keep-alive"));
+  const keepsAlive = !connection.includes("close") && (!isHttp10 || connection.includes("keep-alive"));
   return {
     method,
     target: targetOf(method, target, headers),
     headers,
-    isOld,
+    isOld: isHttp10,
     keepsAlive,
-    body: bodyOf(headers, isOld),
+    body: bodyOf(headers, isHttp10),
   };
 }
 
@@ -105,11 +106,11 @@ function targetOf(method: string, target: string, headers: RequestHeaders): stri
   throw new BadRequest(400, "the request target is not a path");
 }
 
-function bodyOf(headers: RequestHeaders, isOld: boolean): number | "chunked" {
+function bodyOf(headers: RequestHeaders, isHttp10: boolean): number | "chunked" {
   const length = headers.get("content-length");
   const coding = headers.get("transfer-encoding");
   if (coding !== null) {
-    if (length !== null || isOld) throw new BadRequest(400, "the length of the body is ambiguous");
+    if (length !== null || isHttp10) throw new BadRequest(400, "the length of the body is ambiguous");
     if (coding.toLowerCase() !== "chunked") throw new BadRequest(501, `the transfer encoding ${coding} is not known`);
     return "chunked";
   }
@@ -120,7 +121,7 @@ function bodyOf(headers: RequestHeaders, isOld: boolean): number | "chunked" {
 }
 
 /** The reason phrase of each status. */
-export const reasons: Readonly<Record<number, string>> = {
+export const reasonPhrases: Readonly<Record<number, string>> = {
   101: "Switching Protocols",
   200: "OK",
   204: "No Content",
@@ -149,7 +150,7 @@ export const reasons: Readonly<Record<number, string>> = {
 
 /** The head of a response with its date, up to the last empty line. */
 export function headText(status: number, headers: Readonly<Record<string, string>>): string {
-  let text = `HTTP/1.1 ${status} ${reasons[status] ?? "Status"}\r\ndate: ${dateNow()}\r\n`;
+  let text = `HTTP/1.1 ${status} ${reasonPhrases[status] ?? "Status"}\r\ndate: ${dateNow()}\r\n`;
   for (const name in headers) {
     const value = headers[name] ?? "";
     text += `${name}: ${lineEnds.test(value) ? value.replaceAll(/[\r\n\0]/g, " ") : value}\r\n`;

@@ -3,15 +3,15 @@
  * progress for the longest time is dropped, so a client cannot keep others out by holding the budget.
  */
 import type { ClientConnection } from "./client_connection.ts";
-import { contained } from "./failure_boundary.ts";
+import { catchInternalErrors } from "./failure_boundary.ts";
 
 /** Incomplete input makes progress with each step of this size. A trickle of single bytes is no progress. */
-const stepBytes = 4096;
+const progressStepBytes = 4096;
 const sweepMs = 5000;
 /** Sweeps without progress before input is late. Unlike elapsed time, this does not blame a client for a busy node. */
 const idleSweepsMax = 6;
 /** The part of the budget that stays in use after input was dropped, so that the next bytes need no further search. */
-const keptFraction = 7 / 8;
+const lowWatermarkFraction = 7 / 8;
 
 /** `overloaded`: the memory was needed for other input. `late`: the client did not send the rest in time. */
 export type DropReason = "overloaded" | "late";
@@ -51,7 +51,7 @@ export class InputBudget {
     const isIncomplete = state === "incomplete";
     const share = this.shares.get(holder);
     this.totalBytes += bytes - (share?.bytes ?? 0);
-    if (share !== undefined && bytes < share.progressBytes + stepBytes) {
+    if (share !== undefined && bytes < share.progressBytes + progressStepBytes) {
       share.bytes = bytes;
       share.isIncomplete = isIncomplete;
     } else {
@@ -93,18 +93,18 @@ export class InputBudget {
     const held = [...this.shares].map(([holder, { bytes }]) => ({ holder, bytes, address: holder.client.address }));
     const bytesByAddress = new Map<string, number>();
     for (const { address, bytes } of held) bytesByAddress.set(address, (bytesByAddress.get(address) ?? 0) + bytes);
-    const keptBytes = this.bytesMax * keptFraction;
+    const lowWatermarkBytes = this.bytesMax * lowWatermarkFraction;
     for (const { holder, bytes, address } of held) {
-      if (this.totalBytes <= keptBytes) return;
+      if (this.totalBytes <= lowWatermarkBytes) return;
       const addressBytes = bytesByAddress.get(address) ?? 0;
-      if (bytes === 0 || addressBytes <= keptBytes / bytesByAddress.size) continue;
+      if (bytes === 0 || addressBytes <= lowWatermarkBytes / bytesByAddress.size) continue;
       bytesByAddress.set(address, addressBytes - bytes);
       this.drop(holder, "overloaded");
     }
   }
 
   /** The holder may belong to another connection than the caller, which its exception must not reach. */
-  private readonly drop = contained((holder: InputHolder, reason: DropReason) => {
+  private readonly drop = catchInternalErrors((holder: InputHolder, reason: DropReason) => {
     if (!this.shares.has(holder)) return;
     this.release(holder);
     holder.drop(reason);

@@ -1,5 +1,5 @@
 /** Limits the unsent output of all connections. Each protocol limits only its own connection. */
-import { contained } from "./failure_boundary.ts";
+import { catchInternalErrors } from "./failure_boundary.ts";
 import { defaultOutputLimits, type OutputLimits } from "./limits.ts";
 
 export interface OutputHolder {
@@ -17,7 +17,7 @@ interface Backlog {
 
 const stalledChecksMin = 8;
 /** A single connection may hold this much, or twice the whole budget if that is more. Every single response fits. */
-const singleBytesMin = 128 * 1024 * 1024;
+const connectionLimitBytesMin = 128 * 1024 * 1024;
 
 export class OutputBudget {
   private readonly backlogs = new Map<OutputHolder, Backlog>();
@@ -50,7 +50,7 @@ export class OutputBudget {
     setTimeout(this.check, this.limits.stalledMs / stalledChecksMin).unref();
   }
 
-  private readonly check = contained(() => {
+  private readonly check = catchInternalErrors(() => {
     this.isCheckScheduled = false;
     this.scheduleCheck();
     for (const [{ sentBytes }, backlog] of this.backlogs) {
@@ -61,7 +61,7 @@ export class OutputBudget {
     this.shed(stalled, this.limits.stalledBytesMax);
   });
 
-  private readonly shedExcess = contained(() => {
+  private readonly shedExcess = catchInternalErrors(() => {
     this.isShedScheduled = false;
     this.shed([...this.backlogs], this.limits.totalBytesMax);
   });
@@ -69,9 +69,9 @@ export class OutputBudget {
   /** Closes the largest holders until the rest fits. */
   private shed(candidates: [OutputHolder, Backlog][], bytesMax: number): void {
     let bytes = candidates.reduce((sum, [, backlog]) => sum + backlog.bytes, 0);
-    const singleBytesMax = Math.max(singleBytesMin, 2 * this.limits.totalBytesMax);
+    const connectionBytesMax = Math.max(connectionLimitBytesMin, 2 * this.limits.totalBytesMax);
     for (const [holder, backlog] of candidates.sort(([, a], [, b]) => b.bytes - a.bytes)) {
-      if (bytes <= (bytes === backlog.bytes ? singleBytesMax : bytesMax)) return;
+      if (bytes <= (bytes === backlog.bytes ? connectionBytesMax : bytesMax)) return;
       bytes -= backlog.bytes;
       holder.destroy();
       this.onClosed();

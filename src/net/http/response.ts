@@ -17,11 +17,11 @@ export class ServerResponse {
   }
 }
 
-const nothing = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
 /** The body of a response that is not streamed. */
 export function bodyBytesOf({ body }: ServerResponse): Uint8Array {
-  return typeof body === "string" ? Buffer.from(body) : body instanceof Uint8Array ? body : nothing;
+  return typeof body === "string" ? Buffer.from(body) : body instanceof Uint8Array ? body : emptyBytes;
 }
 
 /** Reports an exception that a request handler did not catch. The response reveals nothing about it. */

@@ -4,11 +4,11 @@ import { unsentBytesMax } from "./limits.ts";
 import { bodyBytesOf, reportBodyError, type ServerResponse } from "./response.ts";
 import type { ByteStream } from "./stream.ts";
 
-const nothing: Uint8Array = new Uint8Array(0);
+const emptyBytes: Uint8Array = new Uint8Array(0);
 
 export class ResponseWriter {
   /** Since when a streaming response has had nothing to send. Null otherwise. */
-  quietSince: number | null = null;
+  idleSince: number | null = null;
   private isClosed = false;
   private wake: (() => void) | null = null;
   private cancelBody: (() => void) | null = null;
@@ -26,7 +26,7 @@ export class ResponseWriter {
     const isStream = "transfer-encoding" in headers;
     const isBodiless = status === 204 || status === 304;
     const content = bodyBytesOf(response);
-    let text = headText(status, isStream && head.isOld ? withoutCoding(headers) : headers);
+    let text = headText(status, isStream && head.isOld ? withoutTransferEncoding(headers) : headers);
     if (!isStream && !isBodiless) text += `content-length: ${content.length}\r\n`;
     if (!keepsAlive) text += "connection: close\r\n";
     else if (head.isOld) text += "connection: keep-alive\r\n";
@@ -39,16 +39,16 @@ export class ResponseWriter {
       await this.sendStream(source, !head.isOld);
     } else if (content.length <= unsentBytesMax) this.write(text, content);
     else await this.writeSlices(text, content, "");
-    if (this.isFull()) await this.room();
+    if (this.isFull()) await this.waitForDrain();
   }
 
   /** Writes Latin-1 text, bytes and more text with one system call. */
-  write(text: string, bytes = nothing, end = ""): void {
-    const whole = Buffer.allocUnsafe(text.length + bytes.length + end.length);
-    whole.write(text, 0, "latin1");
-    whole.set(bytes, text.length);
-    whole.write(end, text.length + bytes.length, "latin1");
-    this.stream.write(whole);
+  write(text: string, bytes = emptyBytes, end = ""): void {
+    const buffer = Buffer.allocUnsafe(text.length + bytes.length + end.length);
+    buffer.write(text, 0, "latin1");
+    buffer.set(bytes, text.length);
+    buffer.write(end, text.length + bytes.length, "latin1");
+    this.stream.write(buffer);
   }
 
   drained(): void {
@@ -72,9 +72,9 @@ export class ResponseWriter {
     });
     if (this.isClosed) this.cancelBody();
     while (!this.isClosed) {
-      this.quietSince = performance.now();
+      this.idleSince = performance.now();
       const next = await reader.read().catch(() => null); // reported above
-      this.quietSince = null;
+      this.idleSince = null;
       if (next === null) return this.stream.destroy();
       if (next.done) break;
       const { length } = next.value;
@@ -93,7 +93,7 @@ export class ResponseWriter {
       else this.stream.write(slice);
       if (!this.isFull()) continue;
       this.stream.setQueuedBytes?.(bytes.length); // the slices that were sent stay in memory too
-      await this.room();
+      await this.waitForDrain();
     }
     this.stream.setQueuedBytes?.(0);
   }
@@ -102,12 +102,12 @@ export class ResponseWriter {
     return !this.isClosed && this.stream.bufferedBytes > unsentBytesMax;
   }
 
-  private async room(): Promise<void> {
+  private async waitForDrain(): Promise<void> {
     while (this.isFull()) await new Promise<void>((resolve) => (this.wake = resolve));
   }
 }
 
 /** HTTP/1.0 has no chunked encoding: closing the connection ends the body. */
-function withoutCoding(headers: ServerResponse["headers"]): ServerResponse["headers"] {
+function withoutTransferEncoding(headers: ServerResponse["headers"]): ServerResponse["headers"] {
   return Object.fromEntries(Object.entries(headers).filter(([name]) => name !== "transfer-encoding"));
 }

@@ -1,7 +1,7 @@
 /**
  * Serves HTTP and WebSocket on one port, over the TCP of either runtime. Routing and body limits are the caller's job.
  */
-import { contained } from "./failure_boundary.ts";
+import { catchInternalErrors } from "./failure_boundary.ts";
 import { portError } from "../../lib/listen_errors.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { type ConnectionEvents, HttpConnection } from "./connection.ts";
@@ -38,7 +38,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
     stream.guard(() => budget?.add(connection));
     return stream;
   });
-  const sweep = contained((connection: HttpConnection, now: number) => connection.sweep(now, timeouts));
+  const sweep = catchInternalErrors((connection: HttpConnection, now: number) => connection.sweep(now, timeouts));
   const sweeper = setInterval(() => {
     const now = performance.now();
     for (const connection of connections) sweep(connection, now);

@@ -1,17 +1,17 @@
 /** Shares the event loop between connections, so that a flood of small requests delays no timer and no other client. */
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { ClientConnection } from "./client_connection.ts";
-import { contained } from "./failure_boundary.ts";
+import { catchInternalErrors } from "./failure_boundary.ts";
 
 /** After this much of an event-loop turn, each connection may work only for {@link connectionMsMin}. */
 const turnMsMax = 10;
 const connectionMsMin = 0.5;
 /** Timing a turn costs a callback, so the timing starts only with every eighth piece of work. */
-const untimedMax = 8;
+const untimedCallsMax = 8;
 
 /** The turn that is being timed; null if there is none. */
 let turn: { readonly startedAt: number } | null = null;
-let untimed = 0;
+let untimedCalls = 0;
 
 const slices = new WeakMap<ClientConnection, TimeSlice>();
 
@@ -30,7 +30,7 @@ export class TimeSlice {
 
   /** Whether further work must be deferred. Call it between pieces of work. The first call in a turn returns false. */
   isSpent(): boolean {
-    if (turn === null && ++untimed < untimedMax) return false;
+    if (turn === null && ++untimedCalls < untimedCallsMax) return false;
     const current = timeTurn();
     const now = performance.now();
     if (this.turn !== current) {
@@ -63,11 +63,11 @@ export class TimeSlice {
   }
 }
 
-const run = contained((work: (() => void) | undefined) => work?.());
+const run = catchInternalErrors((work: (() => void) | undefined) => work?.());
 
 function timeTurn(): NonNullable<typeof turn> {
   if (turn !== null) return turn;
-  untimed = 0;
+  untimedCalls = 0;
   setImmediate(() => (turn = null));
   return (turn = { startedAt: performance.now() });
 }

@@ -44,9 +44,9 @@ export interface ConnectionLimit {
   /** How long a connection may wait for its first request before another client can take its place. Milliseconds. */
   readonly idleMsMin: number;
   /** The response to a client beyond the limit. */
-  refuse(): ServerResponse;
+  rejectionResponse(): ServerResponse;
   /** Called when an idle connection was closed to make room for another. */
-  closedIdle(): void;
+  onIdleClosed(): void;
   /** The budget for the unsent output of these connections. Default: each server has its own. */
   readonly output?: OutputBudget;
   /** The same for their unprocessed HTTP/1.1 and WebSocket input. */
@@ -60,7 +60,7 @@ export interface SwitchedProtocol extends StreamReceiver {
   /** Whether the connection can be closed without interrupting anything. */
   readonly isIdle: boolean;
   /** Starts an orderly shutdown. */
-  leave(): void;
+  shutDown(): void;
   /** Pings the client. Returns false if the client has shown no activity since the previous call. */
   probe(): boolean;
   /** Enforces the protocol's own timeouts. */

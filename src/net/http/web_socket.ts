@@ -13,7 +13,7 @@ import { TimeSlice } from "./time_slice.ts";
 import type { ServerRequest, ServerWebSocket, SwitchedProtocol, WebSocketHandler, WebSocketReceiver } from "./types.ts";
 
 /** Larger messages are written directly instead of being coalesced. */
-const gatheredBytesMax = 16 * 1024;
+const coalescedBytesMax = 16 * 1024;
 
 const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
@@ -56,7 +56,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private readonly slice: TimeSlice;
   private readonly receiver: WebSocketReceiver;
   /** Small frames share one system call. One call for each costs three times as much. */
-  private readonly gathered = new ByteWriter(256);
+  private readonly coalesced = new ByteWriter(256);
   private readonly input = new InputBuffer();
   private frame: Frame | null = null;
   /** The part of the current frame's payload that has arrived. */
@@ -68,7 +68,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   private readonly pausedBy = new Set<object>();
   private isSocketPaused = false;
   /** Whether the client has shown activity since the last {@link probe}. */
-  private heard = true;
+  private hasActivity = true;
 
   constructor(
     private readonly stream: SupervisedStream,
@@ -81,7 +81,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
   }
 
   data(bytes: Uint8Array): void {
-    this.heard = true;
+    this.hasActivity = true;
     this.input.push(bytes);
     this.readFrames();
   }
@@ -103,24 +103,24 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
 
   send(data: Uint8Array<ArrayBuffer>): void {
     if (this.isClosed) return;
-    if (data.length > gatheredBytesMax) {
-      writeFrameHeader(this.gathered, opcodes.binary, data.length);
+    if (data.length > coalescedBytesMax) {
+      writeFrameHeader(this.coalesced, opcodes.binary, data.length);
       this.flush();
       this.stream.write(data);
       return;
     }
-    this.post(opcodes.binary, data);
+    this.enqueueFrame(opcodes.binary, data);
   }
 
   get bufferedBytes(): number {
-    return this.stream.bufferedBytes + this.gathered.length;
+    return this.stream.bufferedBytes + this.coalesced.length;
   }
 
   close(code: number, reason: string): void {
     if (this.isClosed) return;
-    const room = new Uint8Array(123);
-    const text = room.subarray(0, new TextEncoder().encodeInto(reason, room).written); // whole characters only
-    this.post(opcodes.close, Uint8Array.of(code >> 8, code & 0xff, ...text));
+    const reasonBuffer = new Uint8Array(123);
+    const text = reasonBuffer.subarray(0, new TextEncoder().encodeInto(reason, reasonBuffer).written); // whole characters only
+    this.enqueueFrame(opcodes.close, Uint8Array.of(code >> 8, code & 0xff, ...text));
     this.end();
   }
 
@@ -129,7 +129,7 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     else this.close(1013, "too many messages are being received");
   }
 
-  leave(): void {
+  shutDown(): void {
     this.close(1001, "the node stops");
   }
 
@@ -151,9 +151,9 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
 
   probe(): boolean {
     // A pong cannot arrive while input is paused or the ping is queued. The slow-reader timeout covers those cases.
-    if (!this.heard && !this.isSocketPaused && this.bufferedBytes === 0) return false;
-    this.heard = this.isSocketPaused || this.bufferedBytes > 0;
-    this.post(opcodes.ping, new Uint8Array(0));
+    if (!this.hasActivity && !this.isSocketPaused && this.bufferedBytes === 0) return false;
+    this.hasActivity = this.isSocketPaused || this.bufferedBytes > 0;
+    this.enqueueFrame(opcodes.ping, new Uint8Array(0));
     return true;
   }
 
@@ -200,22 +200,22 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     else inputBudget.hold(this, bytes, this.isBlocked() ? "queued" : "incomplete");
   }
 
-  private post(opcode: number, payload: Uint8Array): void {
-    if (this.gathered.length === 0) queueMicrotask(() => this.stream.guard(this.flush));
-    writeFrameHeader(this.gathered, opcode, payload.length);
-    this.gathered.bytes(payload);
+  private enqueueFrame(opcode: number, payload: Uint8Array): void {
+    if (this.coalesced.length === 0) queueMicrotask(() => this.stream.guard(this.flush));
+    writeFrameHeader(this.coalesced, opcode, payload.length);
+    this.coalesced.bytes(payload);
   }
 
   private readonly flush = (): void => {
-    if (this.gathered.length === 0) return;
-    this.stream.write(this.gathered.peek());
-    this.gathered.reset();
+    if (this.coalesced.length === 0) return;
+    this.stream.write(this.coalesced.peek());
+    this.coalesced.reset();
   };
 
   private onFrame({ opcode, isLast }: Frame, payload: Uint8Array): void {
     switch (opcode) {
       case opcodes.ping:
-        this.post(opcodes.pong, payload);
+        this.enqueueFrame(opcodes.pong, payload);
         return;
       case opcodes.pong:
         return;
@@ -239,16 +239,16 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     if (input.length < 2) return null;
     const first = input.bytes[0] ?? 0;
     const second = input.bytes[1] ?? 0;
-    const short = second & 0x7f;
-    const lengthBytes = short === 126 ? 2 : short === 127 ? 8 : 0;
-    const problem = this.headerProblem(first, second, short);
-    if (problem !== null) {
-      this.close(...problem);
+    const shortLength = second & 0x7f;
+    const lengthBytes = shortLength === 126 ? 2 : shortLength === 127 ? 8 : 0;
+    const violation = this.validateHeader(first, second, shortLength);
+    if (violation !== null) {
+      this.close(...violation);
       return null;
     }
     if (input.length < 2 + lengthBytes + 4) return null;
     const header = input.take(2 + lengthBytes + 4);
-    let length = lengthBytes === 0 ? short : 0;
+    let length = lengthBytes === 0 ? shortLength : 0;
     for (const byte of header.subarray(2, 2 + lengthBytes)) length = length * 256 + byte;
     if ((first & 0x0f) < opcodes.close && (this.fragments?.length ?? 0) + length > this.handler.messageBytesMax) {
       this.close(1009, "the message is too big");
@@ -259,15 +259,15 @@ export class WebSocketStream implements ServerWebSocket, SwitchedProtocol, Input
     return { opcode: first & 0x0f, isLast: (first & 0x80) !== 0, mask, length };
   }
 
-  private headerProblem(first: number, second: number, short: number): [number, string] | null {
+  private validateHeader(first: number, second: number, shortLength: number): [number, string] | null {
     const opcode = first & 0x0f;
     const isControl = opcode >= opcodes.close;
     if (opcode === opcodes.text) return [1003, "only binary messages"];
-    const isWhole = !isControl || (short < 126 && (first & 0x80) !== 0);
+    const isValidControl = !isControl || (shortLength < 126 && (first & 0x80) !== 0);
     const isInOrder = isControl || (opcode === opcodes.continuation) === (this.fragments !== null);
     const isKnown = opcode <= opcodes.binary || (isControl && opcode <= opcodes.pong);
-    const isRight = (first & 0x70) === 0 && (second & 0x80) !== 0 && isKnown && isWhole && isInOrder;
-    return isRight ? null : [1002, "invalid WebSocket frame"];
+    const isValid = (first & 0x70) === 0 && (second & 0x80) !== 0 && isKnown && isValidControl && isInOrder;
+    return isValid ? null : [1002, "invalid WebSocket frame"];
   }
 }
 

@@ -100,7 +100,7 @@ export class GrpcClient {
     settings.u16(settingIds.windowBytes);
     settings.u32(windowBytes);
     this.write(frameTypes.settings, 0, 0, settings.peek());
-    this.grant(0, windowBytes - windowBytesDefault);
+    this.sendWindowUpdate(0, windowBytes - windowBytesDefault);
   }
 
   /** Rejects with a {@link GrpcError} if the connection fails. */
@@ -126,11 +126,11 @@ export class GrpcClient {
   /** Sends one message and returns the single response. Rejects with a {@link GrpcError}. */
   call(path: string, message: Uint8Array): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      let answer: Uint8Array | null = null;
+      let response: Uint8Array | null = null;
       const call = this.open(path, {
-        message: (bytes) => (answer = bytes),
+        message: (bytes) => (response = bytes),
         ended: (error) => {
-          if (error === null && answer !== null) resolve(answer);
+          if (error === null && response !== null) resolve(response);
           else reject(error ?? new GrpcError(grpcCodes.internal, "the server sent no response"));
         },
       });
@@ -247,21 +247,21 @@ export class GrpcClient {
   private onData({ stream, flags, payload }: Frame): void {
     this.receivedBytes += payload.length;
     if (this.receivedBytes * 2 > windowBytes) {
-      this.grant(0, this.receivedBytes);
+      this.sendWindowUpdate(0, this.receivedBytes);
       this.receivedBytes = 0;
     }
     const call = this.calls.get(stream);
     if (call === undefined) return;
     call.receivedBytes += payload.length;
     if (call.receivedBytes * 2 > windowBytes) {
-      this.grant(stream, call.receivedBytes);
+      this.sendWindowUpdate(stream, call.receivedBytes);
       call.receivedBytes = 0;
     }
     const { reader, listener } = call;
     reader.push(payload);
-    while (reader.problem === null && reader.hasMessage) listener.message(reader.take());
-    const { problem } = reader;
-    if (problem !== null) return this.end(stream, new GrpcError(problem.code, problem.message));
+    while (reader.error === null && reader.hasMessage) listener.message(reader.take());
+    const { error } = reader;
+    if (error !== null) return this.end(stream, new GrpcError(error.code, error.message));
     if ((flags & frameFlags.endStream) !== 0)
       this.end(stream, new GrpcError(grpcCodes.internal, "the call ended without a status"));
   }
@@ -300,7 +300,7 @@ export class GrpcClient {
     for (const id of [...this.calls.keys()]) this.end(id, this.failure);
   }
 
-  private grant(stream: number, bytes: number): void {
+  private sendWindowUpdate(stream: number, bytes: number): void {
     const payload = new ByteWriter(4);
     payload.u32(bytes);
     this.write(frameTypes.windowUpdate, 0, stream, payload.peek());

@@ -27,7 +27,7 @@ import { openBytesOf, OpenStreams } from "./open_streams.ts";
 import { checkRequestFields, isRegularField } from "./request_fields.ts";
 import { ResponsePacer } from "./response_pacer.ts";
 import type { HeaderField } from "./static_table.ts";
-import { Http2Stream, type StreamPort } from "./stream.ts";
+import { Http2Stream, type StreamConnection } from "./stream.ts";
 import type { Http2Handler } from "./types.ts";
 
 export interface Http2Limits {
@@ -48,15 +48,15 @@ export interface Http2Limits {
 }
 
 /** Coalesced output above this size is flushed at once. */
-const gatheredBytesMax = 128 * 1024;
+const coalescedBytesMax = 128 * 1024;
 /** How long a ping acknowledgement waits for a response that it can share a packet with. */
 const pongDelayMs = 25;
-const nothing = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);
 
-export class Http2Connection implements SwitchedProtocol, StreamPort {
+export class Http2Connection implements SwitchedProtocol, StreamConnection {
   windowBytes = windowBytesDefault;
   heldBytes = 0;
-  owesTableUpdate = false;
+  needsTableUpdate = false;
   readonly output = new ByteWriter(512);
   readonly pacer = new ResponsePacer();
   readonly open: OpenStreams;
@@ -84,14 +84,14 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   /** The initial window that the open streams were last adjusted to. */
   private appliedWindowBytes = windowBytesDefault;
   /** SETTINGS frames that have not been applied yet, and whether one of them sets the table size. */
-  private owedAcks = 0;
+  private pendingAcks = 0;
   private hasNewTableSize = false;
   /** The position of the newest DATA frame in {@link output}. Stream 0 means that there is none. */
   private readonly lastData = { stream: 0, start: 0, end: 0 };
   /** Whether a flush is scheduled as a microtask, and by a timer. */
-  private flushes = false;
-  private flushesLater = false;
-  private heard = true;
+  private isFlushScheduled = false;
+  private isFlushTimerSet = false;
+  private hasActivity = true;
   /** Whether the client has made room for waiting streams since the last sweep. */
   private hasProgressed = false;
 
@@ -121,7 +121,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
 
   data(bytes: Uint8Array): void {
     if (this.state === "closed") return;
-    this.heard = true;
+    this.hasActivity = true;
     this.frames.push(bytes);
     if (!this.hasYielded) this.readFrames();
   }
@@ -146,7 +146,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   /** Stops accepting requests, and closes once all requests in flight are complete. */
-  leave(): void {
+  shutDown(): void {
     if (this.state !== "open") return;
     this.state = "leaving";
     this.goAway(errorCodes.none);
@@ -157,8 +157,8 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   sweep(now: number, { stallMs }: ConnectionTimeouts): void {
     for (const stream of this.streams.values()) {
       if (!stream.hasRequest && !stream.isFinished) stream.receiver?.stillIncomplete?.();
-      const isInLine = this.hasProgressed && stream.windowBytes > 0;
-      const isStalled = stream.isFinished || (stream.unreadBytes > 0 && !isInLine);
+      const isQueued = this.hasProgressed && stream.windowBytes > 0;
+      const isStalled = stream.isFinished || (stream.unreadBytes > 0 && !isQueued);
       stream.stalledSince = isStalled ? (stream.stalledSince ?? now) : null;
       if (now - (stream.stalledSince ?? now) > stallMs)
         stream.reset(stream.isFinished ? errorCodes.none : errorCodes.calm);
@@ -167,10 +167,10 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   probe(): boolean {
-    if (!this.heard && this.socket.bufferedBytes === 0) return false; // else the slow-reader timeout applies
-    this.heard = false;
+    if (!this.hasActivity && this.socket.bufferedBytes === 0) return false; // else the slow-reader timeout applies
+    this.hasActivity = false;
     if (this.state !== "preface")
-      this.control({ type: frameTypes.ping, flags: 0, stream: 0, payload: new Uint8Array(8) });
+      this.sendControlFrame({ type: frameTypes.ping, flags: 0, stream: 0, payload: new Uint8Array(8) });
     return true;
   }
 
@@ -191,9 +191,9 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
 
   written(): void {
     this.socket.setQueuedBytes?.(this.heldBytes);
-    if (this.output.length > gatheredBytesMax) return this.flush();
-    if (this.flushes || this.output.length === 0) return;
-    this.flushes = true;
+    if (this.output.length > coalescedBytesMax) return this.flush();
+    if (this.isFlushScheduled || this.output.length === 0) return;
+    this.isFlushScheduled = true;
     queueMicrotask(this.flush);
   }
 
@@ -211,25 +211,25 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   /** Extends a receive window. */
-  grant(stream: number, bytes: number): void {
+  sendWindowUpdate(stream: number, bytes: number): void {
     const payload = new Uint8Array(4);
     new DataView(payload.buffer).setUint32(0, bytes);
-    this.control({ type: frameTypes.windowUpdate, flags: 0, stream, payload });
+    this.sendControlFrame({ type: frameTypes.windowUpdate, flags: 0, stream, payload });
   }
 
   reset(stream: number, code: number): void {
     if (this.recentlyReset.size >= this.limits.streamsMax) this.recentlyReset.clear();
     this.recentlyReset.add(stream);
-    this.control({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
+    this.sendControlFrame({ type: frameTypes.reset, flags: 0, stream, payload: Uint8Array.of(0, 0, 0, code) });
     this.cancel(this.streams.get(stream));
   }
 
   private readFrames(): void {
     const { frames } = this;
     try {
-      if (this.state === "preface" && !this.greet()) return;
+      if (this.state === "preface" && !this.handlePreface()) return;
       for (let frame = frames.next(); frame !== null && this.isOpen(); frame = frames.next()) {
-        this.take(frame);
+        this.handleFrame(frame);
         this.hasYielded = frames.hasInput && this.slice.isSpent();
         if (this.hasYielded) break;
       }
@@ -264,7 +264,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   private readonly flush = (): void => {
-    this.flushes = false;
+    this.isFlushScheduled = false;
     if (this.output.length === 0) return;
     try {
       this.socket.write(this.output.peek());
@@ -283,7 +283,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   }
 
   /** Responds to the client preface with our settings. Returns whether the preface was complete. */
-  private greet(): boolean {
+  private handlePreface(): boolean {
     const isPreface = this.frames.expect(preface);
     if (isPreface === null) return false;
     if (!isPreface) throw new Http2Error(errorCodes.protocol, "invalid connection preface");
@@ -298,12 +298,12 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
       settings.u16(id);
       settings.u32(value);
     }
-    this.control({ type: frameTypes.settings, flags: 0, stream: 0, payload: settings.peek() });
-    this.grant(0, connectionWindowBytes - windowBytesDefault);
+    this.sendControlFrame({ type: frameTypes.settings, flags: 0, stream: 0, payload: settings.peek() });
+    this.sendWindowUpdate(0, connectionWindowBytes - windowBytesDefault);
     return true;
   }
 
-  private take(frame: Frame): void {
+  private handleFrame(frame: Frame): void {
     const { type, flags, stream, payload } = frame;
     checkFrame(frame);
     this.headers.checkOrder(frame);
@@ -335,14 +335,14 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
   private pong(payload: Uint8Array): void {
     const { ping: type } = frameTypes;
     if (this.streams.size === 0 || this.isFull)
-      return this.control({ type, flags: frameFlags.ack, stream: 0, payload });
+      return this.sendControlFrame({ type, flags: frameFlags.ack, stream: 0, payload });
     writeFrameHeader(this.output, { type, flags: frameFlags.ack, stream: 0, length: payload.length });
     this.output.bytes(payload);
-    if (this.output.length > gatheredBytesMax) return this.written();
-    if (this.flushesLater) return;
-    this.flushesLater = true;
+    if (this.output.length > coalescedBytesMax) return this.written();
+    if (this.isFlushTimerSet) return;
+    this.isFlushTimerSet = true;
     setTimeout(() => {
-      this.flushesLater = false;
+      this.isFlushTimerSet = false;
       this.flush();
     }, pongDelayMs).unref();
   }
@@ -370,14 +370,14 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     const stream = new Http2Stream(id, this, this.appliedWindowBytes);
     stream.openBytes = openBytes;
     this.streams.set(id, stream);
-    stream.missingBytes = this.checkResult;
+    stream.remainingBytes = this.checkResult;
     stream.hasRequest = this.headers.endsStream;
     try {
       stream.receiver = this.handler.request(stream, fields);
     } catch (error) {
       stream.fail(error);
     }
-    if (stream.hasRequest && !stream.isFinished) stream.receive(nothing, 0, true);
+    if (stream.hasRequest && !stream.isFinished) stream.receive(emptyBytes, 0, true);
   }
 
   private onTrailers(id: number, fields: readonly HeaderField[]): void {
@@ -389,7 +389,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     }
     if (stream.hasRequest) stream.reset(errorCodes.streamClosed);
     else if (!this.headers.endsStream || !fields.every(isRegularField)) stream.reset(errorCodes.protocol);
-    else stream.receive(nothing, 0, true);
+    else stream.receive(emptyBytes, 0, true);
   }
 
   private onData(frame: Frame): void {
@@ -398,7 +398,7 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     const data = unpadded(frame);
     this.receivedBytes += payload.length;
     if (this.receivedBytes * 2 > this.limits.connectionWindowBytes) {
-      this.grant(0, this.receivedBytes);
+      this.sendWindowUpdate(0, this.receivedBytes);
       this.receivedBytes = 0;
     }
     if (stream?.hasRequest === false) stream.receive(data, payload.length, (flags & frameFlags.endStream) !== 0);
@@ -418,17 +418,17 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     const settings = readSettings(payload);
     if (settings.has(settingIds.headerTableBytes)) this.hasNewTableSize = true;
     this.peerWindowBytes = settings.get(settingIds.windowBytes) ?? this.peerWindowBytes;
-    this.owedAcks++;
+    this.pendingAcks++;
     if (this.streams.size === 0) this.applySettings();
   }
 
   /** Applies and acknowledges SETTINGS frames. It visits every stream, so it runs once for a chunk of input. */
   private applySettings(): void {
-    if (this.owedAcks === 0) return;
-    this.owesTableUpdate ||= this.hasNewTableSize;
+    if (this.pendingAcks === 0) return;
+    this.needsTableUpdate ||= this.hasNewTableSize;
     this.hasNewTableSize = false;
-    for (; this.owedAcks > 0; this.owedAcks--)
-      this.control({ type: frameTypes.settings, flags: frameFlags.ack, stream: 0, payload: nothing });
+    for (; this.pendingAcks > 0; this.pendingAcks--)
+      this.sendControlFrame({ type: frameTypes.settings, flags: frameFlags.ack, stream: 0, payload: emptyBytes });
     const change = this.peerWindowBytes - this.appliedWindowBytes;
     if (change === 0) return;
     this.appliedWindowBytes = this.peerWindowBytes;
@@ -469,10 +469,10 @@ export class Http2Connection implements SwitchedProtocol, StreamPort {
     const view = new DataView(payload.buffer);
     view.setUint32(0, this.lastStream);
     view.setUint32(4, code);
-    this.control({ type: frameTypes.goAway, flags: 0, stream: 0, payload });
+    this.sendControlFrame({ type: frameTypes.goAway, flags: 0, stream: 0, payload });
   }
 
-  private control({ type, flags, stream, payload }: Frame): void {
+  private sendControlFrame({ type, flags, stream, payload }: Frame): void {
     writeFrameHeader(this.output, { type, flags, stream, length: payload.length });
     this.output.bytes(payload);
     this.written();

@@ -118,8 +118,8 @@ export class FrameReader {
     input.skip(at);
     this.at = 0;
     while (input.length > 0) {
-      const wanted = frameEnd(partial.bytes, 0);
-      partial.push(input.take(Math.min(input.length, wanted - partial.length)), wanted);
+      const expectedBytes = frameEnd(partial.bytes, 0);
+      partial.push(input.take(Math.min(input.length, expectedBytes - partial.length)), expectedBytes);
       if (partial.length === frameEnd(partial.bytes, 0)) return frameAt(partial.take(), 0);
     }
     return null;

@@ -5,7 +5,7 @@ import { encodeHeaders } from "./hpack_encoder.ts";
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
 import { StreamCall } from "./stream_call.ts";
-import type { AnswerStream, Http2Handler, RequestReceiver } from "./types.ts";
+import type { ResponseStream, Http2Handler, RequestReceiver } from "./types.ts";
 import { UnaryCall } from "./unary_call.ts";
 
 export interface GrpcOptions {
@@ -26,7 +26,7 @@ export interface GrpcOptions {
   readonly other?: Http2Handler["request"];
 }
 
-const notGrpc = encodeHeaders([{ name: ":status", value: "415" }]);
+const notGrpcHeaders = encodeHeaders([{ name: ":status", value: "415" }]);
 
 export class GrpcHandler implements Http2Handler {
   readonly budget: InputBudget;
@@ -45,16 +45,16 @@ export class GrpcHandler implements Http2Handler {
     return this.budget.bytesLeft;
   }
 
-  request(stream: AnswerStream, headers: readonly HeaderField[]): RequestReceiver {
+  request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver {
     const { messageBytesMax } = this.options;
-    const known = stream.client.isEncrypted ? undefined : this.admitted.get(headers);
-    if (known === undefined && !isGrpc(headers)) {
+    const cached = stream.client.isEncrypted ? undefined : this.admitted.get(headers);
+    if (cached === undefined && !isGrpc(headers)) {
       if (this.options.other !== undefined) return this.options.other(stream, headers);
-      stream.finish(notGrpc);
-      return ignored;
+      stream.finish(notGrpcHeaders);
+      return discardingReceiver;
     }
-    const method = known ?? this.find(stream, headers);
-    if (method === null) return ignored;
+    const method = cached ?? this.find(stream, headers);
+    if (method === null) return discardingReceiver;
     if (method.kind === "unary")
       return new UnaryCall(stream, headers, {
         method,
@@ -68,13 +68,13 @@ export class GrpcHandler implements Http2Handler {
   }
 
   /** The requested method; null if the call was rejected and has ended. */
-  private find(stream: AnswerStream, headers: readonly HeaderField[]): GrpcMethod | null {
+  private find(stream: ResponseStream, headers: readonly HeaderField[]): GrpcMethod | null {
     const call = new Call(stream, headers);
     const path = call.metadata(":path") ?? "";
     const method = this.options.methods.get(path);
-    const refusal = method === undefined ? unknownMethod(path) : this.options.admit(call);
-    if (method === undefined || refusal !== null) {
-      call.end(refusal ?? unknownMethod(path));
+    const rejection = method === undefined ? unknownMethod(path) : this.options.admit(call);
+    if (method === undefined || rejection !== null) {
+      call.end(rejection ?? unknownMethod(path));
       return null;
     }
     this.admitted.set(headers, method);
@@ -82,7 +82,7 @@ export class GrpcHandler implements Http2Handler {
   }
 }
 
-const ignored: RequestReceiver = { data: () => undefined, drained: () => undefined, cancelled: () => false };
+const discardingReceiver: RequestReceiver = { data: () => undefined, drained: () => undefined, cancelled: () => false };
 
 function isGrpc(headers: readonly HeaderField[]): boolean {
   return (

@@ -2,13 +2,13 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ClientConnection } from "../http/client_connection.ts";
 import type { DropReason } from "../http/input_budget.ts";
-import { AnswerFrames } from "./answer_frames.ts";
+import { ResponseFrames } from "./response_frames.ts";
 import { encodeHeaders } from "./hpack_encoder.ts";
 import { prefixBytes } from "./message_reader.ts";
 import type { MessageSource } from "./sliced_message.ts";
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes, type GrpcStatus } from "./status.ts";
-import type { AnswerStream } from "./types.ts";
+import type { ResponseStream } from "./types.ts";
 
 /** Appends one message to the writer. */
 export type WriteMessage = (writer: ByteWriter) => void;
@@ -64,11 +64,11 @@ export type GrpcMethod =
   | { readonly kind: "stream"; readonly open: (call: StreamGrpcCall) => GrpcReceiver };
 
 const contentType = { name: "content-type", value: "application/grpc" };
-const beginning = encodeHeaders([{ name: ":status", value: "200" }, contentType]);
-const goodEnd = encodeHeaders([{ name: "grpc-status", value: "0" }]);
-const goodAnswer = new AnswerFrames(beginning, goodEnd);
+const okHeaders = encodeHeaders([{ name: ":status", value: "200" }, contentType]);
+const okTrailers = encodeHeaders([{ name: "grpc-status", value: "0" }]);
+const okResponseFrames = new ResponseFrames(okHeaders, okTrailers);
 /** Responses of at least this size are not copied again. Bytes. */
-const largeBytes = 16 * 1024;
+const largeResponseBytes = 16 * 1024;
 
 /** The status of a call whose input the receiving budget has dropped. */
 export const dropStatuses: Readonly<Record<DropReason, GrpcStatus>> = {
@@ -80,11 +80,11 @@ export const dropStatuses: Readonly<Record<DropReason, GrpcStatus>> = {
 let scratch = new ByteWriter(16 * 1024);
 
 export class Call implements GrpcCall {
-  protected isOver = false;
+  protected isFinished = false;
   private hasBegun = false;
 
   constructor(
-    protected readonly stream: AnswerStream,
+    protected readonly stream: ResponseStream,
     private readonly headers: readonly HeaderField[],
   ) {}
 
@@ -102,28 +102,28 @@ export class Call implements GrpcCall {
   }
 
   isEnded(): boolean {
-    return this.isOver;
+    return this.isFinished;
   }
 
   /** The client no longer waits for a response. */
   abandon(): void {
-    this.isOver = true;
+    this.isFinished = true;
   }
 
   send(write: WriteMessage): void {
-    if (this.isOver) return;
+    if (this.isFinished) return;
     this.begin();
     const message = this.encode(write);
     if (message !== null && !this.stream.tryWrite(message)) this.stream.write(takeScratch());
   }
 
   respond(write: WriteMessage): void {
-    if (this.isOver) return;
+    if (this.isFinished) return;
     const message = this.encode(write);
     if (message === null) return;
-    if (message.length < largeBytes && !this.hasBegun) {
-      this.isOver = true;
-      return this.stream.answer(goodAnswer, message);
+    if (message.length < largeResponseBytes && !this.hasBegun) {
+      this.isFinished = true;
+      return this.stream.respond(okResponseFrames, message);
     }
     const owned = takeScratch();
     this.begin();
@@ -132,18 +132,18 @@ export class Call implements GrpcCall {
   }
 
   end(status?: GrpcStatus): void {
-    if (this.isOver) return;
-    this.isOver = true;
+    if (this.isFinished) return;
+    this.isFinished = true;
     if (status === undefined) {
       this.begin();
-      return this.stream.finish(goodEnd);
+      return this.stream.finish(okTrailers);
     }
     const start = this.hasBegun ? [] : [{ name: ":status", value: "200" }, contentType];
     const { code, message } = status;
     const fields = [
       ...start,
       { name: "grpc-status", value: String(code) },
-      { name: "grpc-message", value: escaped(message) },
+      { name: "grpc-message", value: escapeStatusMessage(message) },
     ];
     this.stream.finish(encodeHeaders(fields));
   }
@@ -151,10 +151,10 @@ export class Call implements GrpcCall {
   /** Responses are often encoded in a callback of the node's event loop, which an exception must not reach. */
   private encode(write: WriteMessage): Uint8Array | null {
     try {
-      return framed(write);
+      return frameMessage(write);
     } catch (error) {
       this.stream.fail(error);
-      this.isOver = true;
+      this.isFinished = true;
       return null;
     }
   }
@@ -163,12 +163,12 @@ export class Call implements GrpcCall {
   begin(): void {
     if (this.hasBegun) return;
     this.hasBegun = true;
-    this.stream.begin(beginning);
+    this.stream.begin(okHeaders);
   }
 }
 
 /** Encodes the message with its length prefix into {@link scratch}. */
-function framed(write: WriteMessage): Uint8Array {
+function frameMessage(write: WriteMessage): Uint8Array {
   scratch.reset();
   scratch.u8(0); // not compressed
   scratch.u32(0);
@@ -182,14 +182,14 @@ function framed(write: WriteMessage): Uint8Array {
  * memory.
  */
 function takeScratch(): Uint8Array {
-  if (scratch.length < largeBytes) return scratch.copied();
+  if (scratch.length < largeResponseBytes) return scratch.copied();
   const taken = scratch.peek();
   scratch = new ByteWriter(16 * 1024);
   return taken;
 }
 
 /** Escapes a status message for the trailers. */
-function escaped(message: string): string {
+function escapeStatusMessage(message: string): string {
   const bytes = Buffer.from(message);
   return Array.from(bytes, (byte) =>
     byte < 0x20 || byte > 0x7e || byte === 0x25

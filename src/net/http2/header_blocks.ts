@@ -18,7 +18,7 @@ export class HeaderBlocks {
   private frames = 0;
 
   constructor(private readonly bytesMax: number) {
-    this.decoder = new HpackDecoder({ tableBytes: 4096, listBytesMax: bytesMax, unread: "grpc-timeout" });
+    this.decoder = new HpackDecoder({ tableBytes: 4096, listBytesMax: bytesMax, ignoredField: "grpc-timeout" });
   }
 
   /** Throws {@link Http2Error} if `frame` interrupts a block or continues none (RFC 9113 §4.3). */

@@ -2,15 +2,15 @@
  * Decodes the header blocks of one connection (HPACK, RFC 7541). Each block can change the dynamic table for the next.
  */
 import { CorruptError } from "../../lib/errors.ts";
-import { huffmanLength, huffmanText } from "./huffman.ts";
+import { huffmanLength, decodeHuffman } from "./huffman.ts";
 import { type HeaderField, staticTable } from "./static_table.ts";
 
 /** The size of a table entry in addition to its name and value. Bytes. */
 const entryOverhead = 32;
 /** How many decoded field lists are cached for reuse. */
-const knownListsMax = 8;
+const cachedListsMax = 8;
 /** The largest integer that can be meaningful in a header block. */
-const numberMax = 0x0fff_ffff;
+const integerMax = 0x0fff_ffff;
 
 /** An entry of the dynamic table. */
 interface Entry extends HeaderField {
@@ -26,7 +26,7 @@ export interface HpackLimits {
   /** The size limit for the fields of one block. Bytes. */
   readonly listBytesMax: number;
   /** An unused field that is dropped. For gRPC this is the timeout, which differs in each call. */
-  readonly unread?: string;
+  readonly ignoredField?: string;
 }
 
 export class HpackDecoder {
@@ -38,8 +38,8 @@ export class HpackDecoder {
   private block: Uint8Array = new Uint8Array(0);
   private at = 0;
   /** The cached field lists, and the next slot to replace. */
-  private readonly known: (readonly HeaderField[])[] = [];
-  private nextKnown = 0;
+  private readonly cachedLists: (readonly HeaderField[])[] = [];
+  private nextCacheSlot = 0;
 
   constructor(private readonly limits: HpackLimits) {
     this.tableBytesMax = limits.tableBytes;
@@ -50,7 +50,7 @@ export class HpackDecoder {
    * by identity. Throws {@link CorruptError}, after which no further block can be decoded.
    */
   decode(block: Uint8Array): readonly HeaderField[] {
-    const { listBytesMax, unread } = this.limits;
+    const { listBytesMax, ignoredField } = this.limits;
     this.block = block;
     this.at = 0;
     const fields: HeaderField[] = [];
@@ -60,25 +60,25 @@ export class HpackDecoder {
       if (field === null) continue;
       listBytes += field.bytes;
       if (listBytes > listBytesMax) throw new CorruptError("a request with too many headers");
-      if (field.name !== unread) fields.push(field);
+      if (field.name !== ignoredField) fields.push(field);
     }
-    return this.knownList(fields) ?? this.remembered(fields);
+    return this.findCachedList(fields) ?? this.cacheList(fields);
   }
 
   /** Returns the cached list with the same fields. Fields from the table are identical objects, and others are rare. */
-  private knownList(fields: readonly HeaderField[]): readonly HeaderField[] | null {
+  private findCachedList(fields: readonly HeaderField[]): readonly HeaderField[] | null {
     const { length } = fields;
-    for (const list of this.known) {
-      let same = list.length === length ? 0 : -1;
-      while (same >= 0 && same < length && list[same] === fields[same]) same++;
-      if (same === length) return list;
+    for (const list of this.cachedLists) {
+      let matched = list.length === length ? 0 : -1;
+      while (matched >= 0 && matched < length && list[matched] === fields[matched]) matched++;
+      if (matched === length) return list;
     }
     return null;
   }
 
-  private remembered(fields: readonly HeaderField[]): readonly HeaderField[] {
-    this.known[this.nextKnown] = fields;
-    this.nextKnown = (this.nextKnown + 1) % knownListsMax;
+  private cacheList(fields: readonly HeaderField[]): readonly HeaderField[] {
+    this.cachedLists[this.nextCacheSlot] = fields;
+    this.nextCacheSlot = (this.nextCacheSlot + 1) % cachedListsMax;
     return fields;
   }
 
@@ -86,7 +86,7 @@ export class HpackDecoder {
   private next(isFirst: boolean): Entry | null {
     const byte = this.block[this.at] ?? 0;
     if (byte >= 0x80) return this.entry(this.number(7));
-    if (byte >= 0x40) return this.remember(this.literal(6));
+    if (byte >= 0x40) return this.addToTable(this.literal(6));
     if (byte < 0x20) return this.literal(4);
     const size = this.number(5);
     if (!isFirst || size > this.limits.tableBytes) throw new CorruptError("invalid header table size");
@@ -98,12 +98,13 @@ export class HpackDecoder {
   private literal(prefixBits: number): Entry {
     const index = this.number(prefixBits);
     const name = index === 0 ? this.text() : this.entry(index).name;
-    if (name === this.limits.unread) return { name, value: "", bytes: entryOverhead + name.length + this.textLength() };
+    if (name === this.limits.ignoredField)
+      return { name, value: "", bytes: entryOverhead + name.length + this.textLength() };
     const value = this.text();
     return { name, value, bytes: entryOverhead + name.length + value.length };
   }
 
-  private remember(entry: Entry): Entry {
+  private addToTable(entry: Entry): Entry {
     this.entries.push(entry);
     this.tableBytes += entry.bytes;
     if (this.tableBytes > this.tableBytesMax) this.evict();
@@ -118,9 +119,13 @@ export class HpackDecoder {
   }
 
   private entry(index: number): Entry {
-    const place = this.entries.length - (index - staticEntries.length);
+    const position = this.entries.length - (index - staticEntries.length);
     const entry =
-      index <= staticEntries.length ? staticEntries[index - 1] : place < this.first ? undefined : this.entries[place];
+      index <= staticEntries.length
+        ? staticEntries[index - 1]
+        : position < this.first
+          ? undefined
+          : this.entries[position];
     if (entry === undefined) throw new CorruptError("invalid header table index");
     return entry;
   }
@@ -135,7 +140,7 @@ export class HpackDecoder {
       const byte = block[this.at++];
       if (byte === undefined) throw new CorruptError("a header block is truncated");
       value += (byte & 0x7f) * factor;
-      if (value > numberMax || factor > numberMax)
+      if (value > integerMax || factor > integerMax)
         throw new CorruptError("a number in a header block that is too large");
       if (byte < 0x80) return value;
     }
@@ -143,22 +148,22 @@ export class HpackDecoder {
 
   private text(): string {
     const { block } = this;
-    const isCoded = (block[this.at] ?? 0) >= 0x80;
-    const start = this.passText();
-    if (isCoded) return huffmanText(block, start, this.at);
+    const isHuffmanCoded = (block[this.at] ?? 0) >= 0x80;
+    const start = this.skipString();
+    if (isHuffmanCoded) return decodeHuffman(block, start, this.at);
     return Buffer.from(block.buffer, block.byteOffset + start, this.at - start).toString("latin1");
   }
 
   /** Skips a string literal and returns its length. */
   private textLength(): number {
     const { block } = this;
-    const isCoded = (block[this.at] ?? 0) >= 0x80;
-    const start = this.passText();
-    return isCoded ? huffmanLength(block, start, this.at) : this.at - start;
+    const isHuffmanCoded = (block[this.at] ?? 0) >= 0x80;
+    const start = this.skipString();
+    return isHuffmanCoded ? huffmanLength(block, start, this.at) : this.at - start;
   }
 
   /** Skips a string literal and returns its offset. */
-  private passText(): number {
+  private skipString(): number {
     const length = this.number(7);
     const start = this.at;
     this.at += length;

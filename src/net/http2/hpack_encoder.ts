@@ -5,33 +5,33 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { type HeaderField, staticTable } from "./static_table.ts";
 
 /** The static table indexes of fields and of names. */
-const numberOfField = new Map(staticTable.map(({ name, value }, place) => [`${name}\n${value}`, place + 1]));
-const numberOfName = new Map(staticTable.map(({ name }, place) => [name, place + 1] as const).reverse());
+const indexByField = new Map(staticTable.map(({ name, value }, position) => [`${name}\n${value}`, position + 1]));
+const indexByName = new Map(staticTable.map(({ name }, position) => [name, position + 1] as const).reverse());
 
 /** Strings are Latin-1, and names are lowercase. */
 export function encodeHeaders(fields: readonly HeaderField[]): Uint8Array<ArrayBuffer> {
   const writer = new ByteWriter(128);
   for (const { name, value } of fields) {
-    const whole = numberOfField.get(`${name}\n${value}`);
-    if (whole !== undefined) {
-      writeNumber(writer, 0x80, 7, whole);
+    const fieldIndex = indexByField.get(`${name}\n${value}`);
+    if (fieldIndex !== undefined) {
+      writeInteger(writer, 0x80, 7, fieldIndex);
       continue;
     }
-    const known = numberOfName.get(name) ?? 0;
-    writeNumber(writer, 0, 4, known);
-    if (known === 0) writeText(writer, name);
-    writeText(writer, value);
+    const nameIndex = indexByName.get(name) ?? 0;
+    writeInteger(writer, 0, 4, nameIndex);
+    if (nameIndex === 0) writeString(writer, name);
+    writeString(writer, value);
   }
   return writer.take();
 }
 
-function writeText(writer: ByteWriter, text: string): void {
-  writeNumber(writer, 0, 7, text.length);
+function writeString(writer: ByteWriter, text: string): void {
+  writeInteger(writer, 0, 7, text.length);
   writer.latin1(text);
 }
 
 /** An integer whose first bits share a byte with `flags`. */
-function writeNumber(writer: ByteWriter, flags: number, prefixBits: number, value: number): void {
+function writeInteger(writer: ByteWriter, flags: number, prefixBits: number, value: number): void {
   const prefixMax = (1 << prefixBits) - 1;
   if (value < prefixMax) return writer.u8(flags | value);
   writer.u8(flags | prefixMax);

@@ -18,99 +18,102 @@ const codeLengths = `
   .trim()
   .split(/\s+/)
   .map(Number);
-const endOfText = 256;
+const eosSymbol = 256;
 
 /** An inner node of the code tree. Each bit leads to another node, or to a symbol, which is stored as -1 - symbol. */
-type Place = [zero: number | null, one: number | null];
+type TreeNode = [zero: number | null, one: number | null];
 
 /**
  * For each node and each following nibble: the next node and, in the higher bits, 1 + the completed symbol. No code is
  * shorter than five bits, so a nibble completes at most one symbol.
  */
-const steps = new Int32Array(256 * 16);
+const transitions = new Int32Array(256 * 16);
 /** Whether a string may end at a node: only after at most seven 1 bits, which pad the last byte. */
-const isEnd = new Uint8Array(256);
-const failed = -1;
+const isAccepting = new Uint8Array(256);
+const invalidTransition = -1;
 
-buildSteps(buildTree());
+buildTransitions(buildTree());
 
 /** The text in `bytes` from `start` up to `end`, a character for each byte. Throws {@link CorruptError}. */
-export function huffmanText(bytes: Uint8Array, start: number, end: number): string {
+export function decodeHuffman(bytes: Uint8Array, start: number, end: number): string {
   let text = "";
-  let place = 0;
+  let node = 0;
   for (let at = start; at < end; at++) {
     const byte = bytes[at] ?? 0;
-    const high = steps[place * 16 + (byte >> 4)] ?? failed;
-    if (high === failed) throw new CorruptError("invalid Huffman code");
+    const high = transitions[node * 16 + (byte >> 4)] ?? invalidTransition;
+    if (high === invalidTransition) throw new CorruptError("invalid Huffman code");
     if (high > 255) text += String.fromCharCode((high >> 8) - 1);
-    const low = steps[(high & 255) * 16 + (byte & 15)] ?? failed;
-    if (low === failed) throw new CorruptError("invalid Huffman code");
+    const low = transitions[(high & 255) * 16 + (byte & 15)] ?? invalidTransition;
+    if (low === invalidTransition) throw new CorruptError("invalid Huffman code");
     if (low > 255) text += String.fromCharCode((low >> 8) - 1);
-    place = low & 255;
+    node = low & 255;
   }
-  if (isEnd[place] !== 1) throw new CorruptError("truncated Huffman code");
+  if (isAccepting[node] !== 1) throw new CorruptError("truncated Huffman code");
   return text;
 }
 
 /** The length of that text. Throws {@link CorruptError}. */
 export function huffmanLength(bytes: Uint8Array, start: number, end: number): number {
   let length = 0;
-  let place = 0;
+  let node = 0;
   for (let at = start; at < end; at++) {
     const byte = bytes[at] ?? 0;
-    const high = steps[place * 16 + (byte >> 4)] ?? failed;
-    const low = high === failed ? failed : (steps[(high & 255) * 16 + (byte & 15)] ?? failed);
-    if (low === failed) throw new CorruptError("invalid Huffman code");
+    const high = transitions[node * 16 + (byte >> 4)] ?? invalidTransition;
+    const low =
+      high === invalidTransition
+        ? invalidTransition
+        : (transitions[(high & 255) * 16 + (byte & 15)] ?? invalidTransition);
+    if (low === invalidTransition) throw new CorruptError("invalid Huffman code");
     if (high > 255) length++;
     if (low > 255) length++;
-    place = low & 255;
+    node = low & 255;
   }
-  if (isEnd[place] !== 1) throw new CorruptError("truncated Huffman code");
+  if (isAccepting[node] !== 1) throw new CorruptError("truncated Huffman code");
   return length;
 }
 
-function buildTree(): readonly Place[] {
-  const tree: Place[] = [[null, null]];
+function buildTree(): readonly TreeNode[] {
+  const tree: TreeNode[] = [[null, null]];
   const symbols = codeLengths.map((length, symbol) => ({ length, symbol }));
   symbols.sort((a, b) => a.length - b.length || a.symbol - b.symbol);
   let code = 0;
-  let lengthBefore = 0;
+  let previousLength = 0;
   for (const { length, symbol } of symbols) {
-    code *= 2 ** (length - lengthBefore);
-    lengthBefore = length;
+    code *= 2 ** (length - previousLength);
+    previousLength = length;
     addCode(tree, { code, length, symbol });
     code++;
   }
   return tree;
 }
 
-function addCode(tree: Place[], { code, length, symbol }: { code: number; length: number; symbol: number }): void {
+function addCode(tree: TreeNode[], { code, length, symbol }: { code: number; length: number; symbol: number }): void {
   let at = 0;
   for (let bit = length - 1; bit >= 0; bit--) {
-    const place = tree[at] ?? [null, null];
+    const node = tree[at] ?? [null, null];
     const branch = (code >>> bit) & 1;
-    if (bit === 0) place[branch] = -1 - symbol;
+    if (bit === 0) node[branch] = -1 - symbol;
     else {
-      if (place[branch] === null) place[branch] = tree.push([null, null]) - 1;
-      at = place[branch] ?? 0;
+      if (node[branch] === null) node[branch] = tree.push([null, null]) - 1;
+      at = node[branch] ?? 0;
     }
   }
 }
 
-function buildSteps(tree: readonly Place[]): void {
-  for (let place = 0; place < tree.length; place++) {
-    for (let bits = 0; bits < 16; bits++) steps[place * 16 + bits] = stepFrom(tree, place, bits);
+function buildTransitions(tree: readonly TreeNode[]): void {
+  for (let node = 0; node < tree.length; node++) {
+    for (let bits = 0; bits < 16; bits++) transitions[node * 16 + bits] = transitionFrom(tree, node, bits);
   }
-  for (let place = 0, ones = 0; ones < 8; ones++, place = tree[place]?.[1] ?? 0) isEnd[place] = 1;
+  for (let node = 0, ones = 0; ones < 8; ones++, node = tree[node]?.[1] ?? 0) isAccepting[node] = 1;
 }
 
-function stepFrom(tree: readonly Place[], from: number, bits: number): number {
+function transitionFrom(tree: readonly TreeNode[], from: number, bits: number): number {
   let at = from;
   let completed = 0;
   for (let bit = 3; bit >= 0; bit--) {
     const next = tree[at]?.[(bits >> bit) & 1] ?? 0;
     if (next >= 0) at = next;
-    else if (-1 - next === endOfText) return failed;
+    else if (-1 - next === eosSymbol) return invalidTransition;
     else {
       completed = -next;
       at = 0;

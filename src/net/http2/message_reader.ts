@@ -28,7 +28,7 @@ export class MessageReader {
   }
 
   /** The status that must end the call because of its first message, if any. */
-  get problem(): GrpcStatus | null {
+  get error(): GrpcStatus | null {
     if (this.input.length < prefixBytes) return null;
     if (this.input.bytes[0] !== 0)
       return {

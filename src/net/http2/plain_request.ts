@@ -10,7 +10,7 @@ import { errorCodes } from "./frames.ts";
 import { encodeHeaders } from "./hpack_encoder.ts";
 import { connectionHeaders } from "./request_fields.ts";
 import type { HeaderField } from "./static_table.ts";
-import type { AnswerStream, RequestReceiver } from "./types.ts";
+import type { ResponseStream, RequestReceiver } from "./types.ts";
 
 export type Fetch = (request: ServerRequest) => Promise<ServerResponse>;
 
@@ -30,14 +30,14 @@ export class PlainRequest implements RequestReceiver, InputHolder {
   private cancelBody: (() => void) | null = null;
 
   constructor(
-    private readonly stream: AnswerStream,
+    private readonly stream: ResponseStream,
     private readonly fields: readonly HeaderField[],
     { fetch, isPaced, budget }: PlainOptions,
   ) {
     this.budget = budget;
     stream.drainsRequest = true;
     this.body = new RequestBody(Infinity, {
-      wanted: () => {
+      onFirstRead: () => {
         if (this.field("expect").toLowerCase() === "100-continue") stream.begin(headerBlock(100, {}));
       },
       pause: () => stream.pause(),
@@ -64,7 +64,7 @@ export class PlainRequest implements RequestReceiver, InputHolder {
 
   data(bytes: Uint8Array, isLast: boolean): void {
     this.body.push(new Uint8Array(bytes), isLast); // a view would keep the whole chunk of input alive
-    if (this.body.waitingBytes > 0) this.budget.hold(this, this.body.waitingBytes, "queued");
+    if (this.body.bufferedBytes > 0) this.budget.hold(this, this.body.bufferedBytes, "queued");
   }
 
   drop(): void {

@@ -15,11 +15,11 @@ export class ResponsePacer {
   private outstandingBytes = 0;
   /** Starts at the size of a large value, rises with a larger response at once, and decays with smaller ones. */
   private estimateBytes = 1024 * 1024;
-  private readonly waiting = new Map<Paced, () => void>();
+  private readonly waiting = new Map<PacedRequest, () => void>();
   private isScheduled = false;
 
   /** Calls `start` now or, in order of arrival, when there is room. */
-  add(request: Paced, start: () => void): void {
+  add(request: PacedRequest, start: () => void): void {
     if (this.waiting.size > 0 || this.outstandingBytes >= outstandingBytesMax) this.waiting.set(request, start);
     else {
       this.charge(request, this.estimateBytes);
@@ -27,19 +27,19 @@ export class ResponsePacer {
     }
   }
 
-  responded(request: Paced, responseBytes: number): void {
+  responded(request: PacedRequest, responseBytes: number): void {
     if (request.chargedBytes === 0) return;
     const bytes = Math.min(responseBytes, chargeBytesMax);
     this.estimateBytes = Math.max(estimateBytesMin, bytes, Math.floor(this.estimateBytes * 0.9));
     this.charge(request, bytes);
   }
 
-  delete(request: Paced): void {
+  delete(request: PacedRequest): void {
     if (request.chargedBytes > 0) this.charge(request, 0);
     else if (this.waiting.size > 0) this.waiting.delete(request);
   }
 
-  private charge(request: Paced, bytes: number): void {
+  private charge(request: PacedRequest, bytes: number): void {
     this.outstandingBytes += bytes - request.chargedBytes;
     request.chargedBytes = bytes;
     if (this.isScheduled || this.waiting.size === 0) return;
@@ -62,7 +62,7 @@ export class ResponsePacer {
   }
 }
 
-interface Paced {
+interface PacedRequest {
   /** Zero unless the request is paced and has started. */
   chargedBytes: number;
   fail(error: unknown): void;

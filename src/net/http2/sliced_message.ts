@@ -1,7 +1,7 @@
 /** Sends a large gRPC message that is encoded on demand: one slice in each event-loop turn, as the client reads. */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import type { AnswerStream } from "./types.ts";
+import type { ResponseStream } from "./types.ts";
 
 export interface MessageSource {
   /** The length of the whole message, which gRPC sends first. */
@@ -23,7 +23,7 @@ export class SliceSender {
 
   /** `onSent` is called after the last slice was handed to the stream. */
   constructor(
-    private readonly stream: AnswerStream,
+    private readonly stream: ResponseStream,
     private readonly source: MessageSource,
     private readonly onSent: () => void,
   ) {

@@ -5,7 +5,7 @@ export interface HeaderField {
   readonly value: string;
 }
 
-const texts = `
+const tableSource = `
   :authority; :method GET; :method POST; :path /; :path /index.html; :scheme http; :scheme https; :status 200;
   :status 204; :status 206; :status 304; :status 400; :status 404; :status 500; accept-charset;
   accept-encoding gzip, deflate; accept-language; accept-ranges; accept; access-control-allow-origin; age;
@@ -15,7 +15,7 @@ const texts = `
   location; max-forwards; proxy-authenticate; proxy-authorization; range; referer; refresh; retry-after;
   server; set-cookie; strict-transport-security; transfer-encoding; user-agent; vary; via; www-authenticate`;
 
-export const staticTable: readonly HeaderField[] = texts.split(";").map((text) => {
+export const staticTable: readonly HeaderField[] = tableSource.split(";").map((text) => {
   const [name = "", ...value] = text.trim().split(" ");
   return { name, value: value.join(" ") };
 });

@@ -4,14 +4,14 @@ import { RingQueue } from "../../lib/ring_queue.ts";
 import type { ClientConnection } from "../http/client_connection.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
 import { backlogBytesMax } from "../http/limits.ts";
-import type { AnswerFrames } from "./answer_frames.ts";
+import type { ResponseFrames } from "./response_frames.ts";
 import { errorCodes, frameBytesMax, frameFlags, frameTypes, writeFrameHeader } from "./frames.ts";
 import type { OpenStreams } from "./open_streams.ts";
 import type { ResponsePacer } from "./response_pacer.ts";
-import type { AnswerStream, RequestReceiver } from "./types.ts";
+import type { ResponseStream, RequestReceiver } from "./types.ts";
 
 /** Data that all streams of a connection may hold. A stream that adds to it beyond this size is reset. */
-const heldBytesMax = 512 * 1024 * 1024;
+const queuedBytesMax = 512 * 1024 * 1024;
 /** While a connection holds more than this, each of its streams with unread output counts as backlogged. */
 const connectionBacklogBytesMax = 16 * 1024 * 1024;
 /** The memory that a queued buffer takes in addition to its content. */
@@ -20,13 +20,13 @@ const bufferOverheadBytes = 128;
 const emptyTable = Uint8Array.of(0x20);
 
 /** The connection, as its streams use it. */
-export interface StreamPort {
+export interface StreamConnection {
   /** The connection's send window. */
   windowBytes: number;
   /** Queued response data. */
   heldBytes: number;
   /** Whether the next header block must acknowledge a new table size (RFC 9113 §4.3.1). */
-  owesTableUpdate: boolean;
+  needsTableUpdate: boolean;
   readonly limits: { readonly streamWindowBytes: number };
   readonly pacer: ResponsePacer;
   readonly open: OpenStreams;
@@ -42,11 +42,11 @@ export interface StreamPort {
   blocked(stream: Http2Stream): void;
   /** The response has ended. */
   finished(stream: Http2Stream): void;
-  grant(stream: number, bytes: number): void;
+  sendWindowUpdate(stream: number, bytes: number): void;
   reset(stream: number, code: number): void;
 }
 
-export class Http2Stream implements AnswerStream {
+export class Http2Stream implements ResponseStream {
   receiver: RequestReceiver | null = null;
   /** Whether the whole request has arrived. */
   hasRequest = false;
@@ -60,7 +60,7 @@ export class Http2Stream implements AnswerStream {
   openBytes = 0;
   unreadBytes = 0;
   /** What is left of the declared content length. Null if none was declared. */
-  missingBytes: number | null = null;
+  remainingBytes: number | null = null;
   /** When a sweep first found the stream waiting for the client. Sending data clears it. */
   stalledSince: number | null = null;
   /** Received bytes for which the window has not been extended yet. */
@@ -75,7 +75,7 @@ export class Http2Stream implements AnswerStream {
 
   constructor(
     readonly id: number,
-    private readonly port: StreamPort,
+    private readonly port: StreamConnection,
     /** The stream's send window. Negative if the client has lowered its initial window. */
     public windowBytes: number,
   ) {}
@@ -92,12 +92,12 @@ export class Http2Stream implements AnswerStream {
   receive(data: Uint8Array, frameBytes: number, isLast: boolean): void {
     this.receivedBytes += frameBytes;
     if (this.receivedBytes > this.port.limits.streamWindowBytes) return this.reset(errorCodes.flowControl);
-    if (this.missingBytes !== null) {
-      this.missingBytes -= data.length;
-      if (this.missingBytes < 0 || (isLast && this.missingBytes > 0)) return this.reset(errorCodes.protocol);
+    if (this.remainingBytes !== null) {
+      this.remainingBytes -= data.length;
+      if (this.remainingBytes < 0 || (isLast && this.remainingBytes > 0)) return this.reset(errorCodes.protocol);
     }
     this.hasRequest = isLast;
-    this.maybeGrant();
+    this.maybeSendWindowUpdate();
     if (this.isFinished) return isLast ? this.port.finished(this) : undefined;
     try {
       this.receiver?.data(data, isLast);
@@ -112,7 +112,7 @@ export class Http2Stream implements AnswerStream {
 
   resume(): void {
     this.isPaused = false;
-    this.maybeGrant();
+    this.maybeSendWindowUpdate();
   }
 
   pace(start: () => void): void {
@@ -145,7 +145,8 @@ export class Http2Stream implements AnswerStream {
   }
 
   tryWrite(bytes: Uint8Array): boolean {
-    if (this.isAbandoned || this.isFinished || this.unreadBytes > 0 || bytes.length > this.roomBytes()) return false;
+    if (this.isAbandoned || this.isFinished || this.unreadBytes > 0 || bytes.length > this.sendableBytes())
+      return false;
     this.port.pacer.responded(this, bytes.length);
     this.sendData(bytes);
     this.port.written();
@@ -159,10 +160,10 @@ export class Http2Stream implements AnswerStream {
     this.pump();
   }
 
-  answer(frames: AnswerFrames, body: Uint8Array): void {
+  respond(frames: ResponseFrames, body: Uint8Array): void {
     if (this.isFinished) return;
     const { port } = this;
-    if (this.isAbandoned || body.length > this.roomBytes() || port.owesTableUpdate) {
+    if (this.isAbandoned || body.length > this.sendableBytes() || port.needsTableUpdate) {
       this.begin(frames.headers);
       this.write(new Uint8Array(body));
       return this.finish(frames.trailers);
@@ -177,7 +178,7 @@ export class Http2Stream implements AnswerStream {
   pump(): void {
     const { port } = this;
     for (let first = this.queue?.peek(); first !== undefined; first = this.queue?.peek()) {
-      const length = Math.min(first.length - this.sentBytes, this.roomBytes());
+      const length = Math.min(first.length - this.sentBytes, this.sendableBytes());
       if (length <= 0) {
         this.wasFull = true;
         return port.blocked(this);
@@ -187,7 +188,7 @@ export class Http2Stream implements AnswerStream {
     if (this.isEnding) return this.end();
     if (!this.wasFull || this.isAbandoned) return;
     this.wasFull = false;
-    this.maybeGrant();
+    this.maybeSendWindowUpdate();
     this.receiver?.drained();
   }
 
@@ -207,22 +208,22 @@ export class Http2Stream implements AnswerStream {
     }
   }
 
-  private roomBytes(): number {
+  private sendableBytes(): number {
     return this.port.isFull ? 0 : Math.min(this.windowBytes, this.port.windowBytes, frameBytesMax);
   }
 
   private hold(bytes: number): boolean {
-    const hasRoom = this.port.heldBytes < heldBytesMax || this.unreadBytes + bytes <= frameBytesMax;
+    const hasRoom = this.port.heldBytes < queuedBytesMax || this.unreadBytes + bytes <= frameBytesMax;
     if (hasRoom) this.port.heldBytes += bytes;
     else this.reset(errorCodes.calm);
     return hasRoom;
   }
 
   /** A client that does not read its responses gets no window for further requests. */
-  private maybeGrant(): void {
+  private maybeSendWindowUpdate(): void {
     if (this.hasRequest || this.isAbandoned || this.isPaused || this.isBacklogged) return;
     if (this.receivedBytes * 2 <= this.port.limits.streamWindowBytes) return;
-    this.port.grant(this.id, this.receivedBytes);
+    this.port.sendWindowUpdate(this.id, this.receivedBytes);
     this.receivedBytes = 0;
   }
 
@@ -247,19 +248,19 @@ export class Http2Stream implements AnswerStream {
   }
 
   private writeHeaders(fields: Uint8Array, flags: number): void {
-    const { output, owesTableUpdate } = this.port;
-    const block = owesTableUpdate ? Buffer.concat([emptyTable, fields]) : fields;
-    this.port.owesTableUpdate = false;
+    const { output, needsTableUpdate } = this.port;
+    const block = needsTableUpdate ? Buffer.concat([emptyTable, fields]) : fields;
+    this.port.needsTableUpdate = false;
     const first = Math.min(block.length, frameBytesMax);
-    const isWhole = first === block.length;
+    const fitsInFrame = first === block.length;
     const type = frameTypes.headers;
     writeFrameHeader(output, {
       type,
-      flags: flags | (isWhole ? frameFlags.endHeaders : 0),
+      flags: flags | (fitsInFrame ? frameFlags.endHeaders : 0),
       stream: this.id,
       length: first,
     });
-    output.bytes(isWhole ? block : block.subarray(0, first));
+    output.bytes(fitsInFrame ? block : block.subarray(0, first));
     for (let at = first; at < block.length;) {
       const length = Math.min(block.length - at, frameBytesMax);
       const last = at + length === block.length ? frameFlags.endHeaders : 0;

@@ -5,7 +5,7 @@ import { Call, dropStatuses, type GrpcReceiver, type StreamGrpcCall } from "./gr
 import { MessageReader } from "./message_reader.ts";
 import type { HeaderField } from "./static_table.ts";
 import type { GrpcStatus } from "./status.ts";
-import type { AnswerStream, RequestReceiver } from "./types.ts";
+import type { ResponseStream, RequestReceiver } from "./types.ts";
 
 /** Messages wait while the method has paused the call, the client has a backlog, or the time slice is spent. */
 export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall, InputHolder {
@@ -15,10 +15,10 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
   private pauses = 0;
   private awaitsDrain = false;
   /** Whether the client has ended its side, and the method has not been told yet. */
-  private owesEnd = false;
+  private isEndPending = false;
 
   constructor(
-    stream: AnswerStream,
+    stream: ResponseStream,
     headers: readonly HeaderField[],
     { messageBytesMax, budget }: { readonly messageBytesMax: number; readonly budget: InputBudget },
   ) {
@@ -38,7 +38,7 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
 
   data(bytes: Uint8Array, isLast: boolean): void {
     this.reader.push(bytes);
-    this.owesEnd = isLast;
+    this.isEndPending = isLast;
     this.deliver({ hasTime: true });
   }
 
@@ -49,7 +49,7 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
     queueMicrotask(() =>
       this.guard(() => {
         this.deliver();
-        if (!this.isOver) this.receiver?.drained?.();
+        if (!this.isFinished) this.receiver?.drained?.();
       }),
     );
   }
@@ -73,8 +73,8 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
   private deliver({ hasTime } = { hasTime: false }): void {
     const { reader, budget } = this;
     for (; !this.isEnded() && this.pauses === 0; hasTime = false) {
-      const { problem } = reader;
-      if (problem !== null) return this.abort(problem);
+      const { error } = reader;
+      if (error !== null) return this.abort(error);
       if (!reader.hasMessage) return this.awaitInput();
       this.awaitsDrain = this.stream.isBacklogged;
       if (this.awaitsDrain || (!hasTime && this.yieldIfSpent())) break;
@@ -98,21 +98,21 @@ export class StreamCall extends Call implements RequestReceiver, StreamGrpcCall,
 
   private awaitInput(): void {
     this.stream.resume();
-    if (!this.owesEnd) return this.charge("incomplete");
-    this.owesEnd = false;
+    if (!this.isEndPending) return this.charge("incomplete");
+    this.isEndPending = false;
     this.closed();
     this.receiver?.ended();
   }
 
   private charge(state: "incomplete" | "queued"): void {
-    if (this.isOver || this.reader.length === 0) return this.closed();
+    if (this.isFinished || this.reader.length === 0) return this.closed();
     this.reader.trim();
     this.budget.hold(this, this.reader.length, state);
   }
 
   private abort(status: GrpcStatus): void {
     this.closed();
-    if (this.isOver) return;
+    if (this.isFinished) return;
     this.end(status);
     this.receiver?.cancelled();
   }

@@ -1,12 +1,12 @@
 /** The interfaces between the HTTP/2 server and its request handlers. */
 import type { ClientConnection } from "../http/client_connection.ts";
-import type { AnswerFrames } from "./answer_frames.ts";
+import type { ResponseFrames } from "./response_frames.ts";
 import type { HeaderField } from "./static_table.ts";
 
 /** Receives requests. */
 export interface Http2Handler {
   /** Called once the request headers are complete. Returns the receiver of the body. */
-  request(stream: AnswerStream, headers: readonly HeaderField[]): RequestReceiver;
+  request(stream: ResponseStream, headers: readonly HeaderField[]): RequestReceiver;
 }
 
 export interface RequestReceiver {
@@ -16,7 +16,7 @@ export interface RequestReceiver {
   drained(): void;
   /**
    * The client has cancelled or disconnected, and no more data follows. Returns whether work continues that will end
-   * with {@link AnswerStream.finish}.
+   * with {@link ResponseStream.finish}.
    */
   cancelled(): boolean;
   /** The response has ended, in whatever way. No more data is delivered. */
@@ -26,7 +26,7 @@ export interface RequestReceiver {
 }
 
 /** The response to one request. Its methods do nothing after it has ended. */
-export interface AnswerStream {
+export interface ResponseStream {
   readonly client: ClientConnection;
   /** The output that was written but not yet sent. Bytes. */
   readonly unreadBytes: number;
@@ -41,7 +41,7 @@ export interface AnswerStream {
   /** Ends the response after its body, with or without trailers. */
   finish(trailers: Uint8Array | null): void;
   /** Sends headers, body and trailers at once, which is cheapest. The caller may modify `body` afterwards. */
-  answer(frames: AnswerFrames, body: Uint8Array): void;
+  respond(frames: ResponseFrames, body: Uint8Array): void;
   /** Whether to discard the rest of a request after an early response. Otherwise the stream is reset. */
   drainsRequest: boolean;
   /** Aborts the stream with an HTTP/2 error code. */

@@ -6,7 +6,7 @@ import { MessageReader, prefixBytes } from "./message_reader.ts";
 import { type MessageSource, sliceBytes, SliceSender } from "./sliced_message.ts";
 import type { HeaderField } from "./static_table.ts";
 import { grpcCodes } from "./status.ts";
-import type { AnswerStream, RequestReceiver } from "./types.ts";
+import type { ResponseStream, RequestReceiver } from "./types.ts";
 
 interface UnaryOptions {
   readonly method: GrpcMethod & { readonly kind: "unary" };
@@ -23,10 +23,10 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   private hasStarted = false;
   /** The complete request, until the call starts. */
   private message: Uint8Array | null = null;
-  private giveUp: (() => void) | undefined = undefined;
+  private cancelHandler: (() => void) | undefined = undefined;
 
   constructor(
-    stream: AnswerStream,
+    stream: ResponseStream,
     headers: readonly HeaderField[],
     private readonly options: UnaryOptions,
   ) {
@@ -34,13 +34,13 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   }
 
   data(bytes: Uint8Array, isLast: boolean): void {
-    if (isLast && this.reader === null && this.isWhole(bytes)) this.start(bytes.subarray(prefixBytes));
-    else this.gather(bytes, isLast);
+    if (isLast && this.reader === null && this.isCompleteMessage(bytes)) this.start(bytes.subarray(prefixBytes));
+    else this.accumulate(bytes, isLast);
   }
 
   respondFrom(source: MessageSource): void {
     if (this.isCancelled) this.end();
-    if (this.isOver || source.bytes <= sliceBytes) {
+    if (this.isFinished || source.bytes <= sliceBytes) {
       this.respond((writer) => {
         writer.reserve(source.bytes);
         source.writeNext(writer, Infinity);
@@ -65,7 +65,7 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
 
   /** Gives a call without any data its deadline. Other calls got theirs with their first bytes. */
   stillIncomplete(): void {
-    if (this.reader === null) this.gather(new Uint8Array(0), false);
+    if (this.reader === null) this.accumulate(new Uint8Array(0), false);
   }
 
   drop(reason: DropReason): void {
@@ -76,12 +76,12 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   /** A call that cannot be cancelled runs to completion. */
   cancelled(): boolean {
     this.isCancelled = true;
-    this.giveUp?.();
-    if (!this.hasStarted || this.sender !== null || this.giveUp !== undefined) this.abandon();
-    return !this.isOver;
+    this.cancelHandler?.();
+    if (!this.hasStarted || this.sender !== null || this.cancelHandler !== undefined) this.abandon();
+    return !this.isFinished;
   }
 
-  private isWhole(bytes: Uint8Array): boolean {
+  private isCompleteMessage(bytes: Uint8Array): boolean {
     const length = bytes.length - prefixBytes;
     return length >= 0 && length <= this.options.messageBytesMax && bytes[0] === 0 && u32At(bytes, 1) === length;
   }
@@ -100,20 +100,20 @@ export class UnaryCall extends Call implements RequestReceiver, UnaryGrpcCall, I
   private run(message: Uint8Array): void {
     this.closed();
     this.hasStarted = true;
-    this.giveUp = this.options.method.call(message, this);
+    this.cancelHandler = this.options.method.call(message, this);
   }
 
-  private gather(bytes: Uint8Array, isLast: boolean): void {
+  private accumulate(bytes: Uint8Array, isLast: boolean): void {
     const { messageBytesMax, budget } = this.options;
     const reader = (this.reader ??= new MessageReader(messageBytesMax));
     reader.push(bytes);
-    const { problem } = reader;
-    if (problem !== null) this.end(problem);
+    const { error } = reader;
+    if (error !== null) this.end(error);
     else if (reader.hasMore)
       this.end({ code: grpcCodes.internal, message: "a unary call has more than one request message" });
     else if (isLast && !reader.hasMessage)
       this.end({ code: grpcCodes.internal, message: "a unary call has no request message" });
-    if (this.isOver) return this.closed();
+    if (this.isFinished) return this.closed();
     if (isLast) return this.start(reader.take());
     reader.trim();
     budget.hold(this, reader.length, "incomplete");

@@ -2,58 +2,58 @@
 import type { X509Certificate } from "node:crypto";
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { factsOf, parseCertificate, parseKey, type Usage } from "./inspect.ts";
+import { certificateDetails, parseCertificate, parseKey, type Usage } from "./inspect.ts";
 import { splitPem, tlsError } from "./pem.ts";
-import { instantText } from "./instant.ts";
+import { formatInstant } from "./instant.ts";
 
 /** Throws TLS_FAILED for the first problem that prevents using the files at `paths` for `usages`. */
 export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages: readonly Usage[]): void {
-  const named = splitPem(material.ca ?? "").map((pem) => parseCertificate(pem, paths.ca ?? ""));
+  const configuredCas = splitPem(material.ca ?? "").map((pem) => parseCertificate(pem, paths.ca ?? ""));
   // Expired CAs may remain next to new CAs.
-  const authorities = named.filter((authority) => dateProblem(authority, "") === null);
-  if (named[0] !== undefined && authorities.length === 0) refuse(dateProblem(named[0], paths.ca ?? ""));
+  const cas = configuredCas.filter((caCert) => validityError(caCert, "") === null);
+  if (configuredCas[0] !== undefined && cas.length === 0) throwIfError(validityError(configuredCas[0], paths.ca ?? ""));
   if (material.cert === undefined || paths.cert === null) return;
   const chain = splitPem(material.cert).map((pem) => parseCertificate(pem, paths.cert ?? ""));
-  const [own, ...between] = chain;
-  if (own === undefined) return;
+  const [leaf, ...intermediates] = chain;
+  if (leaf === undefined) return;
   const keyPath = paths.key ?? paths.cert;
   const key = parseKey({ path: keyPath, certificates: [], keys: [material.key ?? ""] });
-  const { name } = factsOf(own);
-  if (!own.checkPrivateKey(key)) {
+  const { name } = certificateDetails(leaf);
+  if (!leaf.checkPrivateKey(key)) {
     throw tlsError(`Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} does not match it`, {
       hint: "specify the matching key with --key",
     });
   }
-  refuse(dateProblem(own, paths.cert));
-  refuse(usageProblem(own, paths.cert, usages));
-  if (authorities.length > 0) refuse(issuerProblem(own, { between, authorities }, paths));
+  throwIfError(validityError(leaf, paths.cert));
+  throwIfError(usageError(leaf, paths.cert, usages));
+  if (cas.length > 0) throwIfError(issuerError(leaf, { intermediates, cas }, paths));
 }
 
-function refuse(problem: ProaError | null): void {
-  if (problem !== null) throw problem;
+function throwIfError(error: ProaError | null): void {
+  if (error !== null) throw error;
 }
 
 /** Checks that `certificate` is within its validity period. */
-function dateProblem(certificate: X509Certificate, path: string): ProaError | null {
-  const { name, from, until, isAuthority } = factsOf(certificate);
+function validityError(certificate: X509Certificate, path: string): ProaError | null {
+  const { name, from, until, isCa } = certificateDetails(certificate);
   const now = Date.now();
   const reason =
     now > until.getTime()
-      ? `expired ${instantText(until)}`
+      ? `expired ${formatInstant(until)}`
       : now < from.getTime()
-        ? `is not valid yet: its validity begins ${instantText(from)}`
+        ? `is not valid yet: its validity begins ${formatInstant(from)}`
         : null;
   if (reason === null) return null;
   const hint =
     now < from.getTime()
       ? "check the clock of this machine: date"
-      : `issue a new certificate: proa cert ${isAuthority ? "ca" : "node, or proa cert client"}`;
+      : `issue a new certificate: proa cert ${isCa ? "ca" : "node, or proa cert client"}`;
   return tlsError(`Cannot use ${path}: the certificate of ${name} ${reason}`, { hint });
 }
 
-function usageProblem(certificate: X509Certificate, path: string, wanted: readonly Usage[]): ProaError | null {
-  const { name, usages } = factsOf(certificate);
-  const missing = usages === null ? undefined : wanted.find((usage) => !usages.includes(usage));
+function usageError(certificate: X509Certificate, path: string, required: readonly Usage[]): ProaError | null {
+  const { name, usages } = certificateDetails(certificate);
+  const missing = usages === null ? undefined : required.find((usage) => !usages.includes(usage));
   if (missing === undefined) return null;
   return tlsError(`Cannot use ${path}: the certificate of ${name} is not for a ${missing}`, {
     hint: "node certificates need the extended key usages serverAuth and clientAuth; proa cert node sets both",
@@ -61,24 +61,24 @@ function usageProblem(certificate: X509Certificate, path: string, wanted: readon
 }
 
 /** Checks that a chain leads from `certificate` to a trusted CA. */
-function issuerProblem(
+function issuerError(
   certificate: X509Certificate,
-  known: { readonly between: readonly X509Certificate[]; readonly authorities: readonly X509Certificate[] },
+  known: { readonly intermediates: readonly X509Certificate[]; readonly cas: readonly X509Certificate[] },
   { ca, cert }: TlsPaths,
 ): ProaError | null {
-  const passed = new Set<X509Certificate>();
+  const visited = new Set<X509Certificate>();
   let current = certificate;
   for (;;) {
     const isSigner = (candidate: X509Certificate): boolean => hasSigned(candidate, current);
-    if (known.authorities.some((authority) => isSigner(authority) || authority.raw.equals(current.raw))) return null;
-    const next = known.between.find((candidate) => isSigner(candidate) && !passed.has(candidate));
+    if (known.cas.some((caCert) => isSigner(caCert) || caCert.raw.equals(current.raw))) return null;
+    const next = known.intermediates.find((candidate) => isSigner(candidate) && !visited.has(candidate));
     if (next === undefined) break;
-    passed.add(next);
+    visited.add(next);
     current = next;
   }
-  const { name } = factsOf(certificate);
-  const { issuer } = factsOf(current);
-  const trusted = known.authorities.map((authority) => factsOf(authority).name).join(", ");
+  const { name } = certificateDetails(certificate);
+  const { issuer } = certificateDetails(current);
+  const trusted = known.cas.map((caCert) => certificateDetails(caCert).name).join(", ");
   return tlsError(
     `Cannot use ${cert}: the certificate of ${name} was signed by ${issuer}, but ${ca} contains ${trusted}`,
     {

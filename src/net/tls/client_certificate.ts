@@ -1,21 +1,25 @@
 /** Identifies a client by the certificate that it presented in the handshake. */
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
-import { alternativeNamesOf, factsOf, parseCertificate, usagesIn } from "./inspect.ts";
-import { instantText } from "./instant.ts";
+import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
+import { formatInstant } from "./instant.ts";
 
 /** The client at the other end of a server's `socket`, once its handshake is done. */
 export function clientOf(socket: TLSSocket): ClientConnection {
-  const shown = socket.getPeerCertificate() as PeerCertificate | undefined;
+  const presented = socket.getPeerCertificate() as PeerCertificate | undefined;
   const base = { address: socket.remoteAddress ?? "", isEncrypted: true };
-  if (shown?.raw === undefined) return { ...base, certificate: null, certificateProblem: null };
-  if (socket.authorized) return { ...base, certificate: certificateOf(shown), certificateProblem: null };
-  return { ...base, certificate: null, certificateProblem: problemOf(shown, String(socket.authorizationError)) };
+  if (presented?.raw === undefined) return { ...base, certificate: null, certificateError: null };
+  if (socket.authorized) return { ...base, certificate: certificateOf(presented), certificateError: null };
+  return {
+    ...base,
+    certificate: null,
+    certificateError: describeVerifyError(presented, String(socket.authorizationError)),
+  };
 }
 
-function certificateOf(shown: PeerCertificate): ClientCertificate {
-  const { subjectaltname = "", serialNumber, raw } = shown;
-  const { subject } = shown as Partial<PeerCertificate>; // missing if the subject is empty
+function certificateOf(presented: PeerCertificate): ClientCertificate {
+  const { subjectaltname = "", serialNumber, raw } = presented;
+  const { subject } = presented as Partial<PeerCertificate>; // missing if the subject is empty
   return {
     commonName: valuesOf(subject?.CN)[0] ?? "",
     organizations: valuesOf(subject?.O),
@@ -31,12 +35,12 @@ function valuesOf(field: string | readonly string[] | undefined): readonly strin
 }
 
 /** Describes why the TLS library rejected a certificate for `reason`, with the subject and the relevant date. */
-function problemOf({ raw }: PeerCertificate, reason: string): string {
-  const { name, issuer, from, until, usages } = factsOf(parseCertificate(raw, "the client"));
+function describeVerifyError({ raw }: PeerCertificate, reason: string): string {
+  const { name, issuer, from, until, usages } = certificateDetails(parseCertificate(raw, "the client"));
   const now = Date.now();
-  if (now > until.getTime()) return `the certificate of ${name} expired ${instantText(until)}`;
+  if (now > until.getTime()) return `the certificate of ${name} expired ${formatInstant(until)}`;
   if (now < from.getTime())
-    return `the certificate of ${name} is not valid yet: its validity begins ${instantText(from)}`;
+    return `the certificate of ${name} is not valid yet: its validity begins ${formatInstant(from)}`;
   if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
   if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(reason))
     return `the certificate of ${name} was signed by ${issuer}, which this node does not trust`;

@@ -3,14 +3,14 @@
  */
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { completePaths, readMaterial, stateOfFiles } from "./files.ts";
+import { completePaths, readMaterial, fingerprintFiles } from "./files.ts";
 import { withSystemTrust } from "./trust.ts";
 
 export class ClientFiles {
   private readonly paths: TlsPaths;
-  private seen = "";
+  private lastFingerprint = "";
   /** The contents of the files. */
-  private own: ClientMaterial = {};
+  private fileMaterial: ClientMaterial = {};
   private material: ClientMaterial = {};
 
   constructor(paths: TlsPaths) {
@@ -19,14 +19,14 @@ export class ClientFiles {
 
   /** The current certificates for a new connection to any endpoint. Throws TLS_FAILED if the files cannot be read. */
   materialFor(): ClientMaterial {
-    const state = stateOfFiles(this.paths);
-    if (state === this.seen) return this.material;
+    const state = fingerprintFiles(this.paths);
+    if (state === this.lastFingerprint) return this.material;
     try {
-      this.own = readMaterial(this.paths);
-      this.material = withSystemTrust(this.own);
-      this.seen = state;
+      this.fileMaterial = readMaterial(this.paths);
+      this.material = withSystemTrust(this.fileMaterial);
+      this.lastFingerprint = state;
     } catch (error) {
-      if (this.seen === "") throw error; // otherwise a rotation is in progress, so keep the old files
+      if (this.lastFingerprint === "") throw error; // otherwise a rotation is in progress, so keep the old files
     }
     return this.material;
   }
@@ -34,6 +34,6 @@ export class ClientFiles {
   async explain(endpoint: string, timeoutMs: number): Promise<ProaError | null> {
     const { explainFailure } = await import("./explain.ts");
     this.materialFor();
-    return explainFailure(endpoint, { material: this.own, paths: this.paths }, timeoutMs);
+    return explainFailure(endpoint, { material: this.fileMaterial, paths: this.paths }, timeoutMs);
   }
 }

@@ -5,8 +5,8 @@ import { ProaError } from "../../lib/errors.ts";
 import { checkMaterial, hasSigned } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
-import { factsOf, parseCertificate } from "./inspect.ts";
-import { instantText } from "./instant.ts";
+import { certificateDetails, parseCertificate } from "./inspect.ts";
+import { formatInstant } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
 
@@ -22,9 +22,11 @@ export async function explainFailure(
     if (error instanceof ProaError) return error;
     throw error;
   }
-  const shown = await shownBy(endpoint, withSystemTrust(material), timeoutMs);
-  if (shown === "plain") return speaksPlain(endpoint);
-  return shown === null ? null : problemOf(shown, { endpoint, ca: material.ca ?? null, path: paths.ca });
+  const presented = await probeServer(endpoint, withSystemTrust(material), timeoutMs);
+  if (presented === "plain") return plaintextServerError(endpoint);
+  return presented === null
+    ? null
+    : verificationError(presented, { endpoint, ca: material.ca ?? null, path: paths.ca });
 }
 
 /**
@@ -37,21 +39,21 @@ export async function certificateOf(
   timeoutMs: number,
 ): Promise<{ readonly certificate: X509Certificate; readonly problem: string | null }> {
   const material = readMaterial({ ca, cert: null, key: null });
-  const shown = await shownBy(endpoint, material, timeoutMs);
-  if (shown === "plain") throw speaksPlain(endpoint);
-  if (shown === null) {
+  const presented = await probeServer(endpoint, material, timeoutMs);
+  if (presented === "plain") throw plaintextServerError(endpoint);
+  if (presented === null) {
     throw new ProaError("UNREACHABLE", `Cannot get the certificate of ${endpoint}: no TLS server responds`, {
       hint: "allow a distant node more time with --timeout, or see which nodes serve: proa cluster status",
     });
   }
-  const known = ca === null ? { ...shown, isTrusted: true } : shown;
+  const effective = ca === null ? { ...presented, isTrusted: true } : presented;
   return {
-    certificate: shown.certificate,
-    problem: problemOf(known, { endpoint, ca: material.ca ?? null, path: ca })?.message ?? null,
+    certificate: presented.certificate,
+    problem: verificationError(effective, { endpoint, ca: material.ca ?? null, path: ca })?.message ?? null,
   };
 }
 
-function speaksPlain(endpoint: string): ProaError {
+function plaintextServerError(endpoint: string): ProaError {
   return tlsError(`Cannot connect to ${endpoint} with TLS: the server uses another protocol`, {
     hint:
       "a node without a certificate speaks plain HTTP: omit --ca and --cert, PROA_CA and PROA_CERT, or start " +
@@ -60,7 +62,7 @@ function speaksPlain(endpoint: string): ProaError {
 }
 
 /** A server's certificate, and the TLS library's verdict on it. */
-interface Shown {
+interface PresentedCertificate {
   readonly host: string;
   readonly certificate: X509Certificate;
   readonly identityError: Error | undefined;
@@ -68,11 +70,15 @@ interface Shown {
 }
 
 /** Returns `plain` if the server does not use TLS, and null if no server responds. */
-function shownBy(endpoint: string, material: ClientMaterial, timeoutMs: number): Promise<Shown | "plain" | null> {
+function probeServer(
+  endpoint: string,
+  material: ClientMaterial,
+  timeoutMs: number,
+): Promise<PresentedCertificate | "plain" | null> {
   const { hostname, port } = new URL(`https://${endpoint}`);
   const to = { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) };
-  let end = (): void => undefined;
-  const shown = new Promise<Shown | "plain" | null>((resolve) => {
+  let cleanup = (): void => undefined;
+  const presented = new Promise<PresentedCertificate | "plain" | null>((resolve) => {
     const socket: TLSSocket = connect({ ...to, ...material, rejectUnauthorized: false }, () => {
       const peer = socket.getPeerCertificate();
       const certificate = parseCertificate(peer.raw, to.host);
@@ -83,55 +89,55 @@ function shownBy(endpoint: string, material: ClientMaterial, timeoutMs: number):
         isTrusted: socket.authorized,
       });
     });
-    socket.on("error", (error) => resolve(isForeign(error) ? "plain" : null));
+    socket.on("error", (error) => resolve(isNonTlsError(error) ? "plain" : null));
     socket.on("close", () => resolve(null));
     const timer = setTimeout(() => resolve(null), timeoutMs);
-    end = () => {
+    cleanup = () => {
       clearTimeout(timer);
       socket.destroy();
     };
   });
-  return shown.finally(() => end());
+  return presented.finally(() => cleanup());
 }
 
 /** Whether the error means that the response was not TLS. */
-function isForeign(error: Error): boolean {
+function isNonTlsError(error: Error): boolean {
   return /WRONG_VERSION|wrong version|PROTOCOL|HANDSHAKE_FAILURE|InvalidContentType|corrupt message/i.test(
     `${"code" in error ? String(error.code) : ""} ${error.message}`,
   );
 }
 
-function problemOf(
-  { host, certificate, identityError, isTrusted }: Shown,
+function verificationError(
+  { host, certificate, identityError, isTrusted }: PresentedCertificate,
   { endpoint, ca, path }: { readonly endpoint: string; readonly ca: string | null; readonly path: string | null },
 ): ProaError | null {
-  const { name, from, until, issuer, alternativeNames } = factsOf(certificate);
-  const refuse = (reason: string, hint: string): ProaError =>
+  const { name, from, until, issuer, alternativeNames } = certificateDetails(certificate);
+  const trustError = (reason: string, hint: string): ProaError =>
     tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { hint });
   const now = Date.now();
   if (now > until.getTime())
-    return refuse(`expired ${instantText(until)}`, "issue a new certificate for this node: proa cert node");
+    return trustError(`expired ${formatInstant(until)}`, "issue a new certificate for this node: proa cert node");
   if (now < from.getTime())
-    return refuse(
-      `is not valid yet: its validity begins ${instantText(from)}`,
+    return trustError(
+      `is not valid yet: its validity begins ${formatInstant(from)}`,
       "check the clock of this machine: date",
     );
   if (ca === null && !isTrusted)
-    return refuse(
+    return trustError(
       `was signed by ${issuer}, which this machine does not trust`,
       "specify the cluster's CA: --ca ca.crt",
     );
-  const authorities = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
-  if (!isTrusted && !authorities.some((authority) => hasSigned(authority, certificate))) {
-    const trusted = authorities.map((authority) => factsOf(authority).name).join(", ");
-    return refuse(
+  const cas = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
+  if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate))) {
+    const trusted = cas.map((caCert) => certificateDetails(caCert).name).join(", ");
+    return trustError(
       `was signed by ${issuer}, but ${path ?? "--ca"} contains ${trusted}`,
       "specify this cluster's CA with --ca",
     );
   }
   if (identityError !== undefined) {
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
-    return refuse(
+    return trustError(
       `is for ${names === "" ? "no host" : names}, and not for ${host}`,
       `connect by a name in the certificate, or issue one for this host: proa cert node ${host}`,
     );

@@ -6,19 +6,19 @@ import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readPemFile, tlsError } from "./pem.ts";
-import { trusting } from "./trust.ts";
+import { trustOnly } from "./trust.ts";
 
 /** Common names of CA files, including the name that `proa cert ca` and Kubernetes secrets use. */
-const authorityNames = ["ca.crt", "ca.pem"];
+const caFileNames = ["ca.crt", "ca.pem"];
 
 /** Fills in a missing key or CA path with the file next to the certificate. */
 export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
   if (cert === null) return { ca, cert, key };
   const directory = dirname(cert);
   const stem = basename(cert).replace(/\.[^.]*$/, "");
-  const beside = (names: readonly string[]): string | null =>
+  const findSibling = (names: readonly string[]): string | null =>
     names.map((name) => join(directory, name)).find((path) => path !== cert && existsSync(path)) ?? null;
-  return { ca: ca ?? beside(authorityNames), cert, key: key ?? beside([`${stem}.key`, `${stem}-key.pem`]) };
+  return { ca: ca ?? findSibling(caFileNames), cert, key: key ?? findSibling([`${stem}.key`, `${stem}-key.pem`]) };
 }
 
 /**
@@ -31,7 +31,7 @@ export function readMaterial({ ca, cert, key }: TlsPaths): ClientMaterial {
       hint: "specify the certificate with --cert",
     });
   return {
-    ...(ca === null ? {} : trusting(certificatesIn(ca, "--ca"))),
+    ...(ca === null ? {} : trustOnly(certificatesIn(ca, "--ca"))),
     ...(cert === null ? {} : { cert: certificatesIn(cert, "--cert"), key: keyIn(key ?? cert, cert) }),
   };
 }
@@ -55,11 +55,11 @@ function keyIn(path: string, cert: string): string {
 }
 
 /** A string that changes whenever one of the files changes. */
-export function stateOfFiles({ ca, cert, key }: TlsPaths): string {
-  return [ca, cert, key].map((path) => (path === null ? "" : stateOf(path))).join(" ");
+export function fingerprintFiles({ ca, cert, key }: TlsPaths): string {
+  return [ca, cert, key].map((path) => (path === null ? "" : fingerprintFile(path))).join(" ");
 }
 
-function stateOf(path: string): string {
+function fingerprintFile(path: string): string {
   try {
     const { ino, size, mtimeMs } = statSync(path);
     return `${ino}/${size}/${mtimeMs}`;

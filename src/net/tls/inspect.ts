@@ -6,12 +6,12 @@ import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { type PemFile, tlsError } from "./pem.ts";
 
-export interface CertificateFacts {
+export interface CertificateDetails {
   /** The common name, else the first alternative name, else the whole subject. */
   readonly name: string;
   readonly subject: string;
   readonly issuer: string;
-  readonly isAuthority: boolean;
+  readonly isCa: boolean;
   readonly alternativeNames: readonly string[];
   readonly from: Date;
   readonly until: Date;
@@ -34,17 +34,17 @@ export function parseCertificate(pem: string | Uint8Array, path: string): X509Ce
   }
 }
 
-export function factsOf(certificate: X509Certificate): CertificateFacts {
+export function certificateDetails(certificate: X509Certificate): CertificateDetails {
   // An empty name is valid (RFC 5280 §4.1.2.6), and the runtimes report it as undefined despite their types.
   const names: Partial<X509Certificate> = certificate;
   const { subject = "", issuer = "" } = names;
   const { subjectAltName, serialNumber, fingerprint256, ca } = certificate;
   const alternativeNames = alternativeNamesOf(subjectAltName ?? "");
   return {
-    name: nameIn(subject) ?? alternativeNames[0]?.replace(/^[^:]*:/, "") ?? subject,
+    name: commonNameOf(subject) ?? alternativeNames[0]?.replace(/^[^:]*:/, "") ?? subject,
     subject: oneLine(subject),
-    issuer: nameIn(issuer) ?? oneLine(issuer),
-    isAuthority: ca,
+    issuer: commonNameOf(issuer) ?? oneLine(issuer),
+    isCa: ca,
     alternativeNames,
     from: new Date(certificate.validFrom),
     until: new Date(certificate.validTo),
@@ -55,7 +55,7 @@ export function factsOf(certificate: X509Certificate): CertificateFacts {
 }
 
 /** A distinguished name has one line for each part, such as `CN=ada`. */
-function nameIn(name: string): string | null {
+function commonNameOf(name: string): string | null {
   return /^CN=(.+)$/m.exec(name)?.[1] ?? null;
 }
 

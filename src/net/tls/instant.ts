@@ -8,13 +8,13 @@ const units = [
 ] as const;
 
 /** Such as `on 2026-12-18 at 05:00 UTC, 3 days ago`, or `…, in 2 hours`. */
-export function instantText(at: Date, now = Date.now()): string {
+export function formatInstant(at: Date, now = Date.now()): string {
   const [date = "", time = ""] = at.toISOString().split("T");
-  return `on ${date} at ${time.slice(0, 5)} UTC, ${distanceText(at.getTime() - now)}`;
+  return `on ${date} at ${time.slice(0, 5)} UTC, ${formatRelativeTime(at.getTime() - now)}`;
 }
 
 /** Such as `3 days ago` or `in 2 hours`. */
-export function distanceText(ms: number): string {
+export function formatRelativeTime(ms: number): string {
   const [unit, unitMs] = units.find(([, length]) => Math.abs(ms) >= 1.5 * length) ?? ["minute", 60_000];
   const count = Math.round(Math.abs(ms) / unitMs);
   const text = count === 0 ? "less than a minute" : `${count} ${unit}${count === 1 ? "" : "s"}`;

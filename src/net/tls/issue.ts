@@ -31,17 +31,17 @@ export interface Validity {
   readonly until: Date;
 }
 
-const signing = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /** Creates a self-signed CA. */
-export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
+export async function createCa(name: string, validity: Validity): Promise<KeyPair> {
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerialNumber(),
     name: [{ CN: [name] }],
     notBefore: validity.from,
     notAfter: validity.until,
-    signingAlgorithm: signing,
+    signingAlgorithm: signingAlgorithm,
     keys,
     extensions: [
       new BasicConstraintsExtension(true, undefined, true),
@@ -67,20 +67,20 @@ export interface CertificateRequest {
   readonly validity: Validity;
 }
 
-/** Generates a key pair and a certificate for it, signed by `authority`. */
-export async function issueCertificate(authority: KeyPair, request: CertificateRequest): Promise<KeyPair> {
+/** Generates a key pair and a certificate for it, signed by `ca`. */
+export async function issueCertificate(ca: KeyPair, request: CertificateRequest): Promise<KeyPair> {
   const key = newPrivateKey();
-  return { key, cert: await signPublicKey(authority, publicKeyOf(key), request) };
+  return { key, cert: await signPublicKey(ca, publicKeyOf(key), request) };
 }
 
 /** Issues a certificate for an existing public key. The key and the result are in PEM. */
 export async function signPublicKey(
-  authority: KeyPair,
+  ca: KeyPair,
   publicKeyPem: string,
   { kind, subject, validity }: CertificateRequest,
 ): Promise<string> {
-  const issuer = new X509Certificate(authority.cert);
-  const signer = await signerOf(createPrivateKey(authority.key));
+  const issuer = new X509Certificate(ca.cert);
+  const signer = await signerOf(createPrivateKey(ca.key));
   const publicKey = new PublicKey(publicKeyPem);
   // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
   const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
@@ -142,7 +142,7 @@ const curves: Readonly<Record<string, { readonly namedCurve: string; readonly ha
 };
 
 function newKeys(): Promise<CryptoKeyPair> {
-  return crypto.subtle.generateKey(signing, true, ["sign", "verify"]);
+  return crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
 }
 
 /** Positive and unique, because CAs and browsers identify certificates by their serial number. */

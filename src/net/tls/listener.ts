@@ -3,16 +3,16 @@ import type { Socket } from "node:net";
 import type { ClientConnection } from "../http/client_connection.ts";
 import { listenForSockets } from "../http/node_listener.ts";
 import type { ByteStream, Listen, StreamReceiver } from "../http/stream.ts";
-import { TlsServerSide, type TlsServerOptions } from "./server_side.ts";
+import { TlsTerminator, type TlsServerOptions } from "./terminator.ts";
 
 /** Listens like {@link Runtime.listen}, but binds the port asynchronously; see `bound` in the result. */
 export function listenWithTls(options: TlsServerOptions): Listen {
-  const side = new TlsServerSide(options);
+  const terminator = new TlsTerminator(options);
   return (address, accept) =>
     listenForSockets(address, (raw) => {
       const stream = new SocketStream(raw);
       stream.receiver = accept(stream);
-      side.unwrap(raw, (socket, client) => stream.open(socket, client));
+      terminator.unwrap(raw, (socket, client) => stream.open(socket, client));
     });
 }
 
@@ -22,14 +22,14 @@ class SocketStream implements ByteStream {
   receiver: StreamReceiver | null = null;
   /** Null until the client's protocol is known. */
   private socket: Socket | null = null;
-  private readonly early: Uint8Array[] = [];
+  private readonly pendingWrites: Uint8Array[] = [];
   private isPaused = false;
   private isEnding = false;
   private isClosed = false;
 
   constructor(private readonly raw: Socket) {
     const address = raw.remoteAddress ?? "";
-    this.client = { address, isEncrypted: false, certificate: null, certificateProblem: null };
+    this.client = { address, isEncrypted: false, certificate: null, certificateError: null };
     this.listenForEnd(raw);
   }
 
@@ -42,20 +42,20 @@ class SocketStream implements ByteStream {
     });
     socket.on("drain", () => this.receiver?.drained());
     socket.on("end", () => this.receiver?.ended());
-    for (const bytes of this.early.splice(0)) socket.write(bytes);
+    for (const bytes of this.pendingWrites.splice(0)) socket.write(bytes);
     if (this.isEnding) socket.end();
     if (!socket.writableNeedDrain) this.receiver?.drained();
     if (!this.isPaused) socket.resume();
   }
 
   get bufferedBytes(): number {
-    return this.socket?.writableLength ?? this.early.reduce((sum, { length }) => sum + length, 0);
+    return this.socket?.writableLength ?? this.pendingWrites.reduce((sum, { length }) => sum + length, 0);
   }
 
   write(bytes: Uint8Array): void {
     if (this.isEnding || this.isClosed) return;
     const copy = new Uint8Array(bytes); // a socket retains the bytes that it cannot send at once
-    if (this.socket === null) this.early.push(copy);
+    if (this.socket === null) this.pendingWrites.push(copy);
     else this.socket.write(copy);
   }
 

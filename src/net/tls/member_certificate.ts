@@ -27,7 +27,7 @@ export function isMemberName(commonName: string): boolean {
 }
 
 /** The member that a certificate was issued to; null for any other certificate. */
-export function memberNamedBy({ commonName, organizations, isServer }: ClientCertificate): MemberName | null {
+export function parseMemberName({ commonName, organizations, isServer }: ClientCertificate): MemberName | null {
   if (!isServer || !isMemberName(commonName)) return null;
   return { id: Number(commonName.slice(namePrefix.length)), clusterId: organizations[0] ?? "" };
 }

@@ -6,7 +6,7 @@ import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { ClientMaterial, TlsMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths } from "./files.ts";
-import { factsOf, parseCertificate } from "./inspect.ts";
+import { certificateDetails, parseCertificate } from "./inspect.ts";
 import { listenWithTls } from "./listener.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import type { TlsRestrictions } from "./restrictions.ts";
@@ -19,7 +19,7 @@ export interface NodeTlsSettings extends TlsPaths {
   readonly clientCertificates: "required" | "optional";
   readonly restrictions?: TlsRestrictions;
   /** Whether `ca` is the CA of the clients only. It is then not looked for beside `cert`, and need not have signed it. */
-  readonly hasForeignCa?: boolean;
+  readonly hasSeparateClientCa?: boolean;
 }
 
 /** A certificate that a node uses, for metrics and checks. */
@@ -38,26 +38,27 @@ export class NodeTls {
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
   constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
-    const { hasForeignCa = false } = settings;
-    const paths = hasForeignCa ? settings : completePaths(settings);
+    const { hasSeparateClientCa = false } = settings;
+    const paths = hasSeparateClientCa ? settings : completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
     this.credentials = new WatchedFiles({
       paths,
-      skipsIssuer: () => hasForeignCa && !hasPeers(),
+      skipsIssuer: () => hasSeparateClientCa && !hasPeers(),
       usages: () => (hasPeers() ? ["server", "client"] : ["server"]),
-      need: (material) => wholeMaterial(material, hasPeers() || settings.clientCertificates === "required"),
+      requireParts: (material) =>
+        requireCompleteMaterial(material, hasPeers() || settings.clientCertificates === "required"),
       logger,
     });
   }
 
   /**
-   * Listens with TLS. Plain connections are accepted if the node serves them. With `answersPlain` they are always
+   * Listens with TLS. Plain connections are accepted if the node serves them. With `respondsToPlain` they are always
    * accepted, so that the protocol can respond with its own error that TLS is required.
    */
-  listener(options: { readonly answersPlain: boolean; readonly protocols?: readonly string[] }): Listen {
+  listener(options: { readonly respondsToPlain: boolean; readonly protocols?: readonly string[] }): Listen {
     const { credentials, logger } = this;
-    const acceptsPlain = options.answersPlain || this.settings.mode === "both";
+    const acceptsPlain = options.respondsToPlain || this.settings.mode === "both";
     return listenWithTls({
       credentials,
       acceptsPlain,
@@ -73,7 +74,7 @@ export class NodeTls {
     const describe =
       (kind: UsedCertificate["kind"], path: string | null) =>
       (pem: string): UsedCertificate => {
-        const { name, from, until } = factsOf(parseCertificate(pem, path ?? ""));
+        const { name, from, until } = certificateDetails(parseCertificate(pem, path ?? ""));
         return { kind, name, path: path ?? "", from, until };
       };
     return [
@@ -83,7 +84,7 @@ export class NodeTls {
   }
 }
 
-function wholeMaterial(material: ClientMaterial, needsCa: boolean): TlsMaterial {
+function requireCompleteMaterial(material: ClientMaterial, needsCa: boolean): TlsMaterial {
   const { ca, cert, key } = material;
   if (cert === undefined || key === undefined)
     throw tlsError("TLS requires a certificate", {

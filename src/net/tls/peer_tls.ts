@@ -10,7 +10,7 @@ import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
 import { hasAlternativeName, type TlsRestrictions } from "./restrictions.ts";
-import { handshakeMs, TlsServerSide } from "./server_side.ts";
+import { handshakeTimeoutMs, TlsTerminator } from "./terminator.ts";
 
 export interface PeerTlsOptions {
   readonly credentials: TlsCredentials;
@@ -18,19 +18,19 @@ export interface PeerTlsOptions {
   /** Whether peers may connect without TLS, as needed during a migration. */
   readonly acceptsPlain: boolean;
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
-  readonly memberProblem?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
+  readonly verifyMember?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
   readonly logger: Logger;
 }
 
-interface Place {
+interface PeerAddress {
   readonly host: string;
   readonly port: number;
 }
 
 export class PeerTls {
   readonly acceptsPlain: boolean;
-  private readonly side: TlsServerSide;
+  private readonly terminator: TlsTerminator;
   /**
    * The peers whose own port presents a certificate that has the host only as its common name. For other peers the
    * common name does not count, because a user may have the name of a host.
@@ -39,11 +39,11 @@ export class PeerTls {
 
   constructor(private readonly options: PeerTlsOptions) {
     this.acceptsPlain = options.acceptsPlain;
-    this.side = new TlsServerSide(options);
+    this.terminator = new TlsTerminator(options);
   }
 
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
-  connect({ host, port }: Place): Socket {
+  connect({ host, port }: PeerAddress): Socket {
     const socket = connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
     return socket.once("secureConnect", () => {
       const endpoint = endpointOf({ host, port });
@@ -55,48 +55,52 @@ export class PeerTls {
   /**
    * Calls `done` with the connection and the reason to reject it, or null. Not called if the connection closes first.
    */
-  accept(raw: Socket, done: (socket: Socket, problem: string | null) => void): void {
-    this.side.unwrap(raw, (socket, client) => done(socket, client.isEncrypted ? problemOf(client) : null));
+  accept(raw: Socket, done: (socket: Socket, error: string | null) => void): void {
+    this.terminator.unwrap(raw, (socket, client) =>
+      done(socket, client.isEncrypted ? peerCertificateError(client) : null),
+    );
   }
 
   /**
-   * Why an accepted connection may not speak for node `id`; null if it may. `place` is undefined for a node that is not
+   * Why an accepted connection may not speak for node `id`; null if it may. `address` is undefined for a node that is not
    * known as a member. Such a node reconnects, so it is accepted once this node has discovered it.
    */
-  senderProblem(socket: Socket, id: number, place: Place | undefined): string | null {
-    if (!(socket instanceof TLSSocket)) return this.memberProblem(socket, id);
-    if (place === undefined) return `it claims to be node ${id}, which this node does not know as a member`;
-    const shown = socket.getPeerCertificate();
-    const isValid = this.namedByCommonName.has(endpointOf(place))
-      ? checkServerIdentity(place.host, shown) === undefined
-      : hasAlternativeName(shown, place.host);
-    if (!isValid) return `it claims to be node ${id}, but its certificate does not name ${place.host}`;
-    return this.memberProblem(socket, id);
+  verifySender(socket: Socket, id: number, address: PeerAddress | undefined): string | null {
+    if (!(socket instanceof TLSSocket)) return this.verifyMember(socket, id);
+    if (address === undefined) return `it claims to be node ${id}, which this node does not know as a member`;
+    const presented = socket.getPeerCertificate();
+    const isValid = this.namedByCommonName.has(endpointOf(address))
+      ? checkServerIdentity(address.host, presented) === undefined
+      : hasAlternativeName(presented, address.host);
+    if (!isValid) return `it claims to be node ${id}, but its certificate does not name ${address.host}`;
+    return this.verifyMember(socket, id);
   }
 
   /** Why the other end of `socket` is not accepted as member `id`; null if it is. */
-  memberProblem(socket: Socket, id: number): string | null {
-    const { memberProblem } = this.options;
-    if (memberProblem === undefined) return null;
+  verifyMember(socket: Socket, id: number): string | null {
+    const { verifyMember } = this.options;
+    if (verifyMember === undefined) return null;
     const certificate = socket instanceof TLSSocket ? clientOf(socket).certificate : null;
-    return certificate === null ? "the peer has no valid certificate" : memberProblem(certificate, id);
+    return certificate === null ? "the peer has no valid certificate" : verifyMember(certificate, id);
   }
 
   /** Why the connection to the peer failed, if either certificate explains it; otherwise null. */
-  async explain(place: Place): Promise<string | null> {
+  async explain(address: PeerAddress): Promise<string | null> {
     const { credentials, paths } = this.options;
-    const endpoint = endpointOf(place);
-    return (await explainFailure(endpoint, { material: credentials.current(), paths }, handshakeMs))?.message ?? null;
+    const endpoint = endpointOf(address);
+    return (
+      (await explainFailure(endpoint, { material: credentials.current(), paths }, handshakeTimeoutMs))?.message ?? null
+    );
   }
 }
 
-function endpointOf({ host, port }: Place): string {
+function endpointOf({ host, port }: PeerAddress): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
 /** Why a client's certificate does not identify a node; null if it does. */
-function problemOf({ certificate, certificateProblem }: ClientConnection): string | null {
-  if (certificate === null) return certificateProblem ?? "it presented no certificate";
+function peerCertificateError({ certificate, certificateError }: ClientConnection): string | null {
+  if (certificate === null) return certificateError ?? "it presented no certificate";
   return certificate.isServer
     ? null
     : `the certificate of ${certificate.commonName} is for a client, and not for a node`;

@@ -27,7 +27,7 @@ export function readPemFile(path: string): PemFile {
   if (certificates.length + keys.length > 0) return { path, certificates, keys };
   const [other] = blocks;
   throw tlsError(
-    `Cannot use ${path}: ${other === undefined ? "it holds no certificate and no key" : meaningOf(other.label)}`,
+    `Cannot use ${path}: ${other === undefined ? "it holds no certificate and no key" : describeLabel(other.label)}`,
     {
       hint: hintFor(other?.label ?? "", path),
     },
@@ -72,8 +72,8 @@ function blocksIn(path: string, bytes: Uint8Array): readonly Block[] {
     : decoded.text;
   const found = text.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----([^]*?)-----END \1-----/g);
   const blocks = [...found].map(([, label = "", content = ""]) => ({ label, lines: linesOf(content) }));
-  const isCutOff = blocks.length === 0 && text.includes("-----BEGIN ");
-  if (isCutOff)
+  const isTruncated = blocks.length === 0 && text.includes("-----BEGIN ");
+  if (isTruncated)
     throw tlsError(`Cannot use ${path}: the file is truncated`, {
       hint: "copy all of it, with the line that begins with -----END",
     });
@@ -98,7 +98,7 @@ function linesOf(content: string): readonly string[] {
 /** Whether `bytes` are one DER sequence of the declared length. Text that merely begins with "0" is not. */
 function isDer(bytes: Uint8Array): boolean {
   if (bytes[0] !== tag.sequence) return false;
-  const start = afterHeader(bytes, 0);
+  const start = contentOffset(bytes, 0);
   const digits = bytes.subarray(2, start);
   const length = start === 2 ? (bytes[1] ?? 0) : digits.reduce((sum, digit) => sum * 256 + digit, 0);
   return start + length === bytes.length;
@@ -108,7 +108,7 @@ function isDer(bytes: Uint8Array): boolean {
  * The first elements identify the type: anything but a certificate begins with an integer or an encryption algorithm.
  */
 function blockOfDer(bytes: Uint8Array): Block {
-  const inner = afterHeader(bytes, 0);
+  const inner = contentOffset(bytes, 0);
   const base64 = Buffer.from(bytes).toString("base64");
   const lines = base64.match(/.{1,64}/g) ?? [];
   return { label: labelOfDer(bytes, inner), lines };
@@ -118,7 +118,7 @@ const tag = { integer: 0x02, octets: 0x04, oid: 0x06, sequence: 0x30 } as const;
 
 function labelOfDer(bytes: Uint8Array, inner: number): string {
   if (bytes[inner] === tag.sequence)
-    return bytes[afterHeader(bytes, inner)] === tag.oid ? "ENCRYPTED PRIVATE KEY" : "CERTIFICATE";
+    return bytes[contentOffset(bytes, inner)] === tag.oid ? "ENCRYPTED PRIVATE KEY" : "CERTIFICATE";
   if (bytes[inner] === tag.oid) return "PKCS7";
   const version = bytes[inner + 2];
   if (version === 3) return "PKCS12";
@@ -127,12 +127,12 @@ function labelOfDer(bytes: Uint8Array, inner: number): string {
 }
 
 /** The offset of the content of the element at `at`. */
-function afterHeader(bytes: Uint8Array, at: number): number {
+function contentOffset(bytes: Uint8Array, at: number): number {
   const length = bytes[at + 1] ?? 0;
   return at + 2 + (length < 0x80 ? 0 : length & 0x7f);
 }
 
-function meaningOf(label: string): string {
+function describeLabel(label: string): string {
   if (label.endsWith("CERTIFICATE REQUEST"))
     return "it holds a certificate signing request, which a CA must sign first";
   if (label === "PKCS12") return "it is a PKCS#12 file";
@@ -158,12 +158,12 @@ function bytesOf(path: string): Uint8Array {
       code === "EACCES"
         ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
         : "proa cert makes certificates and keys";
-    throw tlsError(`Cannot read ${path}: ${unreadable[code] ?? code}`, { hint, cause: error });
+    throw tlsError(`Cannot read ${path}: ${readErrorMessages[code] ?? code}`, { hint, cause: error });
   }
   throw tlsError(`Cannot use ${path}: it has more than ${fileBytesMax} bytes`, { hint: hintFor("", path) });
 }
 
-const unreadable: Readonly<Record<string, string>> = {
+const readErrorMessages: Readonly<Record<string, string>> = {
   ENOENT: "there is no such file",
   EISDIR: "it is a directory",
   EACCES: "permission denied",

@@ -9,40 +9,44 @@ export interface TlsRestrictions {
   /** If not empty, a certificate must be valid for one of these hosts. */
   readonly hosts: readonly string[];
   /** Returns why a certificate counts as revoked, or null. */
-  readonly revocationProblem: ((serialNumber: string) => string | null) | null;
+  readonly checkRevocation: ((serialNumber: string) => string | null) | null;
   /** Whether a certificate must also be valid for a server, as the certificate of a node is. */
   readonly needsServerUsage: boolean;
   /** Whether the common name of a certificate authenticates the user of that name. */
-  readonly namesUser: boolean;
+  readonly authenticatesUser: boolean;
 }
 
 /** Returns `client` without its certificate if the restrictions exclude that certificate. */
-export function restricted(client: ClientConnection, socket: TLSSocket, rules?: TlsRestrictions): ClientConnection {
+export function applyRestrictions(
+  client: ClientConnection,
+  socket: TLSSocket,
+  restrictions?: TlsRestrictions,
+): ClientConnection {
   const { certificate } = client;
-  if (certificate === null || rules === undefined) return client;
-  const problem = problemOf(certificate, socket, rules);
-  if (problem !== null)
+  if (certificate === null || restrictions === undefined) return client;
+  const violation = findViolation(certificate, socket, restrictions);
+  if (violation !== null)
     return {
       ...client,
       certificate: null,
-      certificateProblem: `the certificate of ${certificate.commonName} ${problem}`,
+      certificateError: `the certificate of ${certificate.commonName} ${violation}`,
     };
-  return rules.namesUser ? client : { ...client, certificate: { ...certificate, commonName: "" } };
+  return restrictions.authenticatesUser ? client : { ...client, certificate: { ...certificate, commonName: "" } };
 }
 
-function problemOf(
+function findViolation(
   { commonName, serialNumber, isServer }: ClientCertificate,
   socket: TLSSocket,
-  { commonNames, hosts, revocationProblem, needsServerUsage }: TlsRestrictions,
+  { commonNames, hosts, checkRevocation, needsServerUsage }: TlsRestrictions,
 ): string | null {
   if (needsServerUsage && !isServer) return "is for a client, and this port accepts only peers";
   if (commonNames.length > 0 && !commonNames.includes(commonName)) return "does not have an allowed common name";
   const isValidFor = (host: string): boolean => hasAlternativeName(socket.getPeerCertificate(), host);
   if (hosts.length > 0 && !hosts.some(isValidFor)) return "is not valid for an allowed host name";
-  return revocationProblem?.(serialNumber) ?? null;
+  return checkRevocation?.(serialNumber) ?? null;
 }
 
 /** Whether an alternative name of the certificate matches `host`. `checkServerIdentity` also tries the common name. */
-export function hasAlternativeName(shown: PeerCertificate, host: string): boolean {
-  return checkServerIdentity(host, { ...shown, subject: { ...shown.subject, CN: "" } }) === undefined;
+export function hasAlternativeName(presented: PeerCertificate, host: string): boolean {
+  return checkServerIdentity(host, { ...presented, subject: { ...presented.subject, CN: "" } }) === undefined;
 }

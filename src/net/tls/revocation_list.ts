@@ -2,22 +2,22 @@
 import { readFileSync } from "node:fs";
 import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
-import { stateOfFiles } from "./files.ts";
+import { fingerprintFiles } from "./files.ts";
 import { revokedSerialNumbers } from "./issue.ts";
 import { tlsError } from "./pem.ts";
 
 /** Throws TLS_FAILED if the file is unreadable now. While it is unreadable later, every certificate is rejected. */
 export function revocationCheck(path: string): (serialNumber: string) => string | null {
-  const state = (): string => stateOfFiles({ ca: path, cert: null, key: null });
-  let seen = state();
+  const state = (): string => fingerprintFiles({ ca: path, cert: null, key: null });
+  let lastFingerprint = state();
   let revoked = read(path);
   if (typeof revoked === "string")
     throw tlsError(`Cannot read the revocation list ${path}: ${revoked}`, { hint: "specify a CRL in PEM or DER" });
   return (serialNumber) => {
     const current = state();
-    if (current !== seen || typeof revoked === "string") [seen, revoked] = [current, read(path)];
+    if (current !== lastFingerprint || typeof revoked === "string") [lastFingerprint, revoked] = [current, read(path)];
     if (typeof revoked === "string") return "cannot be checked, because the revocation list is unreadable";
-    return revoked.has(normalized(serialNumber)) ? "is revoked" : null;
+    return revoked.has(normalizeSerial(serialNumber)) ? "is revoked" : null;
   };
 }
 
@@ -28,12 +28,12 @@ function read(path: string): ReadonlySet<string> | string {
     const decoded = decodeText(bytes);
     const blocks = decoded.ok ? [...decoded.text.matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)] : [];
     const lists = blocks.length > 0 ? blocks.map(([, base64 = ""]) => Buffer.from(base64, "base64")) : [bytes];
-    return new Set(lists.flatMap(revokedSerialNumbers).map(normalized));
+    return new Set(lists.flatMap(revokedSerialNumbers).map(normalizeSerial));
   } catch (error) {
     return errorCode(error) ?? "the file is not a CRL"; // the parser throws plain errors
   }
 }
 
-function normalized(serialNumber: string): string {
+function normalizeSerial(serialNumber: string): string {
   return serialNumber.toLowerCase().replace(/^0+/, "");
 }

@@ -4,12 +4,12 @@ import type { Logger } from "../../lib/logger.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
 import { checkMaterial } from "./checks.ts";
 import type { ClientMaterial, TlsCredentials, TlsPaths } from "./credentials.ts";
-import { readMaterial, stateOfFiles } from "./files.ts";
-import { factsOf, parseCertificate, type Usage } from "./inspect.ts";
-import { instantText } from "./instant.ts";
+import { readMaterial, fingerprintFiles } from "./files.ts";
+import { certificateDetails, parseCertificate, type Usage } from "./inspect.ts";
+import { formatInstant } from "./instant.ts";
 
 /** The minimum time between checks for changed files, because connections can arrive by the thousand. Milliseconds. */
-const glanceMs = 500;
+const checkIntervalMs = 500;
 
 export interface WatchOptions<M extends ClientMaterial> {
   /** Complete: see `completePaths`. */
@@ -17,7 +17,7 @@ export interface WatchOptions<M extends ClientMaterial> {
   /** The usages that the certificate must permit. */
   readonly usages: () => readonly Usage[];
   /** Narrows the material to the required parts. Throws TLS_FAILED if a part is missing. */
-  readonly need: (material: ClientMaterial) => M;
+  readonly requireParts: (material: ClientMaterial) => M;
   /** Whether the certificate may come from a CA that is not in the CA file. */
   readonly skipsIssuer?: () => boolean;
   readonly logger: Logger;
@@ -26,23 +26,23 @@ export interface WatchOptions<M extends ClientMaterial> {
 export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M> {
   private material: M;
   /** The size, time and identity of the files from which `material`, or the last rejected change, was read. */
-  private seen: string;
-  private lookedMs = performance.now();
+  private lastFingerprint: string;
+  private lastCheckMs = performance.now();
 
   /** Throws TLS_FAILED for files that cannot be used now. */
   constructor(private readonly options: WatchOptions<M>) {
-    this.seen = stateOfFiles(this.options.paths);
+    this.lastFingerprint = fingerprintFiles(this.options.paths);
     this.material = this.read();
   }
 
   /** The newest usable material. Files that are replaced one after another briefly do not match. */
   current(): M {
     const now = performance.now();
-    if (now - this.lookedMs < glanceMs) return this.material;
-    this.lookedMs = now;
-    const state = stateOfFiles(this.options.paths);
-    if (state === this.seen) return this.material;
-    this.seen = state;
+    if (now - this.lastCheckMs < checkIntervalMs) return this.material;
+    this.lastCheckMs = now;
+    const state = fingerprintFiles(this.options.paths);
+    if (state === this.lastFingerprint) return this.material;
+    this.lastFingerprint = state;
     const { logger, paths } = this.options;
     try {
       this.material = this.read();
@@ -56,8 +56,8 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
 
   /** Reads the files now, even if they appear unchanged. */
   reload(): void {
-    this.seen = "";
-    this.lookedMs = -Infinity;
+    this.lastFingerprint = "";
+    this.lastCheckMs = -Infinity;
     this.current();
   }
 
@@ -67,9 +67,9 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
   }
 
   private read(): M {
-    const { paths, usages, need } = this.options;
+    const { paths, usages, requireParts } = this.options;
     const found = readMaterial(paths);
-    const material = need(found);
+    const material = requireParts(found);
     const { ca = "", ...own } = found;
     for (const part of this.options.skipsIssuer?.() === true ? [{ ca }, own] : [found])
       checkMaterial(part, paths, usages());
@@ -78,6 +78,6 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
 
   private expiry(): string | null {
     const { cert } = this.material;
-    return cert === undefined ? null : instantText(factsOf(parseCertificate(cert, "")).until);
+    return cert === undefined ? null : formatInstant(certificateDetails(parseCertificate(cert, "")).until);
   }
 }

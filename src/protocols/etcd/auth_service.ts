@@ -26,8 +26,8 @@ import {
   AuthStatusResponse,
   ChangePasswordRequest,
   NameRequest,
-  Nothing,
-  OnlyHeader,
+  EmptyMessage,
+  HeaderOnlyResponse,
   type Permission,
   permissionTypes,
   RoleGetResponse,
@@ -41,13 +41,13 @@ import {
   UserRevokeRoleRequest,
 } from "./proto/auth_messages.ts";
 import type { Fields, MessageType } from "./proto/schema.ts";
-import { type Handle, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
+import { type UnaryHandler, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";
 
 /** etcd's password hashes use a different algorithm than proa's. */
-const foreignHash = new EtcdError(grpcCodes.unimplemented, "etcdserver: hashed passwords are not supported");
+const unsupportedHashError = new EtcdError(grpcCodes.unimplemented, "etcdserver: hashed passwords are not supported");
 
 export function authService(): readonly Rpc[] {
   return [...enforcement(), ...users(), ...roles()];
@@ -57,7 +57,7 @@ function call<Q extends Fields, S extends Fields>(
   [method, path]: readonly [string, string],
   request: MessageType<Q>,
   response: MessageType<S>,
-  handle: Handle<Q, S>,
+  handle: UnaryHandler<Q, S>,
 ): UnaryRpc {
   return unary([`/etcdserverpb.Auth/${method}`, `/v3/auth/${path}`], request, response, handle);
 }
@@ -67,7 +67,7 @@ function rootCall<Q extends Fields, S extends Fields>(
   paths: readonly [string, string],
   request: MessageType<Q>,
   response: MessageType<S>,
-  handle: Handle<Q, S>,
+  handle: UnaryHandler<Q, S>,
 ): UnaryRpc {
   return call(paths, request, response, async (message, rpcCall) => {
     await ensureRoot(rpcCall.context);
@@ -77,21 +77,21 @@ function rootCall<Q extends Fields, S extends Fields>(
 
 function enforcement(): readonly Rpc[] {
   return [
-    rootCall(["AuthEnable", "enable"], Nothing, OnlyHeader, async (_, { context }) => {
+    rootCall(["AuthEnable", "enable"], EmptyMessage, HeaderOnlyResponse, async (_, { context }) => {
       const { users, enabled } = await readPolicy(clusterCallOf(context));
       if (enabled) return { header: headerOf(context) };
       const root = users.get(rootName);
       if (root === undefined) throw etcdError("rootUserNotExist");
       if (!root.roles.includes(rootName)) throw etcdError("rootRoleNotExist");
-      await named({}, () => enableUsers(clusterCallOf(context)));
+      await withEtcdErrors({}, () => enableUsers(clusterCallOf(context)));
       return { header: headerOf(context) };
     }),
-    rootCall(["AuthDisable", "disable"], Nothing, OnlyHeader, async (_, { context }) => {
+    rootCall(["AuthDisable", "disable"], EmptyMessage, HeaderOnlyResponse, async (_, { context }) => {
       if ((await readPolicy(clusterCallOf(context))).enabled)
-        await named({}, () => disableUsers(clusterCallOf(context)));
+        await withEtcdErrors({}, () => disableUsers(clusterCallOf(context)));
       return { header: headerOf(context) };
     }),
-    rootCall(["AuthStatus", "status"], Nothing, AuthStatusResponse, async (_, { context }) => {
+    rootCall(["AuthStatus", "status"], EmptyMessage, AuthStatusResponse, async (_, { context }) => {
       await tryToCatchUp(clusterCallOf(context));
       await ensureRoot(context);
       const { enabled, revision } = context.service.access.rules;
@@ -101,8 +101,8 @@ function enforcement(): readonly Rpc[] {
       await awaitApplied(clusterCallOf(context));
       if (!context.service.access.rules.enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
-      const { token } = await named({ UNAUTHORIZED: "authFailed" }, () =>
-        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, slides: true }),
+      const { token } = await withEtcdErrors({ UNAUTHORIZED: "authFailed" }, () =>
+        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, isSliding: true }),
       );
       return { header: headerOf(context), token };
     }),
@@ -112,10 +112,10 @@ function enforcement(): readonly Rpc[] {
 function users(): readonly Rpc[] {
   const missing = { NOT_FOUND: "userNotFound" } as const;
   return [
-    rootCall(["UserAdd", "user/add"], UserAddRequest, OnlyHeader, async (request, { context }) => {
+    rootCall(["UserAdd", "user/add"], UserAddRequest, HeaderOnlyResponse, async (request, { context }) => {
       const { name, password, hashedPassword, options } = request;
       if (name === "") throw etcdError("userEmpty");
-      if (hashedPassword !== "") throw foreignHash;
+      if (hashedPassword !== "") throw unsupportedHashError;
       const secret = await digestOfPassword(options?.no_password === true ? null : password, context.user);
       return change(
         context,
@@ -128,19 +128,19 @@ function users(): readonly Rpc[] {
       if (user === null) throw etcdError("userNotFound");
       return { header: headerOf(context), roles: user.roles };
     }),
-    rootCall(["UserList", "user/list"], Nothing, UserListResponse, async (_, { context }) => {
+    rootCall(["UserList", "user/list"], EmptyMessage, UserListResponse, async (_, { context }) => {
       return { header: headerOf(context), users: [...(await readPolicy(clusterCallOf(context))).users.keys()] };
     }),
-    rootCall(["UserDelete", "user/delete"], NameRequest, OnlyHeader, ({ name }, { context }) =>
+    rootCall(["UserDelete", "user/delete"], NameRequest, HeaderOnlyResponse, ({ name }, { context }) =>
       change(context, { ...missing, INVALID_REQUEST: "invalidManagement" }, { kind: "deleteUser", name }),
     ),
     rootCall(
       ["UserChangePassword", "user/changepw"],
       ChangePasswordRequest,
-      OnlyHeader,
+      HeaderOnlyResponse,
       async (request, { context }) => {
         const { name, password, hashedPassword } = request;
-        if (hashedPassword !== "") throw foreignHash;
+        if (hashedPassword !== "") throw unsupportedHashError;
         return change(context, missing, {
           kind: "setPassword",
           name,
@@ -151,7 +151,7 @@ function users(): readonly Rpc[] {
     rootCall(
       ["UserGrantRole", "user/grant"],
       UserGrantRoleRequest,
-      OnlyHeader,
+      HeaderOnlyResponse,
       async ({ user: name, role }, { context }) => {
         const { users: all, roles: known } = await readPolicy(clusterCallOf(context));
         if (!all.has(name)) throw etcdError("userNotFound");
@@ -163,7 +163,7 @@ function users(): readonly Rpc[] {
     rootCall(
       ["UserRevokeRole", "user/revoke"],
       UserRevokeRoleRequest,
-      OnlyHeader,
+      HeaderOnlyResponse,
       async ({ name, role }, { context }) => {
         if (!(await readPolicy(clusterCallOf(context))).users.has(name)) throw etcdError("userNotFound");
         const names = { NOT_FOUND: "roleNotGranted", INVALID_REQUEST: "invalidManagement" } as const;
@@ -176,7 +176,7 @@ function users(): readonly Rpc[] {
 function roles(): readonly Rpc[] {
   const missing = { NOT_FOUND: "roleNotFound" } as const;
   return [
-    rootCall(["RoleAdd", "role/add"], NameRequest, OnlyHeader, async ({ name }, { context }) => {
+    rootCall(["RoleAdd", "role/add"], NameRequest, HeaderOnlyResponse, async ({ name }, { context }) => {
       if (name === "") throw etcdError("roleEmpty");
       if (name === rootName) return { header: headerOf(context) }; // root always exists, but etcd requires adding it
       return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
@@ -189,13 +189,13 @@ function roles(): readonly Rpc[] {
         perm: rights.filter(({ space }) => space === context.service.space).map(permissionOf),
       };
     }),
-    rootCall(["RoleList", "role/list"], Nothing, RolesResponse, async (_, { context }) => {
+    rootCall(["RoleList", "role/list"], EmptyMessage, RolesResponse, async (_, { context }) => {
       return {
         header: headerOf(context),
         roles: [...(await readPolicy(clusterCallOf(context))).roles.keys(), rootName],
       };
     }),
-    rootCall(["RoleDelete", "role/delete"], RoleRequest, OnlyHeader, async ({ role: name }, { context }) => {
+    rootCall(["RoleDelete", "role/delete"], RoleRequest, HeaderOnlyResponse, async ({ role: name }, { context }) => {
       if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
       const { enabled, users } = await readPolicy(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
@@ -210,7 +210,7 @@ function roles(): readonly Rpc[] {
     rootCall(
       ["RoleGrantPermission", "role/grant"],
       RoleGrantRequest,
-      OnlyHeader,
+      HeaderOnlyResponse,
       async ({ name, perm }, { context }) => {
         const right = perm === null ? null : rightOf(perm, context.service.space);
         if (right === null) throw etcdError("permissionNotGiven");
@@ -222,28 +222,33 @@ function roles(): readonly Rpc[] {
         });
       },
     ),
-    rootCall(["RoleRevokePermission", "role/revoke"], RoleRevokeRequest, OnlyHeader, async (request, { context }) => {
-      const { role: name } = request;
-      if (!(await readPolicy(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
-      const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
-      return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
-    }),
+    rootCall(
+      ["RoleRevokePermission", "role/revoke"],
+      RoleRevokeRequest,
+      HeaderOnlyResponse,
+      async (request, { context }) => {
+        const { role: name } = request;
+        if (!(await readPolicy(clusterCallOf(context))).roles.has(name)) throw etcdError("roleNotFound");
+        const right = { space: context.service.space, access: "readwrite", ...rangeOf(request) } as const;
+        return change(context, { NOT_FOUND: "permissionNotGranted" }, { kind: "forbid", name, right });
+      },
+    ),
   ];
 }
 
-type Names = Partial<Record<ProaError["code"], EtcdErrorName>>;
+type ErrorNames = Partial<Record<ProaError["code"], EtcdErrorName>>;
 
 async function change(
   context: EtcdContext,
-  names: Names,
-  ...wanted: readonly RulesChange[]
+  names: ErrorNames,
+  ...changes: readonly RulesChange[]
 ): Promise<{ readonly header: ReturnType<typeof headerOf> }> {
-  if (wanted.length > 0) await named(names, () => changeRules(clusterCallOf(context), wanted));
+  if (changes.length > 0) await withEtcdErrors(names, () => changeRules(clusterCallOf(context), changes));
   return { header: headerOf(context) };
 }
 
 /** Runs `work`, and translates its errors to the etcd errors in `names`. */
-async function named<T>(names: Names, work: () => Promise<T>): Promise<T> {
+async function withEtcdErrors<T>(names: ErrorNames, work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {

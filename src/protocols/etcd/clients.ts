@@ -2,7 +2,7 @@
 import type { CallHead } from "../../net/http2/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
-import { Caller, credentialsOf, stranger } from "../../service/access/caller.ts";
+import { Caller, credentialsOf, anonymousCaller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { ChangeFeed } from "../../service/watch/change_feed.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
@@ -30,7 +30,7 @@ export class Clients {
     private readonly cluster: ServiceContext,
     private readonly port: PortState,
     /** The default space of calls. */
-    private readonly usualSpace: string = defaultSpace,
+    private readonly fallbackSpace: string = defaultSpace,
   ) {
     cluster.node.onChange(() => {
       for (const [group, clients] of this.spaces) {
@@ -42,11 +42,11 @@ export class Clients {
 
   /** The group that a call addresses; null if this node does not know its space. */
   readonly groupOf = (call: CallHead): GroupId | null =>
-    this.cluster.spaces.named(call.metadata(spaceHeader) ?? this.usualSpace)?.id ?? null;
+    this.cluster.spaces.named(call.metadata(spaceHeader) ?? this.fallbackSpace)?.id ?? null;
 
   /** The context of a call. Throws if the space does not exist. */
   readonly contextOf = (call: CallHead): EtcdContext => {
-    const name = call.metadata(spaceHeader) ?? this.usualSpace;
+    const name = call.metadata(spaceHeader) ?? this.fallbackSpace;
     const { cluster, spaces } = this;
     const space = cluster.spaces.named(name);
     if (space === null) throw etcdNotFound(`there is no space ${JSON.stringify(name.slice(0, 64))}: proa space ls`);
@@ -78,7 +78,7 @@ class ClientsOfSpace {
       hasChangesAfter: () => true,
       read: (query, done) => this.pollHost(query, done),
     });
-    this.open = this.contextFor(stranger);
+    this.open = this.contextFor(anonymousCaller);
     this.refresh();
   }
 
@@ -113,7 +113,7 @@ class ClientsOfSpace {
     return !rules.enabled && audit === null;
   }
 
-  private pollHost(query: ChangesQuery, done: (answer: Uint8Array | null) => void): void {
+  private pollHost(query: ChangesQuery, done: (response: Uint8Array | null) => void): void {
     const {
       service,
       port: { level },

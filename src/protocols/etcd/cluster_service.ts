@@ -77,10 +77,10 @@ export function clusterService(members: Members): readonly Rpc[] {
         if (!level.isAgreed) await level.tryToAgree(rootCallOf(context)); // Not possible later, until the new member has started.
         const server = serverOf(context, peerURLs);
         const added = await change(context, { kind: "add", server });
-        const answer = level.isAgreed
+        const response = level.isAgreed
           ? await update(context, server.id, { peerURLs, addedAs: isLearner ? "learner" : "voter" })
           : added;
-        return { ...answer, member: answer.members.find(({ ID }) => ID === server.id) ?? null };
+        return { ...response, member: response.members.find(({ ID }) => ID === server.id) ?? null };
       },
     ),
     unary(
@@ -118,12 +118,12 @@ export function clusterService(members: Members): readonly Rpc[] {
         const list = await checkPeerUrls(context, members, { ID, peerURLs });
         if (!list.some((member) => member.ID === ID)) throw etcdError("memberNotFound");
         const id = memberId(ID);
-        const answer = await update(context, id, { updatedURLs: peerURLs });
+        const response = await update(context, id, { updatedURLs: peerURLs });
         auditChange(context.cluster.access.audit, context.user, {
           event: "members",
           change: { kind: "update", id, peerURLs },
         });
-        return answer;
+        return response;
       },
     ),
   ];

@@ -4,11 +4,11 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
-  type GetAnswer,
+  type GetResponse,
   leaseError,
-  readGetAnswer,
-  readHistoryAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readHistoryResponse,
+  readRangeResponse,
   readTxnResult,
   writeGet,
   writeHistory,
@@ -35,19 +35,19 @@ export function written(append: (writer: ByteWriter) => void): Uint8Array {
   return writer.take();
 }
 
-export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetAnswer> {
-  return readGetAnswer(await store.read((writer) => writeGet(writer, key), 1));
+export async function readKey(store: StoreAccess, key: Uint8Array): Promise<GetResponse> {
+  return readGetResponse(await store.read((writer) => writeGet(writer, key), 1));
 }
 
 /** The store's revision, including all acknowledged writes. Needs no permission, because the queried range is empty. */
 export async function newestRevision(store: StoreAccess, consistency?: Consistency): Promise<number> {
-  const nothing = { start: anyKey, end: anyKey, limit: 1, keysOnly: true };
-  return readRangeAnswer(await store.read((writer) => writeRange(writer, nothing), 1, consistency)).revision;
+  const emptyRange = { start: anyKey, end: anyKey, limit: 1, keysOnly: true };
+  return readRangeResponse(await store.read((writer) => writeRange(writer, emptyRange), 1, consistency)).revision;
 }
 
 /** The oldest readable revision. */
 export async function compactedRevision(store: StoreAccess, consistency: Consistency): Promise<number> {
-  return readHistoryAnswer(await store.read(writeCompactionQuery, 1, consistency)).compactedRevision;
+  return readHistoryResponse(await store.read(writeCompactionQuery, 1, consistency)).compactedRevision;
 }
 
 /** Every response to a history query includes the compacted revision. */
@@ -58,12 +58,12 @@ export function writeCompactionQuery(writer: ByteWriter): void {
 export interface BranchOutcome {
   readonly revision: number;
   /** The responses to the branch's queries, in order; undefined for a response that was too large. */
-  readonly answers: readonly (ByteReader | undefined)[];
+  readonly responses: readonly (ByteReader | undefined)[];
   readonly deleted: number;
 }
 
 /** Runs operations in one revision. */
-export async function runTogether(
+export async function runAtomically(
   store: StoreAccess,
   operations: readonly ((branch: ByteWriter) => void)[],
 ): Promise<BranchOutcome> {
@@ -74,7 +74,7 @@ export async function runTogether(
   const { operations: results } = readTxnResult(result.body ?? noBytes);
   return {
     revision: result.revision,
-    answers: results.flatMap((item) =>
+    responses: results.flatMap((item) =>
       item.kind === "query" ? [new ByteReader(item.answer)] : item.kind === "omitted" ? [undefined] : [],
     ),
     deleted: results.reduce((sum, item) => sum + (item.kind === "delete" ? item.deleted : 0), 0),

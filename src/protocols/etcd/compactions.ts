@@ -1,16 +1,16 @@
 /** Remembers which compaction preceded the latest compaction of each space. As in etcd, a restart forgets this. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { readHistoryAnswer } from "../../wire/mod.ts";
+import { readHistoryResponse } from "../../wire/mod.ts";
 import { writeCompactionQuery, written } from "./commands.ts";
 
-interface Tracked {
+interface GroupCompactions {
   readonly stop: () => void;
   latest?: { readonly revision: number; readonly previous: number };
 }
 
 export class Compactions {
-  private readonly groups = new Map<number, Tracked>();
+  private readonly groups = new Map<number, GroupCompactions>();
   private stopListening: (() => void) | null = null;
 
   constructor(private readonly node: NodeService) {}
@@ -41,10 +41,10 @@ export class Compactions {
 
   private record(group: number, revision: number): void {
     this.node.read(group, { queries: written(writeCompactionQuery), count: 1, consistency: "stale" }, (outcome) => {
-      const tracked = this.groups.get(group);
-      if (tracked === undefined || outcome.kind !== "answered") return;
-      const previous = readHistoryAnswer(new ByteReader(outcome.answers)).compactedRevision;
-      if (previous < revision) tracked.latest = { revision, previous };
+      const state = this.groups.get(group);
+      if (state === undefined || outcome.kind !== "answered") return;
+      const previous = readHistoryResponse(new ByteReader(outcome.responses)).compactedRevision;
+      if (previous < revision) state.latest = { revision, previous };
     });
   }
 }

@@ -13,7 +13,7 @@ import {
 } from "./proto/kv_messages.ts";
 import type { StoreAccess } from "./store_access.ts";
 
-export type TxnAnswer = Omit<TxnResponse, "header"> & { readonly revision: number };
+export type TxnResult = Omit<TxnResponse, "header"> & { readonly revision: number };
 
 export interface Swap {
   readonly put: PutRequest;
@@ -35,7 +35,7 @@ export function swapOf({ compare, success, failure }: TxnRequest): Swap | null {
   return { put, ifRevision, readsOnConflict: otherwise !== undefined };
 }
 
-export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConflict }: Swap): Promise<TxnAnswer> {
+export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConflict }: Swap): Promise<TxnResult> {
   const { key, value } = put;
   const command = { key, value, ifRevision, lease: leaseOf(put.lease) };
   for (;;) {

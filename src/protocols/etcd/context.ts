@@ -2,7 +2,7 @@
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
 import type { Call } from "../../service/call.ts";
-import { requiring } from "../../service/call.ts";
+import { withRequirement } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import type { ChangeFeed } from "../../service/watch/change_feed.ts";
 import type { FeatureLevel } from "./feature_level.ts";
@@ -32,7 +32,7 @@ export interface EtcdContext {
   readonly term: number;
   /** The etcd cluster id: the first half of proa's cluster id. */
   readonly clusterId: Id;
-  /** The context for one stream, whose client stays authenticated while it is open; see `keepKnown`. */
+  /** The context for one stream, whose client stays authenticated while it is open; see `keepAuthenticated`. */
   readonly ofStream: () => EtcdContext;
 }
 
@@ -65,5 +65,5 @@ export function clusterCallOf(context: EtcdContext): Call {
 
 /** A call about the whole cluster that needs the role root, also after each wait. */
 export function rootCallOf(context: EtcdContext): Call {
-  return requiring(clusterCallOf(context), "root");
+  return withRequirement(clusterCallOf(context), "root");
 }

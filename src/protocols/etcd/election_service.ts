@@ -20,8 +20,8 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
 import type { MessageOf } from "./proto/schema.ts";
-import { keepKnown } from "./permission.ts";
-import { contenders, enqueue, passedOn, Presence, queueCall, queueOf, waitForTurn } from "./queue_keys.ts";
+import { keepAuthenticated } from "./permission.ts";
+import { listWaiters, enqueue, toUnknownError, ClientLiveness, queueCall, queueOf, waitForTurn } from "./queue_keys.ts";
 import { type Rpc, type Sink, streaming } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
@@ -33,14 +33,14 @@ export function electionService(): readonly Rpc[] {
       CampaignRequest,
       CampaignResponse,
       async ({ name, lease, value }, { context, onGone }) => {
-        const presence = new Presence();
-        onGone(presence.leave);
-        const place = await enqueue(context, name, { lease, value });
-        const leader = { name, key: place.key, rev: place.revision, lease: place.lease };
-        if (place.valueBefore !== null && Buffer.compare(place.valueBefore, value) !== 0)
+        const liveness = new ClientLiveness();
+        onGone(liveness.disconnect);
+        const waiter = await enqueue(context, name, { lease, value });
+        const leader = { name, key: waiter.key, rev: waiter.revision, lease: waiter.lease };
+        if (waiter.valueBefore !== null && Buffer.compare(waiter.valueBefore, value) !== 0)
           await writeAsLeader(context, leader, value);
-        if (!(await waitForTurn(context, name, { place, presence }))) throw sessionExpired();
-        return { header: headerOf(context, place.storeRevision), leader };
+        if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
+        return { header: headerOf(context, waiter.storeRevision), leader };
       },
     ),
     queueCall(
@@ -48,7 +48,7 @@ export function electionService(): readonly Rpc[] {
       ProclaimRequest,
       ProclaimResponse,
       async ({ leader, value }, { context }) => {
-        const revision = await writeAsLeader(context, given(leader), value);
+        const revision = await writeAsLeader(context, requireLeaderKey(leader), value);
         if (revision === null) throw electionError("not leader");
         return { header: headerOf(context, revision) };
       },
@@ -58,7 +58,7 @@ export function electionService(): readonly Rpc[] {
       LeaderRequest,
       LeaderResponse,
       async ({ name }, { context }) => {
-        const { queue, revision } = await contenders(context.store, name);
+        const { queue, revision } = await listWaiters(context.store, name);
         if (queue[0] === undefined) throw electionError("no leader");
         await resolveLeaseIds(context, [queue[0]]);
         return { header: headerOf(context, revision), kv: queue[0] };
@@ -69,7 +69,7 @@ export function electionService(): readonly Rpc[] {
       ResignRequest,
       ResignResponse,
       async ({ leader }, { context }) => {
-        const revision = await writeAsLeader(context, given(leader), null);
+        const revision = await writeAsLeader(context, requireLeaderKey(leader), null);
         return { header: headerOf(context, revision ?? undefined) };
       },
     ),
@@ -78,18 +78,18 @@ export function electionService(): readonly Rpc[] {
       LeaderRequest,
       LeaderResponse,
       ({ context }, sink) => {
-        const presence = new Presence();
+        const liveness = new ClientLiveness();
         return {
-          message: ({ name }) => detach(observe(context, name, { sink, presence })),
+          message: ({ name }) => detach(observe(context, name, { sink, liveness })),
           ended: () => undefined,
-          cancelled: presence.leave,
+          cancelled: liveness.disconnect,
         };
       },
     ),
   ];
 }
 
-function given(leader: LeaderKey | null): LeaderKey {
+function requireLeaderKey(leader: LeaderKey | null): LeaderKey {
   if (leader !== null) return leader;
   throw new EtcdError(grpcCodes.unknown, '"leader" field must be provided');
 }
@@ -119,26 +119,26 @@ type LeaderSink = Sink<Partial<MessageOf<typeof LeaderResponse>>>;
 async function observe(
   context: EtcdContext,
   name: Uint8Array,
-  { sink, presence }: { readonly sink: LeaderSink; readonly presence: Presence },
+  { sink, liveness }: { readonly sink: LeaderSink; readonly liveness: ClientLiveness },
 ): Promise<void> {
   const send = async (kv: KeyValue, revision: number): Promise<void> => {
     await resolveLeaseIds(context, [kv]);
     sink.send({ header: headerOf(context, revision), kv });
   };
   try {
-    while (!presence.isGone) {
-      const { queue, revision } = await contenders(context.store, name);
-      keepKnown(context);
+    while (!liveness.isDisconnected) {
+      const { queue, revision } = await listWaiters(context.store, name);
+      keepAuthenticated(context);
       const [leader] = queue;
       if (leader === undefined) {
-        await presence.changes(context, queueOf(name), revision);
+        await liveness.changes(context, queueOf(name), revision);
         continue;
       }
       await send(leader, revision);
-      await follow(context, leader.key, { from: revision, presence, send });
+      await follow(context, leader.key, { from: revision, liveness, send });
     }
   } catch (error) {
-    sink.end(statusOfFailure(passedOn(error, context), context.user));
+    sink.end(statusOfFailure(toUnknownError(error, context), context.user));
   }
 }
 
@@ -148,17 +148,17 @@ async function follow(
   key: Uint8Array,
   options: {
     readonly from: number;
-    readonly presence: Presence;
+    readonly liveness: ClientLiveness;
     readonly send: (kv: KeyValue, revision: number) => Promise<void>;
   },
 ): Promise<void> {
-  const { presence, send } = options;
-  for (let revision = options.from; !presence.isGone;) {
-    const answer = await presence.changes(context, { start: key, end: successor(key) }, revision);
-    for (const { state } of answer?.changes ?? []) {
+  const { liveness, send } = options;
+  for (let revision = options.from; !liveness.isDisconnected;) {
+    const response = await liveness.changes(context, { start: key, end: successor(key) }, revision);
+    for (const { state } of response?.changes ?? []) {
       if (state.version === 0) return;
       await send(keyValueOf(key, state), state.modRevision);
     }
-    if (answer !== null) revision = answer.next.revision - 1;
+    if (response !== null) revision = response.next.revision - 1;
   }
 }

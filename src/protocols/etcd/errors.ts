@@ -119,8 +119,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
   if (error.code === "UPGRADE_NEEDED")
     return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };
-  const isNameless = (user?.credentials.authorization ?? null) === null;
-  if (error.code === "UNAUTHORIZED") return etcdError(isNameless ? "userEmpty" : "invalidAuthToken");
+  const isAnonymous = (user?.credentials.authorization ?? null) === null;
+  if (error.code === "UNAUTHORIZED") return etcdError(isAnonymous ? "userEmpty" : "invalidAuthToken");
   return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}` };
 }
 

@@ -1,7 +1,7 @@
 /** Fast paths for the two most frequent calls, a plain put and a single-key get. They skip decoding into objects. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { aliasedIdMin, type KeyState, leaseError, readGetAnswer, writeGet, writePut } from "../../wire/mod.ts";
+import { aliasedIdMin, type KeyState, leaseError, readGetResponse, writeGet, writePut } from "../../wire/mod.ts";
 import { written } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { etcdError, statusOfError, statusOfFailure } from "./errors.ts";
@@ -15,13 +15,13 @@ import { fitsQuota, fitsRequestSize } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
 
 /** The first fields of a message that has no other fields. */
-interface Parts {
+interface SimpleFields {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
 }
 
 /** Parses a message that has only bytes field 1, or bytes fields 1 and 2. Returns null for any other message. */
-function plainParts(message: Uint8Array, fieldsMax: 1 | 2): Parts | null {
+function parseSimpleFields(message: Uint8Array, fieldsMax: 1 | 2): SimpleFields | null {
   const key = fieldAt(message, 0, 1);
   if (key === null || key.length === 0) return null;
   const keyEnd = key.byteOffset - message.byteOffset + key.length;
@@ -48,7 +48,7 @@ export function fastPut(): FastCall {
   const header = headerWriter();
   return (message, call, context) => {
     const { store, settings } = context;
-    const put = plainParts(message, 2);
+    const put = parseSimpleFields(message, 2);
     if (put === null || !fitsRequestSize(settings, message.length)) return false;
     if (!fitsQuota(context, message.length)) return false;
     try {
@@ -82,18 +82,18 @@ export function fastRange(): FastCall {
   return (message, call, context) => {
     const { store, term } = context;
     // A key can end with the same bytes, so the whole message is tried first.
-    const whole = plainParts(message, 1);
-    const get = whole ?? plainParts(withoutSerializable(message), 1);
+    const fields = parseSimpleFields(message, 1);
+    const get = fields ?? parseSimpleFields(withoutSerializable(message), 1);
     if (get === null) return false;
     const { key } = get;
     try {
       store.get(
         (writer) => writeGet(writer, key),
-        whole === null ? "stale" : "linearizable",
-        (answer) => {
-          if (answer instanceof ProaError) return fail(call, context, answer);
-          if (whole !== null && reportsLeaderChange(call, context, term)) return call.end(etcdError("leaderChanged"));
-          const { revision, state } = readGetAnswer(answer);
+        fields === null ? "stale" : "linearizable",
+        (reader) => {
+          if (reader instanceof ProaError) return fail(call, context, reader);
+          if (fields !== null && reportsLeaderChange(call, context, term)) return call.end(etcdError("leaderChanged"));
+          const { revision, state } = readGetResponse(reader);
           if (state !== null && state.lease >= aliasedIdMin)
             return respondWithAlias(
               call,
@@ -147,22 +147,22 @@ function writeOnly(writer: ByteWriter, key: Uint8Array, state: KeyState): void {
 /** Writes a response header. The bytes around the revision rarely change. */
 function headerWriter(): (writer: ByteWriter, context: EtcdContext, revision: number) => void {
   let ids: Uint8Array | null = null;
-  let around = { start: noBytes, end: noBytes, term: -1, revisionBytes: 0 };
+  let headerParts = { start: noBytes, end: noBytes, term: -1, revisionBytes: 0 };
   return (writer, context, revision) => {
     const { term } = context;
     const revisionBytes = varintBytes(revision);
-    if (around.term !== term || around.revisionBytes !== revisionBytes) {
+    if (headerParts.term !== term || headerParts.revisionBytes !== revisionBytes) {
       ids ??= idsOf(context);
-      around = { ...partsAround(ids, term, revisionBytes), term, revisionBytes };
+      headerParts = { ...headerPartsOf(ids, term, revisionBytes), term, revisionBytes };
     }
-    writer.bytes(around.start);
+    writer.bytes(headerParts.start);
     writeVarint(writer, revision);
-    writer.bytes(around.end);
+    writer.bytes(headerParts.end);
   };
 }
 
 /** The bytes of a header before and after a revision of the given encoded length. */
-function partsAround(
+function headerPartsOf(
   ids: Uint8Array,
   term: number,
   revisionBytes: number,

@@ -4,7 +4,7 @@ import type { Call } from "../../service/call.ts";
 import { agreeOnLevel } from "../../service/cluster/level.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
-import { levelOf } from "../../wire/mod.ts";
+import { featureLevels } from "../../wire/mod.ts";
 
 /** How long an unreachable member may delay a call. Milliseconds. */
 const attemptMs = 2000;
@@ -18,7 +18,7 @@ export class FeatureLevel {
   constructor(private readonly cluster: ServiceContext) {}
 
   get isAgreed(): boolean {
-    return this.cluster.node.view(groupZero).level >= levelOf.etcd;
+    return this.cluster.node.view(groupZero).level >= featureLevels.etcd;
   }
 
   /** Resolves when the attempt has ended; {@link isAgreed} has its result. */
@@ -27,7 +27,7 @@ export class FeatureLevel {
     const now = context.clock.now();
     if (now < this.retryAt) return this.attempt;
     this.retryAt = now + retryMs;
-    return (this.attempt = agreeOnLevel({ ...call, deadline: now + attemptMs }, levelOf.etcd).catch(
+    return (this.attempt = agreeOnLevel({ ...call, deadline: now + attemptMs }, featureLevels.etcd).catch(
       (error: unknown) => {
         if (!(error instanceof ProaError)) throw error;
         if (error.exit === 8) this.retryAt = -Infinity; // a denied caller must not delay the others

@@ -2,7 +2,7 @@
 import type { EtcdContext } from "./context.ts";
 import { type EtcdError, etcdError } from "./errors.ts";
 import type { Members } from "./members.ts";
-import { openObserved, refusedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
+import { openObserved, rejectedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
 
 /** How long an open stream that requires a leader survives without one. An ordinary election is shorter. Milliseconds. */
 const leaderlessMsMax = 3000;
@@ -10,43 +10,43 @@ const leaderlessMsMax = 3000;
 /** A learner also serves serializable ranges. */
 const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$/;
 
-export function intercepted(rpc: Rpc, members: Members): Rpc {
-  return rpc.kind === "unary" ? interceptedUnary(rpc, members) : interceptedStream(rpc, members);
+export function withInterceptors(rpc: Rpc, members: Members): Rpc {
+  return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members);
 }
 
-function interceptedUnary(rpc: UnaryRpc, members: Members): UnaryRpc {
+function interceptUnary(rpc: UnaryRpc, members: Members): UnaryRpc {
   const { fast } = rpc;
-  const suitsLearner = learnerCalls.test(rpc.path);
+  const isAllowedOnLearner = learnerCalls.test(rpc.path);
   return {
     ...rpc,
     handle(request, call) {
-      const refusal = refusalOf(
+      const rejection = rejectionOf(
         call,
         call.context,
-        members.isLearner && !suitsLearner && request["serializable"] !== true,
+        members.isLearner && !isAllowedOnLearner && request["serializable"] !== true,
       );
-      return refusal === null ? rpc.handle(request, call) : Promise.reject(refusal);
+      return rejection === null ? rpc.handle(request, call) : Promise.reject(rejection);
     },
     ...(fast !== undefined && {
       fast: (message, call, context) =>
-        refusalOf(call, context, members.isLearner) === null && fast(message, call, context),
+        rejectionOf(call, context, members.isLearner) === null && fast(message, call, context),
     }),
   };
 }
 
-function interceptedStream(rpc: StreamRpc, members: Members): StreamRpc {
+function interceptStream(rpc: StreamRpc, members: Members): StreamRpc {
   return {
     ...rpc,
     open(call, sink) {
-      const refusal = refusalOf(call, call.context, members.isLearner && !learnerCalls.test(rpc.path));
-      if (refusal === null) return requiresLeader(call) ? openWhileLed(rpc, call, sink) : rpc.open(call, sink);
-      sink.end(refusal);
-      return refusedStream;
+      const rejection = rejectionOf(call, call.context, members.isLearner && !learnerCalls.test(rpc.path));
+      if (rejection === null) return requiresLeader(call) ? openRequiringLeader(rpc, call, sink) : rpc.open(call, sink);
+      sink.end(rejection);
+      return rejectedStream;
     },
   };
 }
 
-function refusalOf(call: Pick<RpcCall, "metadata">, context: EtcdContext, needsVoter: boolean): EtcdError | null {
+function rejectionOf(call: Pick<RpcCall, "metadata">, context: EtcdContext, needsVoter: boolean): EtcdError | null {
   if (needsVoter) return etcdError("notForLearner");
   return requiresLeader(call) && !hasLeader(context) ? etcdError("noLeader") : null;
 }
@@ -61,7 +61,10 @@ function hasLeader({ service: { node, group }, cluster }: EtcdContext): boolean 
 }
 
 /** Opens a stream that ends when the node stays without a leader, so that the client moves to another node. */
-function openWhileLed(rpc: StreamRpc, ...[call, sink]: Parameters<StreamRpc["open"]>): ReturnType<StreamRpc["open"]> {
+function openRequiringLeader(
+  rpc: StreamRpc,
+  ...[call, sink]: Parameters<StreamRpc["open"]>
+): ReturnType<StreamRpc["open"]> {
   const { node, clock } = call.context.service;
   let cancelTimer: (() => void) | null = null;
   const stopListening = node.onChange(() => {

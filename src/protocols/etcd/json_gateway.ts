@@ -12,7 +12,7 @@ import type { Clock } from "../../store/groups/mod.ts";
 import { statusOfError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";
-import { lateAnswer } from "./late_answer.ts";
+import { longPollResponse } from "./long_poll.ts";
 import { JsonMessageError, parseMessage } from "./proto/json.ts";
 import { jsonTextInSlices } from "./proto/large_messages.ts";
 import { fieldsMaxOf } from "./request_size.ts";
@@ -24,7 +24,7 @@ import type { ContextOf, Rpc, RpcCall, StreamRpc, UnaryRpc } from "./rpc.ts";
  */
 const firstMessageMs = 10_000;
 /** The same for streams that may have no first message: an empty request, or an election without a leader. */
-const quietStreamMs = 250;
+const idleFirstMessageMs = 250;
 
 const json = { "content-type": "application/json" };
 
@@ -57,10 +57,10 @@ export class JsonGateway {
   }
 
   /** Serves a call. Returns null if `path` is not a call. */
-  async answer(request: ServerRequest, path: string): Promise<ServerResponse | null> {
+  async serve(request: ServerRequest, path: string): Promise<ServerResponse | null> {
     const rpc = this.rpcAt(path);
     if (rpc === undefined) return null;
-    if (request.method !== "POST") return wrongMethod("POST");
+    if (request.method !== "POST") return methodNotAllowed("POST");
     const { headers, client } = request;
     const metadata = (name: string): string | null => headers.get(name) ?? headers.get(metadataPrefix + name);
     let user: Caller | undefined;
@@ -70,7 +70,7 @@ export class JsonGateway {
       if (rpc.kind === "unary") return await this.call(rpc, request, { context, metadata });
       return await this.stream(rpc, request, { context: context.ofStream(), metadata });
     } catch (error) {
-      return errorAnswer(statusOf(error, user));
+      return errorResponse(statusOf(error, user));
     }
   }
 
@@ -80,12 +80,12 @@ export class JsonGateway {
       await this.receive(request),
       fieldsMaxOf(rpc.request, call.context.settings),
     );
-    const gone: { listener?: () => void } = {};
-    const answer = rpc
-      .handle(message, { ...call, onGone: (listener) => (gone.listener = listener) })
+    const disconnect: { listener?: () => void } = {};
+    const responseText = rpc
+      .handle(message, { ...call, onGone: (listener) => (disconnect.listener = listener) })
       .then((found) => jsonTextInSlices(rpc.response, found));
-    if (gone.listener !== undefined) return lateAnswer(answer, this.clock, gone.listener);
-    return new ServerResponse(await answer, { headers: json });
+    if (disconnect.listener !== undefined) return longPollResponse(responseText, this.clock, disconnect.listener);
+    return new ServerResponse(await responseText, { headers: json });
   }
 
   private async stream(rpc: StreamRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
@@ -95,7 +95,7 @@ export class JsonGateway {
       stream.end(statusOf(error, call.context.user));
       stream.cancel();
     });
-    const waitMs = !hasFirst || rpc.path.endsWith("/Observe") ? quietStreamMs : firstMessageMs;
+    const waitMs = !hasFirst || rpc.path.endsWith("/Observe") ? idleFirstMessageMs : firstMessageMs;
     const cancelTimer = this.clock.at(this.clock.now() + waitMs, () => stream.begin());
     const status = await stream.status;
     cancelTimer();
@@ -112,17 +112,17 @@ function statusOf(error: unknown, user?: Caller): GrpcStatus {
   return { code: grpcCodes.internal, message: "etcdserver: internal error" };
 }
 
-export function errorAnswer({ code, message }: GrpcStatus): ServerResponse {
+export function errorResponse({ code, message }: GrpcStatus): ServerResponse {
   const status = httpStatusOf(code);
   return new ServerResponse(JSON.stringify({ error: message, message, code }), { status, headers: json });
 }
 
 /** `allow` lists the supported methods. */
-export function wrongMethod(allow: string): ServerResponse {
+export function methodNotAllowed(allow: string): ServerResponse {
   const headers = { "content-type": "text/plain; charset=utf-8", allow };
   return new ServerResponse("Method Not Allowed\n", { status: 405, headers });
 }
 
 export function forbidden(error: ProaError): ServerResponse {
-  return errorAnswer({ code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` });
+  return errorResponse({ code: grpcCodes.permissionDenied, message: `etcdserver: ${error.message}` });
 }

@@ -33,7 +33,7 @@ export class JsonRequests implements InputHolder {
   }
 
   /** Resolves with true when the next object is complete, and with false if there is no further object. */
-  async arrival(): Promise<boolean> {
+  async waitForObject(): Promise<boolean> {
     const { input } = this;
     while (this.isOpen) {
       const isComplete = this.scanFirst();

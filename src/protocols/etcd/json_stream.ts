@@ -1,8 +1,8 @@
 /** A streaming call of the JSON gateway: concatenated JSON objects in, one line for each message out. */
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
-import { contained } from "../../net/http/failure_boundary.ts";
-import { reasons } from "../../net/http/head.ts";
+import { catchInternalErrors } from "../../net/http/failure_boundary.ts";
+import { reasonPhrases } from "../../net/http/head.ts";
 import type { InputBudget, InputHolder } from "../../net/http/input_budget.ts";
 import { backlogBytesMax } from "../../net/http/limits.ts";
 import { TimeSlice } from "../../net/http/time_slice.ts";
@@ -30,7 +30,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
   unreadBytes = 0;
   /** Each line is a chunk of the response, because some clients parse one chunk at a time. */
   private readonly lines = new RingQueue<Uint8Array>();
-  private isOver = false;
+  private isEnded = false;
   private receiver: StreamReceiver<Message> | null = null;
   private readonly requests: JsonRequests;
   private pauses = 0;
@@ -48,12 +48,12 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.body = new ReadableStream<Uint8Array>(
       {
         pull: async (controller) => {
-          while (this.lines.length === 0 && !this.isOver) await new Promise<void>((wake) => (this.wakeSender = wake));
+          while (this.lines.length === 0 && !this.isEnded) await new Promise<void>((wake) => (this.wakeSender = wake));
           if (this.lines.length === 0) controller.close();
           else controller.enqueue(this.takeLine());
         },
         cancel: () => {
-          this.isOver = true;
+          this.isEnded = true;
           this.wakeSender = null; // a cancelled stream must not be closed
           this.discardLines();
           this.cancel();
@@ -66,7 +66,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
   /** Resolves with whether the stream has a first request. Rejects if that request is malformed or late. */
   async firstRequest(call: StreamCall): Promise<boolean> {
     try {
-      const hasFirst = await this.requests.arrival();
+      const hasFirst = await this.requests.waitForObject();
       if (hasFirst) this.parse(call, this.requests.peek());
       return hasFirst;
     } catch (error) {
@@ -81,10 +81,10 @@ export class JsonStream implements Sink<Message>, InputHolder {
     const receiver = (this.receiver = this.rpc.open(call, this));
     const slice = TimeSlice.of(this.client);
     for (let hasMessage = true; hasMessage;) {
-      hasMessage = await requests.arrival();
+      hasMessage = await requests.waitForObject();
       while (requests.isOpen && (this.isBlocked || slice.isSpent()))
         await (this.isBlocked ? new Promise<void>((wake) => (this.wakeReceiver = wake)) : slice.next());
-      if (this.isOver) return;
+      if (this.isEnded) return;
       if (hasMessage) receiver.message(this.parse(call, requests.take()));
     }
     receiver.ended();
@@ -104,14 +104,14 @@ export class JsonStream implements Sink<Message>, InputHolder {
   }
 
   send(message: Message): void {
-    if (this.isOver) return;
+    if (this.isEnded) return;
     this.begin();
     this.write({ result: jsonOfMessage(this.rpc.response, message) });
     this.charge();
   }
 
   end(status?: GrpcStatus): void {
-    if (this.isOver) return;
+    if (this.isEnded) return;
     const code = status === undefined ? 200 : httpStatusOf(status.code);
     this.first.resolve(code);
     if (status !== undefined)
@@ -122,10 +122,10 @@ export class JsonStream implements Sink<Message>, InputHolder {
           grpc_code: status.code,
           http_code: code,
           message: status.message,
-          http_status: reasons[code],
+          http_status: reasonPhrases[code],
         },
       });
-    this.isOver = true;
+    this.isEnded = true;
     this.wakeSender?.();
     this.requests.close();
   }
@@ -141,9 +141,9 @@ export class JsonStream implements Sink<Message>, InputHolder {
   /** The client gets an error in place of its unread responses. */
   drop(): void {
     this.discardLines();
-    this.isOver = false; // a call that has ended must not look complete either
+    this.isEnded = false; // a call that has ended must not look complete either
     this.end(etcdError("tooManyRequests"));
-    queueMicrotask(contained(() => this.cancel())); // the handler may be sending
+    queueMicrotask(catchInternalErrors(() => this.cancel())); // the handler may be sending
   }
 
   private parse({ context }: StreamCall, bytes: Uint8Array): Message {
@@ -167,7 +167,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.budget.release(this); // reading counts as progress
     this.charge();
     if (!this.isBlocked) this.wakeReceiver?.();
-    if (!this.isOver) this.receiver?.drained?.();
+    if (!this.isEnded) this.receiver?.drained?.();
     return line;
   }
 

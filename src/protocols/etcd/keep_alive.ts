@@ -5,11 +5,11 @@
 import { detach } from "../../net/http/failure_boundary.ts";
 import { TimeSlice } from "../../net/http/time_slice.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readGranted, writeLease, readResult } from "../../wire/mod.ts";
+import { readGrantedLease, writeLease, readResult } from "../../wire/mod.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { statusOfFailure } from "./errors.ts";
 import { leaseOf } from "./key_values.ts";
-import { keepKnown } from "./permission.ts";
+import { keepAuthenticated } from "./permission.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { sendEncoded, type Sink, type StreamReceiver } from "./rpc.ts";
 import { done, written } from "./commands.ts";
@@ -20,8 +20,8 @@ import { LeaseKeepAliveResponse } from "./proto/cluster_messages.ts";
  * The unanswered renewals at which a stream is paused, and a lower number that applies while all streams together are
  * above their limit. Clients repeat unanswered renewals, so during an election several may wait for each lease.
  */
-const unansweredMax = { stream: 65_536, streamUnderLoad: 16, allStreams: 500_000 };
-let unansweredOfAllStreams = 0;
+const pendingMax = { stream: 65_536, streamUnderLoad: 16, allStreams: 500_000 };
+let pendingInAllStreams = 0;
 /** Bounds the time for which one batch occupies the event loop. */
 const batchMax = 8192;
 const renewalsPerRequest = 1024;
@@ -31,7 +31,7 @@ const largeBatches = new TimeSlice();
 
 export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private readonly waiting: Id[] = [];
-  private unanswered = 0;
+  private pendingCount = 0;
   private isPaused = false;
   private isRunning = false;
   private isHalfClosed = false;
@@ -63,10 +63,10 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   }
 
   private count(change: number): void {
-    this.unanswered += change;
-    unansweredOfAllStreams += change;
-    const { stream, streamUnderLoad, allStreams } = unansweredMax;
-    const isFull = this.unanswered >= (unansweredOfAllStreams > allStreams ? streamUnderLoad : stream);
+    this.pendingCount += change;
+    pendingInAllStreams += change;
+    const { stream, streamUnderLoad, allStreams } = pendingMax;
+    const isFull = this.pendingCount >= (pendingInAllStreams > allStreams ? streamUnderLoad : stream);
     if (isFull === this.isPaused) return;
     this.isPaused = isFull;
     if (isFull) this.sink.pause();
@@ -76,14 +76,14 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private async run(): Promise<void> {
     while (this.waiting.length > 0) {
       const requested = this.waiting.splice(0);
-      await this.answer(requested).finally(() => this.count(-requested.length));
+      await this.processBatch(requested).finally(() => this.count(-requested.length));
     }
     this.isRunning = false;
     if (this.isHalfClosed && !this.isClosed) this.sink.end();
   }
 
   /** Renews each lease once, however often it was requested, so that repeated requests do not add to an overload. */
-  private async answer(requested: readonly Id[]): Promise<void> {
+  private async processBatch(requested: readonly Id[]): Promise<void> {
     const { context } = this;
     // Taken first, so that a lease is never reported alive at a revision after its revocation.
     const header = written((writer) => writeMessage(writer, LeaseKeepAliveResponse, { header: headerOf(context) }));
@@ -96,7 +96,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
         if (!hasLeaderFailed || this.isClosed) throw error;
         return this.renew(batch, ttls);
       });
-      keepKnown(context);
+      keepAuthenticated(context);
       while (batch.length > smallBatchMax && largeBatches.isSpent()) await largeBatches.next();
       for (const id of batch) this.respond(header, id, ttls.get(id) ?? 0);
     }
@@ -116,7 +116,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
     }, ids.length);
     for (const id of ids) {
       const result = readResult(results);
-      ttls.set(id, result.status === "leaseNotFound" ? 0 : Math.round(readGranted(done(result)).ttlMs / 1000));
+      ttls.set(id, result.status === "leaseNotFound" ? 0 : Math.round(readGrantedLease(done(result)).ttlMs / 1000));
     }
   }
 

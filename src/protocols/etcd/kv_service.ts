@@ -3,8 +3,8 @@ import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { compactHistory } from "../../service/keys/compaction.ts";
 import { mapInSlices } from "../../service/slices.ts";
 import {
-  readGetAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readRangeResponse,
   writeDelete,
   writeDeleteRange,
   writeGet,
@@ -12,7 +12,7 @@ import {
   writeRange,
   writeTxnQuery,
 } from "../../wire/mod.ts";
-import { compactedRevision, done, newestRevision, readKey, runTogether, written } from "./commands.ts";
+import { compactedRevision, done, newestRevision, readKey, runAtomically, written } from "./commands.ts";
 import { callOf, type EtcdContext, headerOf, rootCallOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
@@ -42,7 +42,7 @@ import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
 
 export function kvService(): readonly Rpc[] {
-  const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, answerRange);
+  const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, handleRange);
   const put = unary(["/etcdserverpb.KV/Put", "/v3/kv/put"], PutRequest, PutResponse, async (request, { context }) => {
     checkRequestSize(context.settings, request);
     if (exceedsQuota(context, request)) return rejectOverQuota(context, request);
@@ -75,7 +75,7 @@ export function kvService(): readonly Rpc[] {
   return [{ ...range, fast: fastRange() }, { ...put, fast: fastPut() }, remove, txn, compaction];
 }
 
-async function answerRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {
+async function handleRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {
   const { context, respondFrom } = call;
   const { term } = context;
   // Outside of transactions, a negative revision means the current revision.
@@ -103,13 +103,13 @@ interface PutOutcome {
 
 async function putKey(context: EtcdContext, request: PutRequest): Promise<PutOutcome> {
   checkPut(request);
-  if (request.ignore_value || request.ignore_lease) return putOver(context, request);
+  if (request.ignore_value || request.ignore_lease) return putKeepingExisting(context, request);
   const { store } = context;
   const { key, value } = request;
   const put = { key, value, lease: leaseOf(request.lease), ifRevision: null };
   if (!request.prev_kv)
     return { revision: done(await store.run((writer) => writePut(writer, put))).revision, previous: null };
-  const { revision, answers } = await runTogether(store, [
+  const { revision, responses } = await runAtomically(store, [
     (branch) =>
       writeTxnQuery(
         branch,
@@ -117,21 +117,21 @@ async function putKey(context: EtcdContext, request: PutRequest): Promise<PutOut
       ),
     (branch) => writePut(branch, put),
   ]);
-  const previous = answers[0] === undefined ? null : readGetAnswer(answers[0]).state;
+  const previous = responses[0] === undefined ? null : readGetResponse(responses[0]).state;
   return { revision, previous: previous === null ? null : keyValueOf(key, previous) };
 }
 
 /** A put that keeps the key's value or lease. It is conditional on the key being unchanged since it was read. */
-async function putOver(context: EtcdContext, request: PutRequest): Promise<PutOutcome> {
+async function putKeepingExisting(context: EtcdContext, request: PutRequest): Promise<PutOutcome> {
   const { store } = context;
   const { key, ignore_value, ignore_lease } = request;
-  const leaseWanted = leaseOf(request.lease);
+  const requestedLease = leaseOf(request.lease);
   for (;;) {
     const { state } = await readKey(store, key);
     await ensurePermitted(context, permissionsOfPut(request));
     if (state === null) throw etcdError("keyNotFound");
     const value = ignore_value ? state.value : request.value;
-    const lease = ignore_lease ? state.lease : leaseWanted;
+    const lease = ignore_lease ? state.lease : requestedLease;
     const result = await store.run((writer) => writePut(writer, { key, value, lease, ifRevision: state.modRevision }));
     // An expired lease deletes the key, so the next read decides the outcome.
     if (result.status === "preconditionFailed" || (ignore_lease && result.status === "leaseNotFound")) continue;
@@ -159,8 +159,11 @@ export async function deleteKeys(
     return { revision, deleted: changed, previous: [] };
   }
   const query = written((writer) => writeRange(writer, { ...range, limit: null, keysOnly: false }));
-  const { revision, answers, deleted } = await runTogether(store, [(branch) => writeTxnQuery(branch, query), remove]);
-  const found = answers[0] === undefined ? null : readRangeAnswer(answers[0]);
+  const { revision, responses, deleted } = await runAtomically(store, [
+    (branch) => writeTxnQuery(branch, query),
+    remove,
+  ]);
+  const found = responses[0] === undefined ? null : readRangeResponse(responses[0]);
   if (found?.more === false)
     return { revision, deleted, previous: await mapInSlices(found.items, (item) => keyValueOf(item.key, item.state)) };
   // The deleted keys did not fit into one response, so read them at the previous revision.

@@ -1,5 +1,5 @@
 /** Replaces stored lease IDs in responses with the 64-bit IDs that etcd clients chose. */
-import { aliasedIdMin, readAliasesAnswer, writeAliasesQuery } from "../../wire/mod.ts";
+import { aliasedIdMin, readAliasesResponse, writeAliasesQuery } from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import type { KeyValue, ResponseOp } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
@@ -20,7 +20,7 @@ export async function resolveLeaseIds(
   for (let start = 0; start < aliased.length; start += idsPerQuery) {
     const page = aliased.slice(start, start + idsPerQuery);
     const ids = page.map(({ lease }) => Number(lease));
-    const aliases = readAliasesAnswer(await store.read((writer) => writeAliasesQuery(writer, ids), 1, consistency));
+    const aliases = readAliasesResponse(await store.read((writer) => writeAliasesQuery(writer, ids), 1, consistency));
     for (const [at, holder] of page.entries()) holder.lease = etcdLeaseId(holder.lease, aliases[at]);
   }
 }

@@ -1,12 +1,12 @@
 /** The Lease service of etcd. It uses the store's leases, with TTLs in seconds instead of milliseconds. */
 import { successor } from "../../lib/key_order.ts";
 import {
-  type LeaseAnswer,
+  type LeaseResponse,
   leasesPageMax,
   leaseTtlMsMax,
-  readGranted,
-  readLeaseAnswer,
-  readLeasesAnswer,
+  readGrantedLease,
+  readLeaseResponse,
+  readLeasesResponse,
   storedLeaseId,
   writeLease,
   writeLeaseQuery,
@@ -39,7 +39,7 @@ import type { StoreAccess } from "./store_access.ts";
 const ttlMin = 2;
 const ttlMax = leaseTtlMsMax / 1000;
 /** etcd rejects a TTL above this value. Seconds. */
-const ttlRefused = 9_000_000_000;
+const ttlRejectedAbove = 9_000_000_000;
 
 export function leaseService(): readonly Rpc[] {
   return [
@@ -57,7 +57,7 @@ export function leaseService(): readonly Rpc[] {
       LeaseRevokeRequest,
       LeaseRevokeResponse,
       async ({ ID }, { context }) => {
-        const id = existing(ID);
+        const id = requireLeaseId(ID);
         const { revision } = done(await context.store.run((writer) => writeLease(writer, { kind: "revoke", id })));
         return { header: headerOf(context, revision) };
       },
@@ -88,7 +88,7 @@ export function leaseService(): readonly Rpc[] {
 }
 
 /** The stored ID of a lease that a client names. Throws for an ID that cannot exist. */
-function existing(id: Id): number {
+function requireLeaseId(id: Id): number {
   const number = leaseOf(id);
   if (number === 0) throw etcdError("leaseNotFound");
   return number;
@@ -100,7 +100,7 @@ export async function grant(
   { TTL, ID }: { readonly TTL: number; readonly ID: Id },
 ): Promise<{ readonly ID: Id; readonly TTL: number }> {
   const { store, level } = context;
-  if (TTL > ttlRefused) throw etcdError("leaseTtlTooLarge");
+  if (TTL > ttlRejectedAbove) throw etcdError("leaseTtlTooLarge");
   if (!level.isAgreed) await ensureUser(context).then(() => level.tryToAgree(callOf(context)));
   const ttlMs = Math.min(ttlMax, Math.max(ttlMin, TTL)) * 1000;
   for (;;) {
@@ -109,7 +109,8 @@ export async function grant(
     // While a member runs an older build, the lease is an ordinary one. An ID that needs an alias is then refused.
     const command = { kind: "grant", id, ttlMs, ...((level.isAgreed || alias !== 0n) && { etcd: { alias } }) } as const;
     const result = await store.run((writer) => writeLease(writer, command));
-    if (result.status !== "leaseExists" || ID !== 0) return { ID: etcdId, TTL: readGranted(done(result)).ttlMs / 1000 };
+    if (result.status !== "leaseExists" || ID !== 0)
+      return { ID: etcdId, TTL: readGrantedLease(done(result)).ttlMs / 1000 };
   }
 }
 
@@ -129,11 +130,11 @@ async function timeToLive(
   const keys: Uint8Array[] = [];
   for (let start = noBytes; ;) {
     const query = { id: leaseOf(ID), limit: withKeys ? leasesPageMax : 0, start };
-    const answer: LeaseAnswer = readLeaseAnswer(await store.read((writer) => writeLeaseQuery(writer, query), 1));
-    const { lease, more } = answer;
+    const response: LeaseResponse = readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1));
+    const { lease, more } = response;
     if (lease === null) return none;
-    keys.push(...answer.keys);
-    const last = answer.keys.at(-1);
+    keys.push(...response.keys);
+    const last = response.keys.at(-1);
     if (withKeys && more && last !== undefined) start = successor(last);
     else return { TTL: Math.floor(lease.remainingMs / 1000), grantedTTL: Math.round(lease.ttlMs / 1000), keys };
   }
@@ -144,10 +145,10 @@ async function allLeases(context: EtcdContext): Promise<readonly { readonly ID: 
   const leases: { lease: Id }[] = [];
   for (let after = 0; ;) {
     const query = { after, limit: leasesPageMax };
-    const answer = readLeasesAnswer(await store.read((writer) => writeLeasesQuery(writer, query), 1));
-    for (const { id } of answer.leases) leases.push({ lease: id });
-    const last = answer.leases.at(-1);
-    if (!answer.more || last === undefined) break;
+    const response = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
+    for (const { id } of response.leases) leases.push({ lease: id });
+    const last = response.leases.at(-1);
+    if (!response.more || last === undefined) break;
     after = last.granted;
   }
   await resolveLeaseIds(context, leases, { isLocal: false });

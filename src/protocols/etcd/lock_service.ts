@@ -4,7 +4,7 @@ import { EtcdError } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
 import { deleteKeys } from "./kv_service.ts";
 import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "./proto/cluster_messages.ts";
-import { enqueue, Presence, queueCall, waitForTurn } from "./queue_keys.ts";
+import { enqueue, ClientLiveness, queueCall, waitForTurn } from "./queue_keys.ts";
 import type { Rpc } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 
@@ -15,11 +15,11 @@ export function lockService(): readonly Rpc[] {
       LockRequest,
       LockResponse,
       async ({ name, lease }, { context, onGone }) => {
-        const presence = new Presence();
-        onGone(presence.leave);
-        const place = await enqueue(context, name, { lease, value: noBytes });
-        if (!(await waitForTurn(context, name, { place, presence }))) throw sessionExpired();
-        return { header: headerOf(context), key: place.key };
+        const liveness = new ClientLiveness();
+        onGone(liveness.disconnect);
+        const waiter = await enqueue(context, name, { lease, value: noBytes });
+        if (!(await waitForTurn(context, name, { waiter, liveness }))) throw sessionExpired();
+        return { header: headerOf(context), key: waiter.key };
       },
     ),
     queueCall(

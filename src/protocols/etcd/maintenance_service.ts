@@ -101,7 +101,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       DowngradeRequest,
       DowngradeResponse,
       async () => {
-        throw notHere("to downgrade proa, see docs/operating/upgrading.md");
+        throw unsupportedError("to downgrade proa, see docs/operating/upgrading.md");
       },
     ),
     streaming(
@@ -115,7 +115,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
   ];
 }
 
-function notHere(reason: string): EtcdError {
+function unsupportedError(reason: string): EtcdError {
   return new EtcdError(grpcCodes.unimplemented, `etcdserver: ${reason}`);
 }
 
@@ -162,7 +162,7 @@ async function moveLeader(context: EtcdContext, target: number): Promise<void> {
 async function hashAt(
   context: EtcdContext,
   compactions: Compactions,
-  asked: number,
+  requestedRevision: number,
 ): Promise<{
   readonly revision: number;
   readonly hash: number;
@@ -171,7 +171,7 @@ async function hashAt(
 }> {
   const { store } = context;
   const { revision } = headerOf(context);
-  const at = asked <= 0 ? revision : asked;
+  const at = requestedRevision <= 0 ? revision : requestedRevision;
   const reader = new RangeReader(store, "stale", at);
   const writer = new ByteWriter(64 * 1024);
   let hash = 0;
@@ -188,13 +188,14 @@ async function hashAt(
     }
   }
   // etcd keeps the response that it computed during a compaction, and reports -1 before the first compaction.
-  const compacted = compactions.before(context.service.group, asked) ?? (await compactedRevision(store, "stale"));
+  const compacted =
+    compactions.before(context.service.group, requestedRevision) ?? (await compactedRevision(store, "stale"));
   return { revision, hash, hash_revision: at, compact_revision: compacted > 1 ? compacted : -1 };
 }
 
 /** Streams the store as a file for `proa snapshot restore`, in the form that etcd's tools expect when saving it. */
 class SnapshotSender implements StreamReceiver<unknown> {
-  private isGone = false;
+  private cancelRequested = false;
   private wake: (() => void) | null = null;
 
   constructor(
@@ -219,7 +220,7 @@ class SnapshotSender implements StreamReceiver<unknown> {
   }
 
   cancelled(): void {
-    this.isGone = true;
+    this.cancelRequested = true;
     this.wake?.();
   }
 
@@ -241,8 +242,8 @@ class SnapshotSender implements StreamReceiver<unknown> {
     const stream = snapshot.stream().getReader();
     for (let next = await stream.read(); !next.done; next = await stream.read()) {
       send(next.value, 1); // the total size is unknown
-      while (this.sink.unreadBytes > unreadBytesMax && !this.gone) await this.room();
-      if (this.gone) return stream.cancel();
+      while (this.sink.unreadBytes > unreadBytesMax && !this.isCancelled) await this.waitForDrain();
+      if (this.isCancelled) return stream.cancel();
     }
     const isPadded = sentBytes % sectorBytes === 32; // a backup of several spaces already ends as etcdctl expects
     if (!isPadded) send(paddingAfter(sentBytes), 1);
@@ -251,11 +252,11 @@ class SnapshotSender implements StreamReceiver<unknown> {
     this.sink.end();
   }
 
-  private get gone(): boolean {
-    return this.isGone;
+  private get isCancelled(): boolean {
+    return this.cancelRequested;
   }
 
-  private room(): Promise<void> {
+  private waitForDrain(): Promise<void> {
     return new Promise((resolve) => (this.wake = resolve));
   }
 }

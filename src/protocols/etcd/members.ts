@@ -19,7 +19,7 @@ export const statusTimeoutMs = 1000;
 export class Members {
   private readonly clusterId: string;
   /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
-  private readonly asked = new Map<number, { readonly address: string | null; readonly at: number }>();
+  private readonly addressCache = new Map<number, { readonly address: string | null; readonly at: number }>();
   private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;
 
   constructor(
@@ -56,7 +56,8 @@ export class Members {
           const isLearner = learners.includes(server.id);
           const stored = this.recordOf(server.id);
           const record = server.id === node.id ? this.withOwnAttributes(stored) : stored;
-          const { name = "", clientURLs = [] } = record.name === undefined ? await this.ask(server, isLearner) : record;
+          const { name = "", clientURLs = [] } =
+            record.name === undefined ? await this.fetchRecord(server, isLearner) : record;
           const peerURLs = record.updatedURLs ?? record.peerURLs ?? [this.urlOf(server.replicate)];
           return { ID: server.id, name, peerURLs, clientURLs, isLearner: isLearner && record.addedAs !== "voter" };
         }),
@@ -104,17 +105,17 @@ export class Members {
     throw new ProaError("NO_QUORUM", "Cannot update the member: the request timed out");
   }
 
-  private async ask(server: Server, isLearner: boolean): Promise<MemberRecord> {
+  private async fetchRecord(server: Server, isLearner: boolean): Promise<MemberRecord> {
     const { clock, router } = this.service;
-    if (clock.now() >= (this.asked.get(server.id)?.at ?? -Infinity) + statusCacheMs) {
+    if (clock.now() >= (this.addressCache.get(server.id)?.at ?? -Infinity) + statusCacheMs) {
       const status = await router.http.get(server, "/api/status", statusTimeoutMs);
       if (isRecord(status))
-        this.asked.set(server.id, {
+        this.addressCache.set(server.id, {
           address: typeof status["etcd"] === "string" ? status["etcd"] : null,
           at: clock.now(),
         });
     }
-    const address = this.asked.get(server.id)?.address;
+    const address = this.addressCache.get(server.id)?.address;
     if (address === undefined && isLearner) return {}; // Clients show a member without a name as unstarted.
     return { name: this.defaultName(server.id), clientURLs: typeof address === "string" ? [this.urlOf(address)] : [] };
   }

@@ -18,18 +18,18 @@ export function ensureUser(context: EtcdContext): Promise<void> {
  * As in etcd, a client stays authenticated while its stream is open, because clients treat a stream that ends on token
  * expiry as an error. Changing the password or deleting the user still ends the stream.
  */
-export function keepKnown({ user }: EtcdContext): void {
+export function keepAuthenticated({ user }: EtcdContext): void {
   const { identity } = user;
   if (identity.kind === "user" && identity.expiresAt !== Infinity) user.identity = { ...identity, expiresAt: Infinity };
 }
 
 /** Why the client may not create this watch; null if it may. A denial is audited. */
-export function problemWithWatch(context: EtcdContext, query: ChangesQuery): Promise<ProaError | null> {
+export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promise<ProaError | null> {
   const { access, space } = context.service;
   return new Promise((resolve) => {
     access.decide(
       context.user,
-      (caller) => access.problemWithQuery(caller, query, space),
+      (caller) => access.authorizeQuery(caller, query, space),
       (denial) => resolve(denial && deny(callOf(context, "etcd watch"), denial)),
     );
   });

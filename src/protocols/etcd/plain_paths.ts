@@ -6,7 +6,7 @@ import type { ServiceContext } from "../../service/context.ts";
 import type { Scrape } from "../../service/metrics/scrape.ts";
 import { clusterCallOf } from "./context.ts";
 import { statusOfError } from "./errors.ts";
-import { errorAnswer, wrongMethod } from "./json_gateway.ts";
+import { errorResponse, methodNotAllowed } from "./json_gateway.ts";
 import { etcdVersion, etcdClusterVersion } from "./maintenance_service.ts";
 import type { ContextOf } from "./rpc.ts";
 import { probes } from "./probes.ts";
@@ -14,7 +14,7 @@ import { probes } from "./probes.ts";
 const json = { "content-type": "application/json" };
 const text = { "content-type": "text/plain; charset=utf-8" };
 
-type Answer = (request: ServerRequest, port: PlainPort) => ServerResponse | Promise<ServerResponse>;
+type PathHandler = (request: ServerRequest, port: PlainPort) => ServerResponse | Promise<ServerResponse>;
 
 export interface PlainPort {
   readonly service: ServiceContext;
@@ -24,25 +24,25 @@ export interface PlainPort {
 
 const versions = { etcdserver: etcdVersion, etcdcluster: etcdClusterVersion, storage: etcdClusterVersion };
 
-const answers: ReadonlyMap<string, Answer> = new Map<string, Answer>([
+const handlers: ReadonlyMap<string, PathHandler> = new Map<string, PathHandler>([
   ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
-  ...[...probes].map(([path, probe]): [string, Answer] => [
+  ...[...probes].map(([path, probe]): [string, PathHandler] => [
     path,
     ({ url }, { service }) => probe(service, new URL(url).searchParams),
   ]),
   ["/metrics", metrics],
 ]);
 
-export const plainPathNames: readonly string[] = [...answers.keys()];
+export const plainPathNames: readonly string[] = [...handlers.keys()];
 
-export function answerPlainPath(
+export function servePlainPath(
   port: PlainPort,
   request: ServerRequest,
   path: string,
 ): ServerResponse | Promise<ServerResponse> {
-  const found = answers.get(path);
+  const found = handlers.get(path);
   if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
-  return request.method === "GET" || request.method === "HEAD" ? found(request, port) : wrongMethod("GET");
+  return request.method === "GET" || request.method === "HEAD" ? found(request, port) : methodNotAllowed("GET");
 }
 
 async function metrics(request: ServerRequest, { contextOf, scrape }: PlainPort): Promise<ServerResponse> {
@@ -54,6 +54,6 @@ async function metrics(request: ServerRequest, { contextOf, scrape }: PlainPort)
   } catch (error) {
     const status = error instanceof ProaError ? statusOfError(error, context.user) : null;
     if (status === null) throw error;
-    return errorAnswer(status);
+    return errorResponse(status);
   }
 }

@@ -9,9 +9,9 @@ import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { sortInSlices } from "../../service/slices.ts";
 import type { KeyPermission } from "../../service/keys/authorize_keys.ts";
 import {
-  type ChangesAnswer,
-  readChangesAnswer,
-  readGetAnswer,
+  type ChangesResponse,
+  readChangesResponse,
+  readGetResponse,
   readTxnResult,
   writeDelete,
   writeGet,
@@ -29,7 +29,7 @@ import { grant } from "./lease_service.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
 import type { Fields, Id, MessageType } from "./proto/schema.ts";
 import { RangeReader } from "./ranges.ts";
-import { type Handle, unary, type UnaryRpc } from "./rpc.ts";
+import { type UnaryHandler, unary, type UnaryRpc } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 /** The lease TTL for a contender that supplies no lease, as in etcd. Seconds. */
@@ -45,41 +45,41 @@ export function queueCall<Q extends Fields, S extends Fields>(
   paths: readonly [string, ...string[]],
   request: MessageType<Q>,
   response: MessageType<S>,
-  handle: Handle<Q, S>,
+  handle: UnaryHandler<Q, S>,
 ): UnaryRpc {
   return unary(paths, request, response, async (message, call) => {
     try {
       return await handle(message, call);
     } catch (error) {
-      throw passedOn(error, call.context);
+      throw toUnknownError(error, call.context);
     }
   });
 }
 
-export function passedOn(error: unknown, { user }: EtcdContext): unknown {
+export function toUnknownError(error: unknown, { user }: EtcdContext): unknown {
   const status = statusOfError(error, user);
   return status === null ? error : new EtcdError(grpcCodes.unknown, status.message);
 }
 
 /** Tracks whether the client of a call is still connected. Must be created before the first await. */
-export class Presence {
-  isGone = false;
+export class ClientLiveness {
+  isDisconnected = false;
   private wake: () => void = () => undefined;
 
-  readonly leave = (): void => {
-    this.isGone = true;
+  readonly disconnect = (): void => {
+    this.isDisconnected = true;
     this.wake();
   };
 
   /** The next changes in a range after `revision`; null if the client disconnects or the poll times out. */
-  changes({ poll, user: caller }: EtcdContext, range: KeyRange, revision: number): Promise<ChangesAnswer | null> {
-    if (this.isGone) return Promise.resolve(null);
+  changes({ poll, user: caller }: EtcdContext, range: KeyRange, revision: number): Promise<ChangesResponse | null> {
+    if (this.isDisconnected) return Promise.resolve(null);
     const from = { revision: revision + 1, skip: 0 };
     const query = { kind: "changes", from, only: null, previous: false, ...range } as const;
     return new Promise((resolve, reject) => {
       const cancel = poll({ query, timeoutMs: waitMs, caller }, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
-        else resolve(readChangesAnswer(new Uint8Array(outcome.body)));
+        else resolve(readChangesResponse(new Uint8Array(outcome.body)));
       });
       this.wake = () => {
         cancel();
@@ -90,7 +90,7 @@ export class Presence {
 }
 
 /** A key in a queue. */
-export interface Place {
+export interface Waiter {
   readonly key: Uint8Array;
   /** The revision that created it. */
   readonly revision: number;
@@ -108,14 +108,14 @@ export interface Place {
 export async function enqueue(
   context: EtcdContext,
   name: Uint8Array,
-  wanted: { readonly lease: Id; readonly value: Uint8Array },
-): Promise<Place> {
+  entry: { readonly lease: Id; readonly value: Uint8Array },
+): Promise<Waiter> {
   const { store } = context;
-  await ensurePermitted(context, permissionsToContend(name, wanted.lease));
-  const lease = wanted.lease === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : wanted.lease;
+  await ensurePermitted(context, permissionsToContend(name, entry.lease));
+  const lease = entry.lease === 0 ? (await grant(context, { TTL: ttl, ID: 0 })).ID : entry.lease;
   const key = keyIn(name, lease.toString(16));
   const then = written((writer) =>
-    writePut(writer, { key, value: wanted.value, lease: leaseOf(lease), ifRevision: null }),
+    writePut(writer, { key, value: entry.value, lease: leaseOf(lease), ifRevision: null }),
   );
   const otherwise = written((writer) =>
     writeTxnQuery(
@@ -126,7 +126,7 @@ export async function enqueue(
   const compare = [{ key, target: "create_revision", relation: "=", operand: 0 }] as const;
   const result = done(await store.run((writer) => writeTxn(writer, { compare, then, else: otherwise })));
   const [found] = readTxnResult(result.body ?? noBytes).operations;
-  const before = found?.kind === "query" ? readGetAnswer(new ByteReader(found.answer)).state : null;
+  const before = found?.kind === "query" ? readGetResponse(new ByteReader(found.answer)).state : null;
   const { revision: storeRevision } = result;
   return {
     key,
@@ -154,16 +154,16 @@ function permissionsToContend(name: Uint8Array, lease: Id): readonly KeyPermissi
 export async function waitForTurn(
   context: EtcdContext,
   name: Uint8Array,
-  { place, presence }: { readonly place: Place; readonly presence: Presence },
+  { waiter, liveness }: { readonly waiter: Waiter; readonly liveness: ClientLiveness },
 ): Promise<boolean> {
   for (;;) {
-    const { queue, revision } = await contenders(context.store, name);
-    if (!queue.some(({ create_revision }) => create_revision === place.revision)) return false;
-    const before = queue.filter(({ create_revision }) => create_revision < place.revision).at(-1);
-    if (before === undefined && !presence.isGone) return true;
-    if (before !== undefined) await changesOf(context, before.key, { revision, presence });
-    if (!presence.isGone) continue;
-    await context.store.run((writer) => writeDelete(writer, { key: place.key, ifRevision: null }));
+    const { queue, revision } = await listWaiters(context.store, name);
+    if (!queue.some(({ create_revision }) => create_revision === waiter.revision)) return false;
+    const before = queue.filter(({ create_revision }) => create_revision < waiter.revision).at(-1);
+    if (before === undefined && !liveness.isDisconnected) return true;
+    if (before !== undefined) await changesOf(context, before.key, { revision, liveness });
+    if (!liveness.isDisconnected) continue;
+    await context.store.run((writer) => writeDelete(writer, { key: waiter.key, ifRevision: null }));
     return false;
   }
 }
@@ -171,10 +171,10 @@ export async function waitForTurn(
 async function changesOf(
   context: EtcdContext,
   key: Uint8Array,
-  { revision, presence }: { readonly revision: number; readonly presence: Presence },
+  { revision, liveness }: { readonly revision: number; readonly liveness: ClientLiveness },
 ): Promise<void> {
   try {
-    await presence.changes(context, { start: key, end: successor(key) }, revision);
+    await liveness.changes(context, { start: key, end: successor(key) }, revision);
   } catch (error) {
     // After a compaction, the next read decides.
     if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
@@ -182,7 +182,7 @@ async function changesOf(
 }
 
 /** All keys of a queue, oldest first, and the revision at which they were read. */
-export async function contenders(
+export async function listWaiters(
   store: StoreAccess,
   name: Uint8Array,
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {

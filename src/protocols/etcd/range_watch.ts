@@ -1,7 +1,13 @@
 /** One watch. It receives changes from the change feed while it is synced, and reads the history while it is behind. */
 import { ProaError } from "../../lib/errors.ts";
 import { type ChangeFeed, changesOrError, type Subscriber } from "../../service/watch/change_feed.ts";
-import { type Change, type ChangesAnswer, type ChangesPlace, type ChangesQuery, writeChanges } from "../../wire/mod.ts";
+import {
+  type Change,
+  type ChangesResponse,
+  type ChangesPosition,
+  type ChangesQuery,
+  writeChanges,
+} from "../../wire/mod.ts";
 import type { EtcdContext } from "./context.ts";
 import { rangeOf } from "./key_values.ts";
 import type { WatchCreateRequest } from "./proto/kv_messages.ts";
@@ -22,7 +28,7 @@ export interface WatchOwner {
   readonly context: EtcdContext;
   readonly outbox: WatchOutbox;
   /** Schedules a call of {@link RangeWatch.catchUp}. */
-  onBehind(watch: RangeWatch): void;
+  onUnsynced(watch: RangeWatch): void;
 }
 
 export class RangeWatch implements Subscriber, Recipient {
@@ -82,7 +88,7 @@ export class RangeWatch implements Subscriber, Recipient {
     const { outbox, context } = this.owner;
     const { access, space } = context.service;
     // Reading the history reports and audits a denial.
-    if (outbox.isFull || access.problemWithQuery(context.user, this.range, space) !== null)
+    if (outbox.isFull || access.authorizeQuery(context.user, this.range, space) !== null)
       return this.onDropped(this.feed?.unsubscribe(this) ?? this.from);
     const events: Uint8Array[] = [];
     for (const change of changes) if (this.wants(change)) events.push(encodeEvent(change, this.range.previous));
@@ -92,7 +98,7 @@ export class RangeWatch implements Subscriber, Recipient {
   onDropped(from: number): void {
     this.feed = null;
     this.from = from;
-    this.owner.onBehind(this);
+    this.owner.onUnsynced(this);
   }
 
   /**
@@ -102,13 +108,13 @@ export class RangeWatch implements Subscriber, Recipient {
   async catchUp(): Promise<number | null> {
     const bytesMax = this.isReplaying ? replayBytesMax : lagBytesMax;
     const batch = { events: [] as Uint8Array[], bytes: 0, revisions: 0, revision: 0 };
-    for (let place = { revision: this.from, skip: 0 }; ;) {
-      const page = await this.read(place);
+    for (let position = { revision: this.from, skip: 0 }; ;) {
+      const page = await this.read(position);
       if (this.isStopped) return null;
       if (page instanceof ProaError) {
         if (page.code !== "COMPACTED" || page.revision === undefined) throw page;
         // Revision 1 has no changes, and counts as compacted in a store that was never compacted.
-        return page.revision === 1 ? this.finish([], 2) : Math.max(page.revision, place.revision + 1);
+        return page.revision === 1 ? this.finish([], 2) : Math.max(page.revision, position.revision + 1);
       }
       for (const change of page.changes) {
         const { modRevision } = change.state;
@@ -120,13 +126,13 @@ export class RangeWatch implements Subscriber, Recipient {
         batch.bytes += event.length;
         batch.revision = modRevision;
       }
-      place = page.next;
-      if (place.revision > page.revision && place.skip === 0) return this.finish(batch.events, place.revision);
+      position = page.next;
+      if (position.revision > page.revision && position.skip === 0) return this.finish(batch.events, position.revision);
       await new Promise<void>((resolve) => this.owner.context.service.clock.defer(resolve));
     }
   }
 
-  private async read(from: ChangesPlace): Promise<ChangesAnswer | ProaError> {
+  private async read(from: ChangesPosition): Promise<ChangesResponse | ProaError> {
     const {
       store,
       level,
@@ -134,8 +140,8 @@ export class RangeWatch implements Subscriber, Recipient {
     } = this.owner.context;
     if (!spaces.has(group)) throw spaces.unknown(space);
     const query = { ...this.range, from, extended: node.hosts(group) || level.isAgreed };
-    const answer = await store.read((writer) => writeChanges(writer, query), 1, "stale");
-    return changesOrError(answer.bytes(answer.remaining));
+    const reader = await store.read((writer) => writeChanges(writer, query), 1, "stale");
+    return changesOrError(reader.bytes(reader.remaining));
   }
 
   private finish(events: Uint8Array[], next: number): null {

@@ -4,7 +4,14 @@ import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
-import { readCountAnswer, readGetAnswer, readRangeAnswer, writeCount, writeGetAt, writeRange } from "../../wire/mod.ts";
+import {
+  readCountResponse,
+  readGetResponse,
+  readRangeResponse,
+  writeCount,
+  writeGetAt,
+  writeRange,
+} from "../../wire/mod.ts";
 import { EtcdError, etcdError } from "./errors.ts";
 import { keyValueOf, noBytes, rangeOf } from "./key_values.ts";
 import type { KeyValue, RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
@@ -15,7 +22,7 @@ import type { StoreAccess } from "./store_access.ts";
 /** The revisions and framing of one key in a response, approximately. */
 const keyOverheadBytes = 32;
 /** How many values are fetched at once when the keys are known. */
-const valuesAtOnce = 32;
+const valuesPerBatch = 32;
 /** The most keys of one page. The store reads a page in one event-loop turn. */
 const pageKeysMax = 4096;
 
@@ -44,27 +51,27 @@ export async function readRange(store: StoreAccess, request: RangeRequest): Prom
     const rest = more && last !== undefined ? await reader.count({ start: successor(last.key), end: range.end }) : 0;
     return { revision: reader.revision, kvs, more, count: kvs.length + rest };
   }
-  return chosen(request, range, reader);
+  return readAndSelect(request, range, reader);
 }
 
 /** Reads all keys to select among them. Fetches only the selected values if that reads less data. */
-async function chosen(request: RangeRequest, range: KeyRange, reader: RangeReader): Promise<FoundRange> {
+async function readAndSelect(request: RangeRequest, range: KeyRange, reader: RangeReader): Promise<FoundRange> {
   const byValue = sortTargets[request.sort_target] === "VALUE";
-  const valuesLater = request.limit > 0 && !request.keys_only && !byValue;
-  const all = await reader.items(range, { limit: null, keysOnly: valuesLater || (request.keys_only && !byValue) });
-  const { kvs, more } = await choose(all.kvs, request);
-  const shown = valuesLater ? await reader.withValues(kvs) : kvs;
-  return { revision: reader.revision, kvs: shown, more, count: all.kvs.length };
+  const defersValues = request.limit > 0 && !request.keys_only && !byValue;
+  const all = await reader.items(range, { limit: null, keysOnly: defersValues || (request.keys_only && !byValue) });
+  const { kvs, more } = await filterAndSort(all.kvs, request);
+  const selected = defersValues ? await reader.withValues(kvs) : kvs;
+  return { revision: reader.revision, kvs: selected, more, count: all.kvs.length };
 }
 
 /** Filters and sorts the keys of a range, which are given in key order, as the request specifies. */
-export async function choose(
+export async function filterAndSort(
   all: readonly KeyValue[],
   request: RangeRequest,
 ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
   const filtered = hasFilters(request)
-    ? await filterInSlices(all, (kv) => isWanted(kv, request))
-    : isCutFirst(request)
+    ? await filterInSlices(all, (kv) => matchesFilters(kv, request))
+    : limitsBeforeSorting(request)
       ? all.slice(0, request.limit + 1)
       : all;
   const sorted = isDefaultOrder(request) ? filtered : await sortInSlices(filtered, orderOf(request));
@@ -74,7 +81,7 @@ export async function choose(
 }
 
 /** As in etcd, a request with a sort target but no sort order sorts only the first `limit` + 1 keys. */
-function isCutFirst({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
+function limitsBeforeSorting({ sort_order: order, sort_target: target, limit }: RangeRequest): boolean {
   return limit > 0 && sortOrders[order] === "NONE" && sortTargets[target] !== "KEY";
 }
 
@@ -92,7 +99,7 @@ function hasFilters(request: RangeRequest): boolean {
   return min_mod_revision !== 0 || max_mod_revision !== 0 || min_create_revision !== 0 || max_create_revision !== 0;
 }
 
-function isWanted({ mod_revision: mod, create_revision: create }: KeyValue, request: RangeRequest): boolean {
+function matchesFilters({ mod_revision: mod, create_revision: create }: KeyValue, request: RangeRequest): boolean {
   const { min_mod_revision, max_mod_revision, min_create_revision, max_create_revision } = request;
   return (
     (max_mod_revision === 0 || mod <= max_mod_revision) &&
@@ -183,10 +190,12 @@ export class RangeReader {
     let count = 0;
     for (let start: Uint8Array | null = range.start; start !== null;) {
       const part = { start, end: range.end };
-      const answer = readCountAnswer(await this.ask((writer) => writeCount(writer, { ...part, revision: this.at })));
-      this.seen(answer.revision);
-      count += answer.count;
-      start = answer.next;
+      const response = readCountResponse(
+        await this.query((writer) => writeCount(writer, { ...part, revision: this.at })),
+      );
+      this.pinRevision(response.revision);
+      count += response.count;
+      start = response.next;
     }
     return count;
   }
@@ -195,13 +204,13 @@ export class RangeReader {
   async withValues(kvs: readonly KeyValue[]): Promise<readonly KeyValue[]> {
     const found: KeyValue[] = [];
     const budget = new ResponseBudget(this.store);
-    for (let begin = 0; begin < kvs.length; begin += valuesAtOnce) {
-      const keys = kvs.slice(begin, begin + valuesAtOnce);
-      const answers = await this.ask((writer) => {
+    for (let begin = 0; begin < kvs.length; begin += valuesPerBatch) {
+      const keys = kvs.slice(begin, begin + valuesPerBatch);
+      const responses = await this.query((writer) => {
         for (const { key } of keys) writeGetAt(writer, { key, revision: this.at });
       }, keys.length);
       for (const { key } of keys) {
-        const { state } = readGetAnswer(answers);
+        const { state } = readGetResponse(responses);
         if (state !== null) found.push(keyValueOf(key, state));
       }
       budget.spend(found.slice(begin));
@@ -214,19 +223,19 @@ export class RangeReader {
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly items: readonly RangeItem[]; readonly more: boolean }> {
-    const answer = readRangeAnswer(
-      await this.ask((writer) => writeRange(writer, { ...range, limit, keysOnly, revision: this.at })),
+    const response = readRangeResponse(
+      await this.query((writer) => writeRange(writer, { ...range, limit, keysOnly, revision: this.at })),
     );
-    this.seen(answer.revision);
-    return answer;
+    this.pinRevision(response.revision);
+    return response;
   }
 
-  private ask(append: (writer: ByteWriter) => void, count = 1): ReturnType<StoreAccess["read"]> {
+  private query(append: (writer: ByteWriter) => void, count = 1): ReturnType<StoreAccess["read"]> {
     return this.store.read(append, count, this.consistency);
   }
 
   /** Pins later reads to the revision of the first response. */
-  private seen(revision: number): void {
+  private pinRevision(revision: number): void {
     if (this.revision === 0) this.revision = revision;
     this.at ??= revision;
   }

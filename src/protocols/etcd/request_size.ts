@@ -1,5 +1,5 @@
 /** Enforces the size limit and the quota of requests that write. Both are the same over gRPC and JSON. */
-import { commandCeilings } from "../../wire/mod.ts";
+import { commandHardLimits } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { EtcdContext } from "./context.ts";
 import { ensurePermitted, permissionsOfPut, permissionsOfTxn } from "./key_permissions.ts";
@@ -24,7 +24,7 @@ export function fieldsMaxOf(type: MessageType<Fields>, { txnOperationsMax }: Etc
 }
 
 export function fitsRequestSize({ requestBytesMax }: EtcdSettings, bytes: number): boolean {
-  return requestOverheadBytes + bytes <= Math.min(requestBytesMax, commandCeilings.valueBytesMax);
+  return requestOverheadBytes + bytes <= Math.min(requestBytesMax, commandHardLimits.valueBytesMax);
 }
 
 export function checkRequestSize(settings: EtcdSettings, request: object): void {

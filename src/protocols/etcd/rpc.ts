@@ -107,7 +107,7 @@ export interface StreamRpc {
 
 export type Rpc = UnaryRpc | StreamRpc;
 
-export type Handle<Q extends Fields, S extends Fields> = (
+export type UnaryHandler<Q extends Fields, S extends Fields> = (
   request: MessageOf<MessageType<Q>>,
   call: RpcCall,
 ) => Promise<Partial<MessageOf<MessageType<S>>>>;
@@ -117,7 +117,7 @@ export function unary<Q extends Fields, S extends Fields>(
   paths: readonly [string, ...string[]],
   request: MessageType<Q>,
   response: MessageType<S>,
-  handle: Handle<Q, S>,
+  handle: UnaryHandler<Q, S>,
 ): UnaryRpc {
   const [path, ...http] = paths;
   return { kind: "unary", path, http, request, response, handle: handle as unknown as UnaryRpc["handle"] };
@@ -155,7 +155,7 @@ function openServerStream(
 ): ReturnType<StreamRpc["open"]> {
   const { unreadBytesMax } = call.context.service.limits;
   const receiver = rpc.open(call, {
-    ...passingOn(sink),
+    ...delegateTo(sink),
     send(message) {
       if (sink.unreadBytes <= unreadBytesMax) return sink.send(message);
       receiver.cancelled();
@@ -178,7 +178,7 @@ function openServerStream(
 }
 
 /** The methods of `sink`, for a sink that replaces some of them. */
-function passingOn<S>(sink: Sink<S>): Omit<Sink<S>, "unreadBytes"> {
+function delegateTo<S>(sink: Sink<S>): Omit<Sink<S>, "unreadBytes"> {
   return {
     send: (message) => sink.send(message),
     ...(sink.sendEncoded && { sendEncoded: sink.sendEncoded }),
@@ -204,7 +204,7 @@ export function grpcMethodOf(rpc: Rpc, contextOf: ContextOf): GrpcMethod {
         kind: "stream",
         open: (call) => {
           const context = contextOrEnd(call, contextOf);
-          return context === null ? refusedStream : openStream(rpc, call, context.ofStream());
+          return context === null ? rejectedStream : openStream(rpc, call, context.ofStream());
         },
       };
 }
@@ -223,7 +223,7 @@ function contextOrEnd(call: CallHead & Pick<GrpcCall, "end">, contextOf: Context
 
 const ignore = (): void => undefined;
 /** Discards further messages on a rejected stream. */
-export const refusedStream = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
+export const rejectedStream = { message: ignore, ended: ignore, drained: ignore, cancelled: ignore };
 
 function runUnary(
   rpc: UnaryRpc,
@@ -232,29 +232,29 @@ function runUnary(
   context: EtcdContext,
 ): (() => void) | undefined {
   if (rpc.fast?.(message, call, context) === true) return undefined;
-  const gone: { listener?: () => void } = {};
+  const disconnect: { listener?: () => void } = {};
   const metadata = (name: string): string | null => call.metadata(name);
   let hasResponded = false;
   const respondFrom = (source: MessageSource): void => {
     hasResponded = true;
     call.respondFrom(source);
   };
-  const rpcCall: RpcCall = { context, metadata, respondFrom, onGone: (listener) => (gone.listener = listener) };
+  const rpcCall: RpcCall = { context, metadata, respondFrom, onGone: (listener) => (disconnect.listener = listener) };
   const fail = (error: unknown): void => endWith(call, context, error);
   try {
     rpc
       .handle(decodeMessage(rpc.request, message, fieldsMaxOf(rpc.request, context.settings)), rpcCall)
-      .then(async (answer) => {
+      .then(async (result) => {
         if (hasResponded) return;
-        if (!isHeavy(answer)) return call.respond((writer) => writeMessage(writer, rpc.response, answer));
-        const encoded = await encodeInSlices(rpc.response, answer);
+        if (!isHeavy(result)) return call.respond((writer) => writeMessage(writer, rpc.response, result));
+        const encoded = await encodeInSlices(rpc.response, result);
         call.respond((writer) => writer.bytes(encoded));
       })
       .catch(fail);
   } catch (error) {
     fail(error);
   }
-  return gone.listener;
+  return disconnect.listener;
 }
 
 /** Ends a call with the status of `error`. An unexpected error is reported, and fails only this call. */
@@ -273,7 +273,7 @@ function openStream(
   const receiver = rpc.open(
     { context, metadata: (name) => call.metadata(name) },
     {
-      send: (answer) => call.send((writer) => writeMessage(writer, rpc.response, answer)),
+      send: (result) => call.send((writer) => writeMessage(writer, rpc.response, result)),
       sendEncoded: (write) => call.send(write),
       end: (status) => call.end(status),
       pause: () => call.pause(),
@@ -310,7 +310,7 @@ export function openObserved(
     isOpen = false;
   };
   const receiver = rpc.open(call, {
-    ...passingOn(sink),
+    ...delegateTo(sink),
     end(status) {
       end(status?.code ?? grpcCodes.ok);
       sink.end(status);

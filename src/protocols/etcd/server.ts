@@ -15,20 +15,20 @@ import { authService } from "./auth_service.ts";
 import { Clients } from "./clients.ts";
 import { clusterService } from "./cluster_service.ts";
 import { Compactions } from "./compactions.ts";
-import { counted } from "./counted.ts";
+import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
 import { FeatureLevel } from "./feature_level.ts";
-import { intercepted } from "./interceptors.ts";
+import { withInterceptors } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
 import { kvService } from "./kv_service.ts";
 import { leaseService } from "./lease_service.ts";
 import { lockService } from "./lock_service.ts";
 import { maintenanceService } from "./maintenance_service.ts";
-import { MemberUpkeep } from "./member_upkeep.ts";
+import { MemberReconciler } from "./member_reconciler.ts";
 import { Members } from "./members.ts";
 import { etcdMetrics } from "./metrics.ts";
 import { PeerSamples } from "./peer_samples.ts";
-import { answerPlainPath, type PlainPort } from "./plain_paths.ts";
+import { servePlainPath, type PlainPort } from "./plain_paths.ts";
 import { grpcMethodOf, type Rpc, asProbe, unary } from "./rpc.ts";
 import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
 import { StartupGate } from "./startup_gate.ts";
@@ -100,8 +100,8 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
-    .map((rpc) => intercepted(rpc, members))
-    .map((rpc) => counted(rpc, service.requests, traffic));
+    .map((rpc) => withInterceptors(rpc, members))
+    .map((rpc) => withMetrics(rpc, service.requests, traffic));
   const receive = (request: ServerRequest): Promise<Uint8Array> =>
     service.bodies.receive(request, {
       action: "read the request",
@@ -131,13 +131,13 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     await close();
     throw error;
   }
-  const upkeep = new MemberUpkeep(service, members, settings);
+  const reconciler = new MemberReconciler(service, members, settings);
   peers.start();
   compactions.start();
   return {
     port: first.port,
     async stop() {
-      upkeep.stop();
+      reconciler.stop();
       peers.stop();
       compactions.stop();
       await close();
@@ -162,7 +162,7 @@ function serve(
     // The host is not checked, because gRPC clients send many address forms as the host. Browsers are recognized by
     // `Origin`.
     admit: (call) =>
-      refusalOf(
+      rejectionOf(
         admit(service, call.client, () => {
           admission.checkOrigin(call.metadata("origin"));
           if (tls !== null) checkClient(call.client, "/", tls);
@@ -173,12 +173,12 @@ function serve(
     fetch,
   });
   async function fetch(request: ServerRequest): Promise<ServerResponse> {
-    const refusal = admit(service, request.client, () => {
+    const rejection = admit(service, request.client, () => {
       admission.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
     const { status, headers, body } =
-      refusal === null ? await answer(request, { ...api, gateway }) : forbidden(refusal);
+      rejection === null ? await handleHttp(request, { ...api, gateway }) : forbidden(rejection);
     return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
   }
   const listen = tls?.listen ?? runtime.listen;
@@ -211,13 +211,13 @@ export function rpcsOf(members: Members, traffic: Traffic, compactions: Compacti
   ];
 }
 
-async function answer(request: ServerRequest, { gate, gateway, plain }: Api): Promise<ServerResponse> {
+async function handleHttp(request: ServerRequest, { gate, gateway, plain }: Api): Promise<ServerResponse> {
   if (request.method === "OPTIONS") return new ServerResponse(null); // a CORS preflight needs only the headers
   const path = new URL(request.url).pathname;
   return (
     (await gate.request(request, path, gateway?.rpcAt(path))) ??
-    (await gateway?.answer(request, path)) ??
-    answerPlainPath(plain, request, path)
+    (await gateway?.serve(request, path)) ??
+    servePlainPath(plain, request, path)
   );
 }
 
@@ -233,7 +233,7 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
   }
 }
 
-function refusalOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
+function rejectionOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
   const code = error?.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
   return error === null ? null : { code, message: `etcdserver: ${error.message}` };
 }

@@ -7,8 +7,8 @@ import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { etcdError, statusOfError } from "./errors.ts";
-import { errorAnswer } from "./json_gateway.ts";
-import { refusedStream, type Rpc } from "./rpc.ts";
+import { errorResponse } from "./json_gateway.ts";
+import { rejectedStream, type Rpc } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
 
 export class StartupGate {
@@ -40,7 +40,7 @@ export class StartupGate {
       kind: "stream",
       open: (call) => {
         if (this.isOpenFor(call)) return method.open(call);
-        let receiver: ReturnType<typeof method.open> = refusedStream;
+        let receiver: ReturnType<typeof method.open> = rejectedStream;
         call.pause();
         const stopWaiting = this.hold(call, 0, (status) => {
           if (status === null) receiver = method.open(call);
@@ -70,7 +70,7 @@ export class StartupGate {
     const isGated = path === "/metrics" ? this.service.node.catchUpOf(groupZero) === "behind" : path.startsWith("/v3");
     if (!isGated || this.isOpenFor(call) || this.isExempt(rpc)) return null;
     const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
-    return status && errorAnswer(status);
+    return status && errorResponse(status);
   }
 
   private isOpenFor(call: CallHead): boolean {

@@ -14,7 +14,7 @@ export const requestTimeoutMs = 7000;
 export type Append = (writer: ByteWriter) => void;
 
 /** Called once. The outcome is valid only during the callback. */
-export type Done<T> = (outcome: T | ProaError) => void;
+export type Callback<T> = (outcome: T | ProaError) => void;
 
 export class StoreAccess {
   private readonly writes: Coalescer;
@@ -35,7 +35,7 @@ export class StoreAccess {
   }
 
   /** Runs the command that `append` writes. Throws what `append` throws. */
-  write(append: Append, done: Done<CommandResult>): void {
+  write(append: Append, done: Callback<CommandResult>): void {
     this.writes.submit(append, (outcome) => {
       if (outcome instanceof ProaError) return done(outcome);
       const result = readResult(outcome);
@@ -45,8 +45,8 @@ export class StoreAccess {
   }
 
   /** Runs the query for one key that `append` writes. */
-  get(append: Append, wanted: Consistency, done: Done<ByteReader>): void {
-    const consistency = this.sufficient(wanted);
+  get(append: Append, requested: Consistency, done: Callback<ByteReader>): void {
+    const consistency = this.effectiveConsistency(requested);
     const gets = (this.gets[consistency] ??= new Coalescer(this.service, this.template("read", consistency)));
     gets.submit(append, done);
   }
@@ -63,7 +63,7 @@ export class StoreAccess {
 
   /** A copy of the responses to `count` queries, which all see the same state. */
   read(append: Append, count: number, consistency: Consistency = "linearizable"): Promise<ByteReader> {
-    return this.submit(this.template("read", this.sufficient(consistency)), append, count);
+    return this.submit(this.template("read", this.effectiveConsistency(consistency)), append, count);
   }
 
   /** A copy of the results of `count` commands, which share one log entry. The commands must not change keys. */
@@ -93,10 +93,12 @@ export class StoreAccess {
   }
 
   /** A follower acknowledges a write before it applies it. A serializable read in that interval must see the write. */
-  private sufficient(wanted: Consistency): Consistency {
-    if (wanted !== "stale") return wanted;
+  private effectiveConsistency(requested: Consistency): Consistency {
+    if (requested !== "stale") return requested;
     const { node, group } = this.service;
-    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledged.revision ? "linearizable" : wanted;
+    return (node.hosts(group) ? node.view(group).revision : 0) < this.acknowledged.revision
+      ? "linearizable"
+      : requested;
   }
 
   private template(kind: CallTemplate["kind"], consistency: Consistency): CallTemplate {

@@ -29,14 +29,14 @@ export async function streamRange(context: EtcdContext, request: RangeRequest): 
   if (cursor === null) return null;
   let source: MessageSource | null = null;
   try {
-    source = await measured(cursor, { head, tail }, request.keys_only);
+    source = await measureRange(cursor, { head, tail }, request.keys_only);
     return source;
   } finally {
     if (source === null) cursor.close();
   }
 }
 
-async function measured(
+async function measureRange(
   cursor: RangeCursor,
   { head, tail }: { readonly head: Uint8Array; readonly tail: Uint8Array },
   keysOnly: boolean,

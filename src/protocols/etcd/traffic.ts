@@ -1,5 +1,5 @@
 /** Counts the calls and bytes of etcd clients, for the metrics under etcd's names. */
-import { Durations } from "../../lib/duration_histogram.ts";
+import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import type { Rpc } from "./rpc.ts";
 
@@ -8,7 +8,7 @@ const apiVersionsMax = 16;
 
 export class MethodCounts {
   readonly labels: Readonly<Record<"grpc_method" | "grpc_service" | "grpc_type", string>>;
-  readonly durations = new Durations();
+  readonly durations = new DurationHistogram();
   /** By gRPC status code. Sparse. */
   readonly handled: number[] = [0];
   started = 0;

@@ -7,16 +7,16 @@ import { spend } from "../../service/slices.ts";
 import {
   type CommandResult,
   type Comparison,
-  readGetAnswer,
+  readGetResponse,
   readTxnResult,
   type Txn,
-  commandCeilings,
+  commandHardLimits,
   writeTxn,
   writeGetAt,
   txnOperationsMax,
 } from "../../wire/mod.ts";
 import { done, newestRevision } from "./commands.ts";
-import { runSwap, swapOf, type TxnAnswer } from "./compare_and_swap.ts";
+import { runSwap, swapOf, type TxnResult } from "./compare_and_swap.ts";
 import type { EtcdContext } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { ensurePermitted, permissionsOfTxn } from "./key_permissions.ts";
@@ -25,14 +25,14 @@ import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./pro
 import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
-import { comparisonOf, conditionFor, holds, isRelated, type SeenKey, type SeenState } from "./txn_compare.ts";
+import { comparisonOf, conditionFor, holds, isRelated, type ObservedKey, type ObservedState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
 import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
 
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
 
-export async function runTxn(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
+export async function runTxn(context: EtcdContext, request: TxnRequest): Promise<TxnResult> {
   const swap = swapOf(request);
   if (swap !== null) {
     checkRequestSize(context.settings, request);
@@ -43,7 +43,7 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
     checkRequestSize(context.settings, request);
   if (exceedsQuota(context, request)) return rejectOverQuota(context, request);
   const { store } = context;
-  const direct = directly(request, storeLimitOf(context));
+  const direct = toStoreTxn(request, storeLimitOf(context));
   if (direct === null) return decideAndRun(context, request);
   const { compare, then, otherwise } = direct;
   const result = await write(context, { compare, then: then.bytes, else: otherwise.bytes });
@@ -56,8 +56,8 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
 async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
   const append: Append = (writer) => {
     const start = writer.length;
-    writeTxn(writer, txn, commandCeilings.txnOperationsMax);
-    if (writer.length - start > commandCeilings.valueBytesMax) throw etcdError("requestTooLarge");
+    writeTxn(writer, txn, commandHardLimits.txnOperationsMax);
+    if (writer.length - start > commandHardLimits.valueBytesMax) throw etcdError("requestTooLarge");
   };
   try {
     return done(await context.store.run(append));
@@ -71,13 +71,13 @@ async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
 /**
  * The equivalent store transaction. Null if there is none, or if the transaction is read-only and needs no log entry.
  */
-function directly(
+function toStoreTxn(
   request: TxnRequest,
   operationsMax: number,
 ): { readonly compare: readonly Comparison[]; readonly then: TxnPlan; readonly otherwise: TxnPlan } | null {
   const all = operationsOf(request);
   if (all.every(({ request_range: range }) => range !== null) || !all.every(isPlain)) return null;
-  const compare = request.compare.flatMap((wanted) => comparisonOf(wanted) ?? []);
+  const compare = request.compare.flatMap((requested) => comparisonOf(requested) ?? []);
   const then = new TxnPlan(request.success, new Map());
   const otherwise = new TxnPlan(request.failure, new Map());
   const fits = Math.max(then.count, otherwise.count) <= operationsMax;
@@ -87,7 +87,7 @@ function directly(
 /** One etcd operation can take two in the store. With the default setting, that must not require a feature level. */
 function storeLimitOf({ level, settings }: EtcdContext): number {
   return level.isAgreed || settings.txnOperationsMax > txnOperationsMax
-    ? commandCeilings.txnOperationsMax
+    ? commandHardLimits.txnOperationsMax
     : txnOperationsMax;
 }
 
@@ -109,28 +109,28 @@ function isPlain({ request_range: range, request_put: put, request_txn: nested }
 }
 
 /** Only the chosen operations reach the pipeline, so the whole transaction is authorized here. */
-async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<TxnAnswer> {
+async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<TxnResult> {
   const { store } = context;
   const needed = permissionsOfTxn(request);
   await spend(needed.length);
   await ensurePermitted(context, needed);
-  let seesPrevious = false;
+  let needsPrevious = false;
   for (;;) {
-    const seen = await look(store, request, seesPrevious);
+    const observed = await readObservedState(store, request, needsPrevious);
     await ensurePermitted(context, needed); // the read may have brought a newer policy
     const operations: RequestOp[] = [];
-    const decision = decide(request, seen, operations);
+    const decision = decide(request, observed, operations);
     if (operations.every(({ request_range: range }) => range !== null))
-      return assemble(decision, await readAll(store, operations, seen.revision), seen.revision);
-    const compare = conditionsOf(seen);
-    const plan = new TxnPlan(operations, seen.keys);
+      return assemble(decision, await readAll(store, operations, observed.revision), observed.revision);
+    const compare = conditionsOf(observed);
+    const plan = new TxnPlan(operations, observed.keys);
     if (Math.max(compare.length, plan.count) > storeLimitOf(context)) {
-      if (seesPrevious) throw etcdError("tooManyOps");
-      seesPrevious = true; // read the previous values in advance, which takes no operations
+      if (needsPrevious) throw etcdError("tooManyOps");
+      needsPrevious = true; // read the previous values in advance, which takes no operations
       continue;
     }
     await spend(plan.count);
-    await plan.readPast(store);
+    await plan.readHistorical(store);
     const result = await write(context, { compare, then: plan.bytes, else: noBytes });
     const { succeeded, operations: results } = readTxnResult(result.body ?? noBytes);
     if (!succeeded) continue; // a key changed since the read, so evaluate again
@@ -140,12 +140,12 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
 }
 
 /** The conditions that ensure that the evaluation is still valid when the transaction runs. */
-function conditionsOf(seen: SeenState): readonly Comparison[] {
+function conditionsOf(observed: ObservedState): readonly Comparison[] {
   return [
-    ...[...seen.keys.values()].map(({ key, state }): Comparison => {
+    ...[...observed.keys.values()].map(({ key, state }): Comparison => {
       return { key, target: "mod_revision", relation: "=", operand: state?.mod_revision ?? 0 };
     }),
-    ...[...seen.ranges.keys()].flatMap((compare) => conditionFor(compare, seen) ?? []),
+    ...[...observed.ranges.keys()].flatMap((compare) => conditionFor(compare, observed) ?? []),
   ];
 }
 
@@ -159,16 +159,18 @@ interface Decision {
 }
 
 /** All comparisons, including those of nested transactions, see the state before the transaction. */
-function decide(request: TxnRequest, seen: SeenState, operations: RequestOp[]): Decision {
-  const succeeded = request.compare.every((compare) => holds(compare, seen));
+function decide(request: TxnRequest, observed: ObservedState, operations: RequestOp[]): Decision {
+  const succeeded = request.compare.every((compare) => holds(compare, observed));
   const chosen = succeeded ? request.success : request.failure;
   const parts = chosen.map((operation) =>
-    operation.request_txn === null ? operations.push(operation) - 1 : decide(operation.request_txn, seen, operations),
+    operation.request_txn === null
+      ? operations.push(operation) - 1
+      : decide(operation.request_txn, observed, operations),
   );
   return { succeeded, parts };
 }
 
-function assemble({ succeeded, parts }: Decision, responses: readonly ResponseOp[], revision: number): TxnAnswer {
+function assemble({ succeeded, parts }: Decision, responses: readonly ResponseOp[], revision: number): TxnResult {
   return {
     revision,
     succeeded,
@@ -193,25 +195,29 @@ async function readAll(store: StoreAccess, operations: readonly RequestOp[], rev
 }
 
 /** Reads the compared keys, and the keys whose value or lease a put keeps. */
-async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boolean): Promise<SeenState> {
+async function readObservedState(
+  store: StoreAccess,
+  request: TxnRequest,
+  needsPrevious: boolean,
+): Promise<ObservedState> {
   const keys = new Map<string, Uint8Array>();
   const ranges = new Set<Compare>();
-  gather(request, seesPrevious, { keys, ranges });
-  const wanted = [...keys.values()];
-  const seen = new Map<string, SeenKey>();
+  collectReadSet(request, needsPrevious, { keys, ranges });
+  const requested = [...keys.values()];
+  const observed = new Map<string, ObservedKey>();
   const consistency = consistencyOf(request);
   let first: number | null = null;
-  for (let start = 0; start < wanted.length; start += getsPerRequest) {
-    const page = wanted.slice(start, start + getsPerRequest);
+  for (let start = 0; start < requested.length; start += getsPerRequest) {
+    const page = requested.slice(start, start + getsPerRequest);
     const at = first;
-    const answers = await store.read(
+    const responses = await store.read(
       (writer) => page.forEach((key) => writeGetAt(writer, { key, revision: at })),
       page.length,
       consistency,
     );
     for (const key of page) {
-      const { state, revision } = readGetAnswer(answers);
-      seen.set(textOf(key), { key, state: state === null ? null : keyValueOf(key, state) });
+      const { state, revision } = readGetResponse(responses);
+      observed.set(textOf(key), { key, state: state === null ? null : keyValueOf(key, state) });
       first ??= revision;
     }
   }
@@ -220,7 +226,7 @@ async function look(store: StoreAccess, request: TxnRequest, seesPrevious: boole
   const budget = new ResponseBudget(store);
   for (const compare of ranges)
     found.set(compare, await decidingKey(new RangeReader(store, consistency, revision), compare, budget));
-  return { revision, keys: seen, ranges: found };
+  return { revision, keys: observed, ranges: found };
 }
 
 /** The first key that fails a range comparison, or else the last key of the range. Null if the range is empty. */
@@ -235,9 +241,9 @@ async function decidingKey(reader: RangeReader, compare: Compare, budget: Respon
   return last;
 }
 
-function gather(
+function collectReadSet(
   request: TxnRequest,
-  seesPrevious: boolean,
+  needsPrevious: boolean,
   found: { readonly keys: Map<string, Uint8Array>; readonly ranges: Set<Compare> },
 ): void {
   const { keys, ranges } = found;
@@ -246,8 +252,8 @@ function gather(
     else keys.set(textOf(compare.key), compare.key);
   }
   for (const { request_put: put, request_txn: nested } of [...request.success, ...request.failure]) {
-    const isSeen = put !== null && (put.ignore_value || put.ignore_lease || (seesPrevious && put.prev_kv));
-    if (isSeen) keys.set(textOf(put.key), put.key);
-    if (nested !== null) gather(nested, seesPrevious, found);
+    const needsRead = put !== null && (put.ignore_value || put.ignore_lease || (needsPrevious && put.prev_kv));
+    if (needsRead) keys.set(textOf(put.key), put.key);
+    if (nested !== null) collectReadSet(nested, needsPrevious, found);
   }
 }

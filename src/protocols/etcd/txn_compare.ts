@@ -4,17 +4,17 @@ import { rangeOf, textOf, leaseOf } from "./key_values.ts";
 import { type Compare, compareResults, compareTargets, type KeyValue } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 
-export interface SeenKey {
+export interface ObservedKey {
   readonly key: Uint8Array;
   /** Null: there is no such key. */
   readonly state: KeyValue | null;
 }
 
 /** The state on which a transaction depends, at one revision. */
-export interface SeenState {
+export interface ObservedState {
   readonly revision: number;
   /** By {@link textOf} their keys. */
-  readonly keys: ReadonlyMap<string, SeenKey>;
+  readonly keys: ReadonlyMap<string, ObservedKey>;
   /** For each range comparison, a key that fails it, or else any key of its range. Null for an empty range. */
   readonly ranges: ReadonlyMap<Compare, KeyValue | null>;
 }
@@ -34,12 +34,12 @@ const targets = {
  */
 export function comparisonOf(compare: Compare): Comparison | null {
   if (compareResults[compare.result] === undefined || compareTargets[compare.target] === undefined) return null;
-  const about = comparedKeys(compare);
+  const subject = comparedKeys(compare);
   const relation = relations[compareResults[compare.result] ?? "EQUAL"];
   const target = targets[compareTargets[compare.target] ?? "VERSION"];
   const operand = target === "value" ? compare.value : operandOf(compare, target);
   if (typeof operand === "bigint") return null;
-  return typeof operand === "number" && operand < 0 ? null : { ...about, relation, target, operand };
+  return typeof operand === "number" && operand < 0 ? null : { ...subject, relation, target, operand };
 }
 
 function operandOf(compare: Compare, target: "version" | "create_revision" | "mod_revision" | "lease"): Id {
@@ -54,19 +54,19 @@ function comparedKeys({ key, range_end }: Compare): Pick<Comparison, "key" | "en
 }
 
 /**
- * The condition under which the range comparison `compare` keeps the result that it has in `seen`; null if it always
+ * The condition under which the range comparison `compare` keeps the result that it has in `observed`; null if it always
  * does.
  */
-export function conditionFor(compare: Compare, seen: SeenState): Comparison | null {
+export function conditionFor(compare: Compare, observed: ObservedState): Comparison | null {
   const comparison = comparisonOf(compare);
-  if (comparison === null || holds(compare, seen)) return comparison;
-  const contrary = seen.ranges.get(compare) ?? null;
-  if (contrary === null) return { ...comparison, target: "version", relation: "=", operand: 0 }; // there is no key
-  return { key: contrary.key, target: "mod_revision", relation: "=", operand: contrary.mod_revision };
+  if (comparison === null || holds(compare, observed)) return comparison;
+  const counterexample = observed.ranges.get(compare) ?? null;
+  if (counterexample === null) return { ...comparison, target: "version", relation: "=", operand: 0 }; // there is no key
+  return { key: counterexample.key, target: "mod_revision", relation: "=", operand: counterexample.mod_revision };
 }
 
 /** Whether a comparison holds. A range comparison must hold for each key in the range. */
-export function holds(compare: Compare, { keys, ranges }: SeenState): boolean {
+export function holds(compare: Compare, { keys, ranges }: ObservedState): boolean {
   return isRelated(compare, (ranges.has(compare) ? ranges.get(compare) : keys.get(textOf(compare.key))?.state) ?? null);
 }
 
@@ -91,10 +91,10 @@ function differenceOf(compare: Compare, kv: KeyValue | null): number {
   const name = compareTargets[compare.target];
   if (name === undefined) return 0;
   const target = targets[name];
-  if (target !== "value") return order(kv === null ? 0 : kv[target], operandOf(compare, target));
+  if (target !== "value") return compareIds(kv === null ? 0 : kv[target], operandOf(compare, target));
   return kv === null ? NaN : Buffer.compare(kv.value, compare.value);
 }
 
-function order(a: Id, b: Id): number {
+function compareIds(a: Id, b: Id): number {
   return a > b ? 1 : a < b ? -1 : 0;
 }

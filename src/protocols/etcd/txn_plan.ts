@@ -4,14 +4,21 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import { RangeIndex } from "../../service/watch/range_index.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
-import { readRangeAnswer, writeDelete, writeDeleteRange, writePut, writeRange, writeTxnQuery } from "../../wire/mod.ts";
+import {
+  readRangeResponse,
+  writeDelete,
+  writeDeleteRange,
+  writePut,
+  writeRange,
+  writeTxnQuery,
+} from "../../wire/mod.ts";
 import { written } from "./commands.ts";
 import { etcdError } from "./errors.ts";
 import { keyValueOf, leaseOf, rangeOf, textOf } from "./key_values.ts";
 import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "./proto/kv_messages.ts";
-import { choose, type FoundRange, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
+import { filterAndSort, type FoundRange, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
-import type { SeenKey } from "./txn_compare.ts";
+import type { ObservedKey } from "./txn_compare.ts";
 
 /** The store's result for a branch. */
 export interface BranchResult {
@@ -25,12 +32,12 @@ export class TxnPlan {
   count = 0;
   private readonly branch = new ByteWriter();
   /** The results of ranges at older revisions, which no transaction can change. */
-  private readonly past = new Map<RangeRequest, FoundRange>();
+  private readonly historical = new Map<RangeRequest, FoundRange>();
 
-  /** `seen` has the keys whose value or lease a put keeps. */
+  /** `observed` has the keys whose value or lease a put keeps. */
   constructor(
     private readonly operations: readonly RequestOp[],
-    private readonly seen: ReadonlyMap<string, SeenKey>,
+    private readonly observed: ReadonlyMap<string, ObservedKey>,
   ) {
     for (const operation of operations) this.add(operation);
   }
@@ -40,13 +47,13 @@ export class TxnPlan {
   }
 
   /** Reads the ranges at older revisions. Throws if a revision is not readable. */
-  async readPast(store: StoreAccess): Promise<void> {
+  async readHistorical(store: StoreAccess): Promise<void> {
     const budget = new ResponseBudget(store);
     for (const { request_range: range } of this.operations) {
       if (range === null || range.revision === 0) continue;
       const found = await readRange(store, range);
       budget.spend(found.kvs);
-      this.past.set(range, found);
+      this.historical.set(range, found);
     }
   }
 
@@ -55,26 +62,27 @@ export class TxnPlan {
     const header = { revision: result.revision };
     let changed = 0;
     /** The revision that an operation reads or creates. It is the previous revision until the first change. */
-    const reached = (): { readonly revision: number } => ({
+    const currentRevision = (): { readonly revision: number } => ({
       revision: result.revision - (changed === 0 && result.changed > 0 ? 1 : 0),
     });
     const results = result.operations.values();
     const responses: ResponseOp[] = [];
     const budget = new ResponseBudget(store);
-    for (const [place, operation] of this.operations.entries()) {
+    for (const [position, operation] of this.operations.entries()) {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
-      const wanted = this.queriedRange(operation);
-      const keys = wanted === null ? [] : await this.keysOf(results.next().value, wanted, { store, result, place });
+      const queried = this.queriedRange(operation);
+      const keys =
+        queried === null ? [] : await this.keysOf(results.next().value, queried, { store, result, position });
       budget.spend(keys);
       await spend(1);
       if (range !== null) {
-        const past = this.past.get(range);
-        const { kvs, more } = past ?? (await choose(keys, range));
+        const past = this.historical.get(range);
+        const { kvs, more } = past ?? (await filterAndSort(keys, range));
         budget.spend(past?.kvs ?? []);
         const count = past?.count ?? keys.length;
         responses.push({
           response_range: {
-            header: reached(),
+            header: currentRevision(),
             kvs: range.count_only ? [] : kvs,
             more: more && !range.count_only,
             count,
@@ -83,13 +91,13 @@ export class TxnPlan {
       } else if (put !== null) {
         results.next();
         changed++;
-        const previous = keys[0] ?? this.seen.get(textOf(put.key))?.state ?? null;
+        const previous = keys[0] ?? this.observed.get(textOf(put.key))?.state ?? null;
         responses.push({ response_put: { header, prev_kv: put.prev_kv ? previous : null } });
       } else if (remove !== null) {
         const { value } = results.next();
         const deleted = value?.kind === "delete" ? value.deleted : 0;
         changed += deleted;
-        responses.push({ response_delete_range: { header: reached(), deleted, prev_kvs: keys } });
+        responses.push({ response_delete_range: { header: currentRevision(), deleted, prev_kvs: keys } });
       }
     }
     return responses;
@@ -122,12 +130,12 @@ export class TxnPlan {
   }: RequestOp): KeyRange | null {
     if (range !== null) return range.revision === 0 ? rangeOf(range.key, range.range_end) : null;
     if (put !== null)
-      return put.prev_kv && !this.seen.has(textOf(put.key)) ? rangeOf(put.key, new Uint8Array(0)) : null;
+      return put.prev_kv && !this.observed.has(textOf(put.key)) ? rangeOf(put.key, new Uint8Array(0)) : null;
     return remove?.prev_kv === true ? rangeOf(remove.key, remove.range_end) : null;
   }
 
   private addPut({ key, value, lease, ignore_value, ignore_lease }: PutRequest): void {
-    const before = this.seen.get(textOf(key))?.state ?? null;
+    const before = this.observed.get(textOf(key))?.state ?? null;
     if ((ignore_value || ignore_lease) && before === null) throw etcdError("keyNotFound");
     writePut(this.branch, {
       key,
@@ -144,17 +152,21 @@ export class TxnPlan {
   private async keysOf(
     item: TxnOperationResult | undefined,
     range: KeyRange,
-    { store, result, place }: { readonly store: StoreAccess; readonly result: BranchResult; readonly place: number },
+    {
+      store,
+      result,
+      position,
+    }: { readonly store: StoreAccess; readonly result: BranchResult; readonly position: number },
   ): Promise<readonly KeyValue[]> {
     if (item?.kind === "query") {
-      const { items, more } = readRangeAnswer(new ByteReader(item.answer));
+      const { items, more } = readRangeResponse(new ByteReader(item.answer));
       if (!more) return mapInSlices(items, ({ key, state }) => keyValueOf(key, state));
     }
     const read = async (revision: number): Promise<readonly KeyValue[]> =>
       (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
     const before = await read(result.changed > 0 ? result.revision - 1 : result.revision);
-    const earlier = this.operations.slice(0, place).flatMap(writtenRange);
-    await spend(place);
+    const earlier = this.operations.slice(0, position).flatMap(writtenRange);
+    await spend(position);
     if (earlier.length === 0) return before;
     const written = new RangeIndex<null>();
     for (const one of earlier) written.add(one, null);

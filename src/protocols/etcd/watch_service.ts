@@ -1,11 +1,11 @@
 /** The Watch service of etcd: any number of watches on one stream, each with every change once and in order. */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
-import { changesProblem } from "../../wire/mod.ts";
+import { validateChangesQuery } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
 import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
-import { keepKnown, problemWithWatch } from "./permission.ts";
+import { keepAuthenticated, authorizeWatch } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
@@ -40,14 +40,14 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   readonly outbox: WatchOutbox;
   private readonly watches = new Map<Id, RangeWatch>();
   /** These watches take turns to read the history. */
-  private readonly behind = new Set<RangeWatch>();
+  private readonly unsynced = new Set<RangeWatch>();
   private isCatchingUp = false;
   private isClosed = false;
   private nextId = 0;
   private checkedRules: object | null = null;
   private readonly stopListening: () => void;
   /** The lowest revision that answers the pending progress request; null if none is pending. */
-  private progressWanted: number | null = null;
+  private pendingProgress: number | null = null;
   private cancelProgressWait: (() => void) | null = null;
   private cancelProgressTimer: (() => void) | null = null;
 
@@ -77,7 +77,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   drained(): void {
     this.outbox.flush();
     this.scheduleCatchUp();
-    if (this.progressWanted !== null) this.context.service.clock.defer(() => this.answerProgress());
+    if (this.pendingProgress !== null) this.context.service.clock.defer(() => this.respondToProgress());
   }
 
   cancelled(): void {
@@ -88,8 +88,8 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     for (const watch of this.watches.values()) this.remove(watch);
   }
 
-  onBehind(watch: RangeWatch): void {
-    this.behind.add(watch);
+  onUnsynced(watch: RangeWatch): void {
+    this.unsynced.add(watch);
     this.scheduleCatchUp();
   }
 
@@ -102,7 +102,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (access.rules === this.checkedRules) return;
     this.checkedRules = access.rules;
     for (const { range } of this.watches.values()) {
-      const denial = access.problemWithQuery(user, range, space);
+      const denial = access.authorizeQuery(user, range, space);
       if (denial !== null) return this.fail(deny(callOf(this.context, "etcd watch"), denial));
     }
   }
@@ -111,9 +111,9 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (this.isClosed) return;
     const { context } = this;
     const { create_request: create } = request;
-    const denial = create === null ? null : await problemWithWatch(context, queryOf(create));
-    if (denial !== null) return this.refuse(asGoError(statusOfFailure(denial, context.user)));
-    if (create !== null) keepKnown(context);
+    const denial = create === null ? null : await authorizeWatch(context, queryOf(create));
+    if (denial !== null) return this.reject(asGoError(statusOfFailure(denial, context.user)));
+    if (create !== null) keepAuthenticated(context);
     // A node that does not host the space learns the current revision from a node that does.
     if (!context.service.node.hosts(context.service.group)) await newestRevision(context.store);
     this.handle(request);
@@ -123,20 +123,20 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (this.isClosed) return;
     if (create !== null) this.create(create);
     else if (cancel !== null) this.cancel(cancel.watch_id);
-    else if (progress !== null) this.progressWanted = headerOf(this.context).revision;
-    this.answerProgress();
+    else if (progress !== null) this.pendingProgress = headerOf(this.context).revision;
+    this.respondToProgress();
   }
 
   private create(request: WatchCreateRequest): void {
     const { watch_id: wanted, start_revision: start } = request;
-    if (start < 0) return this.refuse(etcdError("compacted").message);
-    if (isEmptyRange(request)) return this.refuse("mvcc: watcher range is empty");
+    if (start < 0) return this.reject(etcdError("compacted").message);
+    if (isEmptyRange(request)) return this.reject("mvcc: watcher range is empty");
     if (wanted !== 0 && this.watches.has(wanted))
-      return this.refuse("mvcc: duplicate watch ID provided on the WatchStream");
-    if (changesProblem({ start: request.key, end: request.range_end }) !== null)
-      return this.refuse(etcdError("requestTooLarge").message);
+      return this.reject("mvcc: duplicate watch ID provided on the WatchStream");
+    if (validateChangesQuery({ start: request.key, end: request.range_end }) !== null)
+      return this.reject(etcdError("requestTooLarge").message);
     if (this.counts.watches >= this.context.service.limits.watchersMax)
-      return this.refuse(etcdError("tooManyRequests").message);
+      return this.reject(etcdError("tooManyRequests").message);
     while (wanted === 0 && this.watches.has(this.nextId)) this.nextId++;
     const watch = new RangeWatch(this, wanted === 0 ? this.nextId++ : wanted, request);
     const { revision } = headerOf(this.context);
@@ -147,7 +147,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     this.outbox.notify({ watch_id: watch.id, created: true }, revision);
   }
 
-  private refuse(reason: string): void {
+  private reject(reason: string): void {
     this.outbox.notify({ watch_id: noWatch, created: true, canceled: true, cancel_reason: reason });
   }
 
@@ -161,7 +161,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   private remove(watch: RangeWatch): void {
     watch.stop();
     this.watches.delete(watch.id);
-    this.behind.delete(watch);
+    this.unsynced.delete(watch);
     this.counts.watches--;
   }
 
@@ -171,38 +171,38 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
   }
 
   private scheduleCatchUp(): void {
-    if (this.isCatchingUp || this.behind.size === 0) return;
+    if (this.isCatchingUp || this.unsynced.size === 0) return;
     this.isCatchingUp = true;
     this.context.service.clock.defer(() => detach(this.catchUp().catch((error: unknown) => this.fail(error))));
   }
 
   private async catchUp(): Promise<void> {
-    for (const watch of this.behind) {
+    for (const watch of this.unsynced) {
       if (!this.outbox.isIdle) break; // `drained` continues.
-      this.behind.delete(watch);
+      this.unsynced.delete(watch);
       const compactRevision = await watch.catchUp();
       if (compactRevision !== null) this.cancel(watch.id, compactRevision);
       await new Promise<void>((resolve) => this.context.service.clock.defer(resolve));
     }
     this.isCatchingUp = false;
-    this.answerProgress();
+    this.respondToProgress();
   }
 
   /** Clients resume from a progress revision, so it is sent only after all events up to it, and after no later event. */
-  private answerProgress(): void {
-    const { progressWanted, watches, outbox } = this;
-    if (progressWanted === null || this.isCatchingUp || this.behind.size > 0 || !outbox.isIdle) return;
+  private respondToProgress(): void {
+    const { pendingProgress, watches, outbox } = this;
+    if (pendingProgress === null || this.isCatchingUp || this.unsynced.size > 0 || !outbox.isIdle) return;
     this.cancelProgressWait?.();
-    const revision = Math.max(progressWanted, outbox.sentRevision);
+    const revision = Math.max(pendingProgress, outbox.sentRevision);
     let hasStarted = watches.size > 0;
     for (const { feed, startRevision } of watches.values()) {
       if (feed !== null && feed.revision < revision) {
-        this.cancelProgressWait = feed.onceAdvanced(() => this.answerProgress());
+        this.cancelProgressWait = feed.onceAdvanced(() => this.respondToProgress());
         return;
       }
       hasStarted &&= startRevision <= revision;
     }
-    this.progressWanted = null;
+    this.pendingProgress = null;
     if (hasStarted) outbox.notify({ watch_id: noWatch }, revision); // Otherwise etcd does not answer either.
   }
 

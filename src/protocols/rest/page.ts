@@ -9,7 +9,7 @@ export interface PageRequest {
   readonly servers: readonly Server[];
 }
 
-export type Page = (asked: PageRequest) => Promise<ServerResponse>;
+export type Page = (request: PageRequest) => Promise<ServerResponse>;
 
 export function wantsPage({ method, headers }: Pick<ServerRequest, "method" | "headers">): boolean {
   return (method === "GET" || method === "HEAD") && /\btext\/html\b/i.test(headers.get("accept") ?? "");

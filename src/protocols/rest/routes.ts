@@ -2,7 +2,7 @@
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { ServerResponse } from "../../net/http/response.ts";
 import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
-import { authorize, requiring } from "../../service/call.ts";
+import { authorize, withRequirement } from "../../service/call.ts";
 import { groupZero } from "../../service/group.ts";
 import { misdirected } from "../../service/routing/peer_http.ts";
 import { getAuth, postAuth, postToken } from "./access/sign_in_routes.ts";
@@ -63,7 +63,7 @@ import { getMetrics } from "./metrics_route.ts";
 import {
   diagnostic,
   type Exchange,
-  forAnybody,
+  forAnonymous,
   forKeys,
   forRoot,
   forUsers,
@@ -71,7 +71,7 @@ import {
   probe,
   type RequestHeaders,
   type Route,
-  type Served,
+  type RouteMethod,
   timeoutOf,
 } from "./request/exchange.ts";
 import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./request/responses.ts";
@@ -136,8 +136,8 @@ const routesOfSpaces: readonly Route[] = [
   exact("/v1/leader/transfer", { POST: forRoot(postTransfer) }),
   exact("/v1/compact", { POST: forRoot(postCompact) }),
   exact("/api/status", { GET: probe(forUsers(getStatus)) }),
-  { ...exact("/readyz", { GET: probe(forAnybody(getReady)) }), needsReplica: true },
-  exact("/rpc", { GET: probe(forAnybody(openRpc)) }), // each of its frames is checked
+  { ...exact("/readyz", { GET: probe(forAnonymous(getReady)) }), needsReplica: true },
+  exact("/rpc", { GET: probe(forAnonymous(openRpc)) }), // each of its frames is checked
 ];
 
 /** The routes of the node and of the whole cluster. */
@@ -150,13 +150,13 @@ const routesOfNodes: readonly Route[] = [
   },
   exact("/v1/backup", { GET: forRoot(getBackupStatus) }),
   exact("/v1/members", { GET: diagnostic(forUsers(getMembers)), POST: forRoot(postMembers) }),
-  exact("/v1/join", { GET: forAnybody(getJoin), POST: forAnybody(postJoin) }), // the join token is the credential
-  exact("/v1/join/members", { GET: diagnostic(forAnybody(getJoinMembers)) }), // the handler accepts peers and users
+  exact("/v1/join", { GET: forAnonymous(getJoin), POST: forAnonymous(postJoin) }), // the join token is the credential
+  exact("/v1/join/members", { GET: diagnostic(forAnonymous(getJoinMembers)) }), // the handler accepts peers and users
   exact("/v1/join/tokens", { GET: forRoot(getJoinTokens), POST: forRoot(postJoinTokens) }),
   { path: "/v1/join/tokens/{name}", matches: isJoinTokenPath, methods: { DELETE: forRoot(deleteJoinToken) } },
   exact("/v1/level", { POST: forRoot(postLevel) }),
-  exact("/v1/auth", { GET: diagnostic(forAnybody(getAuth)), POST: forRoot(postAuth) }),
-  exact("/v1/auth/token", { POST: forAnybody(postToken) }),
+  exact("/v1/auth", { GET: diagnostic(forAnonymous(getAuth)), POST: forRoot(postAuth) }),
+  exact("/v1/auth/token", { POST: forAnonymous(postToken) }),
   exact("/v1/users", { GET: forRoot(getUsers), POST: forRoot(postUsers) }),
   {
     path: "/v1/users/{name}",
@@ -172,7 +172,7 @@ const routesOfNodes: readonly Route[] = [
   exact("/v1/machine", { GET: diagnostic(forUsers(getMachine)) }),
   exact("/v1/openapi.json", { GET: diagnostic(forUsers(getOpenapi)) }),
   exact("/metrics", { GET: diagnostic(forUsers(getMetrics)) }),
-  exact("/livez", { GET: probe(forAnybody(getLive)) }),
+  exact("/livez", { GET: probe(forAnonymous(getLive)) }),
 ];
 
 /** The routes that every node has. The first match is used. */
@@ -185,23 +185,25 @@ export const routes: readonly Route[] = [
  * Serves `exchange` with `route`, or reports that there is no route. HEAD runs as GET, so the caller must drop the
  * body. Throws the handler's {@link ProaError}.
  */
-export async function answer(exchange: Exchange, route: Route | undefined): Promise<ServerResponse> {
+export async function serveRoute(exchange: Exchange, route: Route | undefined): Promise<ServerResponse> {
   const { request, target, context } = exchange;
   const isOptions = request.method === "OPTIONS";
   if (isOptions && target.path === "/") return emptyResponse(context, { status: 204, headers: { allow: anyMethod } });
   if (route === undefined) return errorResponse(context, unknownRoute(target.path, exchange.routes), { status: 404 });
-  const allow = allowedBy(route);
+  const allow = allowHeaderOf(route);
   if (isOptions) return emptyResponse(context, { status: 204, headers: { allow } });
   const method = methodOf(request);
-  const served = servedBy(route, method);
-  if (served !== undefined) {
-    if (route.takesId !== true || method === "GET") refuseId(request.headers, `${method} ${route.path}`);
-    const { needs } = served;
+  const routeMethod = routeMethodOf(route, method);
+  if (routeMethod !== undefined) {
+    if (route.takesId !== true || method === "GET") rejectIdempotencyKey(request.headers, `${method} ${route.path}`);
+    const { needs } = routeMethod;
     if (needs !== "nothing") await authorize(exchange, needs);
     const isRemote = route.needsReplica === true && !context.node.hosts(context.group);
-    return isRemote ? relayToHost(exchange) : served.handler(needs === "keys" ? exchange : requiring(exchange, needs));
+    return isRemote
+      ? relayToHost(exchange)
+      : routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs));
   }
-  return errorResponse(context, wrongMethod(route, request.method, allow), { status: 405, headers: { allow } });
+  return errorResponse(context, methodNotAllowed(route, request.method, allow), { status: 405, headers: { allow } });
 }
 
 /** Holds a request until this node has caught up with `space`. Resolves with the error response if it does not in time. */
@@ -211,11 +213,11 @@ export function awaitCaughtUp(exchange: Exchange, route: Route, space: string): 
   const groupOf = (): number | null => spaces.named(space)?.id ?? null;
   if (access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;
   const method = methodOf(request);
-  const served = servedBy(route, method);
-  if (served === undefined || served.early === "always") return null;
+  const routeMethod = routeMethodOf(route, method);
+  if (routeMethod === undefined || routeMethod.early === "always") return null;
   // Diagnostics hold no data of a space, so they need only the policy.
-  if (served.early === "founding" && node.catchUpOf(groupZero) !== "behind") return null;
-  const kind = served.needs !== "keys" ? "other" : method === "GET" ? "read" : "write";
+  if (routeMethod.early === "founding" && node.catchUpOf(groupZero) !== "behind") return null;
+  const kind = routeMethod.needs !== "keys" ? "other" : method === "GET" ? "read" : "write";
   const failsFast = forwardedTo !== undefined;
   return new Promise((resolve) => {
     holdUntilCaughtUp(
@@ -230,22 +232,22 @@ function methodOf({ method }: Exchange["request"]): string {
   return method === "HEAD" ? "GET" : method;
 }
 
-function servedBy({ methods }: Route, method: string): Served | undefined {
+function routeMethodOf({ methods }: Route, method: string): RouteMethod | undefined {
   return Object.hasOwn(methods, method) ? methods[method] : undefined;
 }
 
 /** The methods that `OPTIONS` reports for the whole server. Each is supported by some route. */
 const anyMethod = "GET, HEAD, PUT, POST, PATCH, DELETE";
 
-function allowedBy({ methods }: Route): string {
+function allowHeaderOf({ methods }: Route): string {
   return [...Object.keys(methods), ...(Object.hasOwn(methods, "GET") ? ["HEAD"] : [])].join(", ");
 }
 
 /** Rejects an `Idempotency-Key` that would be ignored, because the client would assume that a retry is safe. */
-function refuseId(headers: RequestHeaders, what: string): void {
+function rejectIdempotencyKey(headers: RequestHeaders, subject: string): void {
   if (!headers.has("idempotency-key")) return;
   throw invalidRequest(
-    `${what} with an Idempotency-Key`,
+    `${subject} with an Idempotency-Key`,
     "this request does not support the header",
     "omit it, or write with PUT, DELETE, POST /v1/txn or POST /v1/leases",
   );
@@ -258,18 +260,18 @@ export function routeOf(all: readonly Route[], path: string, inSpace: SpaceTarge
 }
 
 function exact(path: string, methods: Route["methods"]): Route {
-  return { path, matches: (asked) => asked === path, methods };
+  return { path, matches: (requested) => requested === path, methods };
 }
 
 function unknownRoute(path: string, routes: readonly Route[]): ProaError {
-  const shown = path.length > 100 ? `${path.slice(0, 100)}…` : path;
+  const truncated = path.length > 100 ? `${path.slice(0, 100)}…` : path;
   return invalidRequest(
-    `serve ${shown}`,
+    `serve ${truncated}`,
     "there is no such route",
     `the routes are ${routes.map((route) => route.path).join(", ")}`,
   );
 }
 
-function wrongMethod(route: Route, method: string, allow: string): ProaError {
+function methodNotAllowed(route: Route, method: string, allow: string): ProaError {
   return invalidRequest(`${method} ${route.path}`, "the method is not allowed", `use ${allow}`);
 }

@@ -4,7 +4,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { stranger } from "../../service/access/caller.ts";
+import { anonymousCaller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { failed, type ServiceOutcome, type ServiceRequest } from "../../service/request.ts";
 import { CommandCursor, decodeOnce, decodeTxn } from "../../wire/mod.ts";
@@ -38,10 +38,10 @@ export async function writeInParts(context: ServiceContext, request: ServiceRequ
     const first = firstPart(rest);
     if (first instanceof ProaError) return failed(first);
     const part = { ...request, ...first, inFrame: false };
-    const problem = await new Promise<ProaError | null>((resolve) =>
-      access.decide(request.caller ?? stranger, () => pipeline.problemOf(part), resolve),
+    const failure = await new Promise<ProaError | null>((resolve) =>
+      access.decide(request.caller ?? anonymousCaller, () => pipeline.precheck(part), resolve),
     );
-    if (problem !== null) return pipeline.complete({ ...part, body: new Uint8Array(0) }, access.rules, failed(problem));
+    if (failure !== null) return pipeline.complete({ ...part, body: new Uint8Array(0) }, access.rules, failed(failure));
     parts.push(part);
     count += part.count;
     rest = rest.subarray(part.body.length);

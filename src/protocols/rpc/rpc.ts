@@ -3,7 +3,7 @@ import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { detach, contained } from "../../net/http/failure_boundary.ts";
+import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
@@ -11,7 +11,7 @@ import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { behindError } from "../../service/errors.ts";
+import { notCaughtUpError } from "../../service/errors.ts";
 import { groupZero, spaceOf } from "../../service/group.ts";
 import type { ServiceLimits } from "../../service/limits.ts";
 import { type ServiceRequest, failed, isCausedByContent, type ServiceOutcome, deliver } from "../../service/request.ts";
@@ -34,7 +34,7 @@ const utf8 = new TextEncoder();
 /** How many forwarded clients are cached. Each gets a new delegation token every few minutes. */
 const forwardedMax = 10_000;
 /** Enough for a user name of the maximum length. */
-const cachedProofLengthMax = 256;
+const cachedTokenLengthMax = 256;
 
 /** Cumulative counts of connection errors. */
 export interface RpcCounters {
@@ -102,7 +102,7 @@ class RpcSession implements WebSocketReceiver {
     this.socket = socket;
     this.options = options;
     this.writer = writer;
-    this.anonymous = options.context.access.callerOfProof(null, options.caller);
+    this.anonymous = options.context.access.callerOfDelegationToken(null, options.caller);
     this.postponed = new PostponedReads(socket, options.context.limits.unreadBytesMax / 4, (request) => {
       if (!this.closed) this.take(request);
     });
@@ -182,8 +182,8 @@ class RpcSession implements WebSocketReceiver {
     if (group !== null) return this.take({ ...request, group });
     const caller = this.callerOf(request);
     const denial = access.freshness.hasCaughtUp(groupZero)
-      ? access.problemWithNeed(caller, "user")
-      : behindError("read", context, 0);
+      ? access.authorizeNeed(caller, "user")
+      : notCaughtUpError("read", context, 0);
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)
@@ -196,8 +196,8 @@ class RpcSession implements WebSocketReceiver {
 
   private take(request: RpcRequest): void {
     const { pipeline, limits } = this.options.context;
-    const problem = frameProblem(request, limits);
-    if (problem !== null) return this.end(request, failed(problem));
+    const frameError = validateFrame(request, limits);
+    if (frameError !== null) return this.end(request, failed(frameError));
     const caller = this.callerOf(request);
     const { kind } = request;
     if (kind === "status") this.sendStatus(request, caller);
@@ -232,9 +232,9 @@ class RpcSession implements WebSocketReceiver {
     if (proof === undefined) return hops === 0 ? this.options.caller : this.anonymous;
     let caller = this.forwarded.get(proof);
     if (caller === undefined) {
-      caller = this.options.context.access.callerOfProof(proof, this.options.caller);
+      caller = this.options.context.access.callerOfDelegationToken(proof, this.options.caller);
       // Any client can send a delegation token, so the cache keeps neither invalid nor padded tokens.
-      if (caller.identity.kind === "nobody" || proof.length > cachedProofLengthMax) return caller;
+      if (caller.identity.kind === "nobody" || proof.length > cachedTokenLengthMax) return caller;
       if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
       this.forwarded.set(proof, caller);
     }
@@ -246,10 +246,10 @@ class RpcSession implements WebSocketReceiver {
     const { node, access, router } = context;
     access.decide(
       caller,
-      (client) => access.problemWithNeed(client, "user"),
-      (problem) => {
-        if (problem !== null)
-          return this.end(request, failed(deny({ context, caller, label: labels.status }, problem)));
+      (client) => access.authorizeNeed(client, "user"),
+      (frameError) => {
+        if (frameError !== null)
+          return this.end(request, failed(deny({ context, caller, label: labels.status }, frameError)));
         const { group } = request;
         const status = spaceStatus({ node, group, router, access });
         const { appliedIndex } = router.viewOf(group);
@@ -341,7 +341,7 @@ class RpcSession implements WebSocketReceiver {
 }
 
 /** Validates the header of a frame; null if it is valid. The pipeline validates reads and writes. */
-function frameProblem({ timeoutMs, count, body, kind }: RpcRequest, limits: ServiceLimits): ProaError | null {
+function validateFrame({ timeoutMs, count, body, kind }: RpcRequest, limits: ServiceLimits): ProaError | null {
   if (timeoutMs < 1 || timeoutMs > limits.timeoutMsMax)
     return invalidRequest(kind, `the timeout is ${timeoutMs} ms, not from 1 to ${limits.timeoutMsMax}`);
   if (kind === "status" && body.length + count > 0) return invalidRequest("get the status", "the request has a body");
@@ -378,7 +378,7 @@ class PostponedReads {
 
   /** Call before each response. Returns true if the response must be discarded, because the request will run again. */
   postpones(request: RpcRequest, bytes: number): boolean {
-    if (this.running.size > 0 && this.running.delete(request)) queueMicrotask(contained(() => this.resume()));
+    if (this.running.size > 0 && this.running.delete(request)) queueMicrotask(catchInternalErrors(() => this.resume()));
     if (request.kind === "write" || bytes < postponedBytesMin || this.socket.bufferedBytes <= this.backlogBytesMax)
       return false;
     this.queue.push({ request, bytes });

@@ -106,8 +106,8 @@ export class Capacity {
     }, 0);
   }
 
-  private alarm(kind: Alarm["kind"], problem: string): Alarm {
-    return { kind, node: this.node.id, message: `node ${this.node.id} ${problem}` };
+  private alarm(kind: Alarm["kind"], reason: string): Alarm {
+    return { kind, node: this.node.id, message: `node ${this.node.id} ${reason}` };
   }
 }
 

@@ -9,15 +9,15 @@ const switchWindowMs = 15_000;
 const processesMax = 8;
 
 /** A log that a process started with, although an earlier process had more committed entries on disk. */
-export interface ShortLog {
+export interface TruncatedLog {
   readonly group: GroupId;
   /** Whether the process has received those entries again. */
-  readonly isRefilled: boolean;
+  readonly isRecovered: boolean;
 }
 
-interface Seen extends Pick<Incarnation, "process" | "boot"> {
+interface ProcessRecord extends Pick<Incarnation, "process" | "boot"> {
   readonly logs: Map<GroupId, LogExtent>;
-  readonly shortLogs: Map<GroupId, ShortLog>;
+  readonly truncatedLogs: Map<GroupId, TruncatedLog>;
   readonly heardAt: Millis;
   /** Estimated from the first report. A delayed later report would make the process look younger than its successor. */
   readonly startedAt: Millis;
@@ -25,7 +25,7 @@ interface Seen extends Pick<Incarnation, "process" | "boot"> {
 
 export class Incarnations {
   /** The latest report of each process, most recent last. */
-  private seen: readonly Seen[] = [];
+  private seen: readonly ProcessRecord[] = [];
   /** When the sender last changed from one process to another known process. */
   private switches: readonly Millis[] = [];
 
@@ -35,8 +35,8 @@ export class Incarnations {
     const isNew = others.length === this.seen.length;
     if (!isNew && this.seen.at(-1)?.process !== process) this.switches = [...this.switches, now].slice(-switchesMin);
     const known = this.seen.find((other) => other.process === process);
-    const latest: Seen = {
-      ...(known ?? { process, boot, startedAt: now - uptimeMs, logs: new Map(), shortLogs: new Map() }),
+    const latest: ProcessRecord = {
+      ...(known ?? { process, boot, startedAt: now - uptimeMs, logs: new Map(), truncatedLogs: new Map() }),
       heardAt: now,
     };
     this.seen = [...others, latest].slice(-processesMax);
@@ -55,24 +55,25 @@ export class Incarnations {
   }
 
   /** The short logs of the latest process. */
-  get shortLogs(): readonly ShortLog[] {
-    return [...(this.seen.at(-1)?.shortLogs.values() ?? [])];
+  get truncatedLogs(): readonly TruncatedLog[] {
+    return [...(this.seen.at(-1)?.truncatedLogs.values() ?? [])];
   }
 
-  private compareLogs(latest: Seen, logs: readonly LogExtent[]): void {
+  private compareLogs(latest: ProcessRecord, logs: readonly LogExtent[]): void {
     // A repair accepts the loss in spaces that no other node can restore.
     const sinceRepair = this.predecessors.filter(({ boot }) => latest.boot - boot < skippedBoots);
     for (const extent of logs) {
       const [group, startIndex, durableIndex] = extent;
-      const had = Math.max(0, ...sinceRepair.map((seen) => seen.logs.get(group)?.[2] ?? 0));
+      const previouslyCommitted = Math.max(0, ...sinceRepair.map((seen) => seen.logs.get(group)?.[2] ?? 0));
       latest.logs.set(group, extent);
-      if (startIndex < had) latest.shortLogs.set(group, { group, isRefilled: durableIndex >= had });
-      else latest.shortLogs.delete(group);
+      if (startIndex < previouslyCommitted)
+        latest.truncatedLogs.set(group, { group, isRecovered: durableIndex >= previouslyCommitted });
+      else latest.truncatedLogs.delete(group);
     }
   }
 
   /** The processes that fell silent before the latest process started. */
-  private get predecessors(): readonly Seen[] {
+  private get predecessors(): readonly ProcessRecord[] {
     const latest = this.seen.at(-1);
     return latest === undefined ? [] : this.seen.filter(({ heardAt }) => heardAt < latest.startedAt);
   }

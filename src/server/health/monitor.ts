@@ -10,7 +10,7 @@ import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { levelOf, writeCompact } from "../../wire/mod.ts";
+import { featureLevels, writeCompact } from "../../wire/mod.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
@@ -54,7 +54,7 @@ export class HealthMonitor implements NodeHealth {
   private records: Node["records"] | null = null;
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
-  private readonly relief: HistoryRelief;
+  private readonly compactor: EmergencyCompactor;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly probedAt = new Map<NodeId, Millis>();
   private readonly checks = new Map<GroupId, HashCheck>();
@@ -72,7 +72,7 @@ export class HealthMonitor implements NodeHealth {
     private readonly options: MonitorOptions,
   ) {
     this.capacity = new Capacity(node, options);
-    this.relief = new HistoryRelief(node);
+    this.compactor = new EmergencyCompactor(node);
     this.startedAt = options.clock.now();
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
     this.quarantine = options.quarantine;
@@ -97,10 +97,10 @@ export class HealthMonitor implements NodeHealth {
 
   status(): HealthStatus {
     const { node } = this;
-    const led = new Set(this.livePeers.flatMap(([id, { report }]) => (node.hears(id) ? report.leads : [])));
-    const isOlderBuild = (id: NodeId): boolean => node.hears(id) && !this.peers.has(id);
+    const ledGroups = new Set(this.livePeers.flatMap(([id, { report }]) => (node.isPeerAlive(id) ? report.leads : [])));
+    const isOlderBuild = (id: NodeId): boolean => node.isPeerAlive(id) && !this.peers.has(id);
     const isAvailable = (group: GroupId): boolean =>
-      led.has(group) || (node.hosts(group) ? node.view(group).ready : node.whereIs(group).some(isOlderBuild));
+      ledGroups.has(group) || (node.hosts(group) ? node.view(group).ready : node.locate(group).some(isOlderBuild));
     const unavailable = node.spaces.list.filter(({ id }) => !isAvailable(id));
     return { alarms: this.alarms, unavailable_spaces: unavailable.map(({ name }) => name) };
   }
@@ -137,10 +137,10 @@ export class HealthMonitor implements NodeHealth {
     this.dueAt = Infinity;
     this.schedule(reportIntervalMs);
     if (this.quarantine !== null) return; // leave the evidence as it is
-    handOverSpaces(this.node, this.policies);
+    transferSpacesIfStale(this.node, this.policies);
     this.capacity.reclaimDisk();
     if (!this.options.autoCompaction) return;
-    this.relief.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
+    this.compactor.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
   }
 
   private send(): void {
@@ -148,13 +148,13 @@ export class HealthMonitor implements NodeHealth {
     const { options: raft } = node.inspect(0);
     const groups = node.hostedGroups;
     if (this.rotation >= groups.length) this.rotation = 0;
-    const inTurn = groups.slice(this.rotation, (this.rotation += hashesPerReport));
-    const current = inTurn.map((group) => this.sample(group));
+    const currentGroups = groups.slice(this.rotation, (this.rotation += hashesPerReport));
+    const current = currentGroups.map((group) => this.sample(group));
     const payload = encodeReport({
       process: options.process,
       boot: node.boot,
       uptimeMs: Math.ceil(options.clock.now() - this.startedAt),
-      logs: [...new Set([0, ...inTurn])].map((group) => {
+      logs: [...new Set([0, ...currentGroups])].map((group) => {
         const { commitIndex, stableIndex } = node.inspect(group).log;
         return [group, this.startIndexes.get(group) ?? 0, Math.min(commitIndex, stableIndex)];
       }),
@@ -198,11 +198,11 @@ export class HealthMonitor implements NodeHealth {
     if (report === null || !this.isPeer(from) || (bound !== 0 && bound !== directory)) return;
     const known = this.peers.get(from);
     const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
-    const wasShort = incarnations.shortLogs.length > 0;
+    const wasTruncated = incarnations.truncatedLogs.length > 0;
     const isNew = incarnations.add(report, options.clock.now());
     this.peers.set(from, { directory, incarnations, report, heardAt: options.clock.now() });
     if (isNew) this.schedule(0);
-    if ((isNew || !wasShort) && incarnations.shortLogs.length > 0)
+    if ((isNew || !wasTruncated) && incarnations.truncatedLogs.length > 0)
       options.logger.log("error", rollbackOf(from).message);
     if (isNew || report.hashes.length === 0) for (const check of this.checks.values()) check.forget(from);
     for (const [group, index, hash] of report.hashes) {
@@ -251,9 +251,9 @@ export class HealthMonitor implements NodeHealth {
       const mismatch = node.hosts(group) ? check.mismatch(node.inspect(group).membership) : null;
       if (mismatch === null) continue;
       const { index, peers, majority } = mismatch;
-      const gone = peers.filter((peer) => !this.livePeers.some(([id]) => id === peer));
-      for (const peer of gone) check.forget(peer);
-      if (gone.length > 0 || majority === "self") continue;
+      const deadPeers = peers.filter((peer) => !this.livePeers.some(([id]) => id === peer));
+      for (const peer of deadPeers) check.forget(peer);
+      if (deadPeers.length > 0 || majority === "self") continue;
       const space = node.spaces.byId(group)?.name ?? "default";
       const other = majority === null ? `node ${peers.join(" and node ")}` : "the majority";
       const message = `the state hash of node ${node.id} differs from ${other} at index ${index} of space ${space}`;
@@ -270,10 +270,10 @@ export class HealthMonitor implements NodeHealth {
       if (incarnations.isCloned(options.clock.now()))
         return [{ kind: "CLONE", node: id, message: `two processes run as node ${id}: its data directory was cloned` }];
       const hasReverted = roles.some((role) => role.kind === "leader" && role.progress.get(id)?.hasReverted === true);
-      const isShort = incarnations.shortLogs.some(
-        ({ group, isRefilled }) => !isRefilled && !node.spaces.wasRemoved(group),
+      const isTruncated = incarnations.truncatedLogs.some(
+        ({ group, isRecovered }) => !isRecovered && !node.spaces.wasRemoved(group),
       );
-      return hasReverted || isShort ? [rollbackOf(id)] : [];
+      return hasReverted || isTruncated ? [rollbackOf(id)] : [];
     });
   }
 
@@ -340,10 +340,10 @@ function without(alarms: readonly Alarm[], others: readonly Alarm[]): readonly A
  * A node whose access policy is out of date serves no request, so it hands the spaces that it leads to other voters.
  * `policies` has the policy stamp of each reachable peer that has caught up.
  */
-function handOverSpaces(node: Node, policies: ReadonlyMap<NodeId, number>): void {
+function transferSpacesIfStale(node: Node, policies: ReadonlyMap<NodeId, number>): void {
   const newest = Math.max(0, ...policies.values());
-  const isCutOff = node.view(0).leader === null && newest > node.rules(0).revision;
-  if (node.catchUpOf(0) === "current" && !isCutOff) return;
+  const isIsolated = node.view(0).leader === null && newest > node.rules(0).revision;
+  if (node.catchUpOf(0) === "current" && !isIsolated) return;
   for (const group of node.ledGroups) {
     const { role, membership } = node.inspect(group);
     if (group === 0 || role.kind !== "leader" || role.transfer !== null) continue;
@@ -356,7 +356,7 @@ function handOverSpaces(node: Node, policies: ReadonlyMap<NodeId, number>): void
 const historyBytesMin = 256 * 1024;
 
 /** Deleting a key only moves its value into the history. During a disk or memory alarm, the leader compacts that history. */
-class HistoryRelief {
+class EmergencyCompactor {
   /** The revisions at the previous call. Compacting only that far gives watchers time to receive recent events. */
   private revisions: ReadonlyMap<GroupId, number> = new Map();
 
@@ -370,7 +370,7 @@ class HistoryRelief {
       const revision = this.revisions.get(group);
       if (revision === undefined || memory.history < Math.max(historyBytesMin, memory.data / 20)) continue;
       const command = new ByteWriter(16);
-      writeCompact(command, revision, { retain: level >= levelOf.etcd });
+      writeCompact(command, revision, { retain: level >= featureLevels.etcd });
       node.write(group, { commands: command.take(), count: 1, stamp: rules.stamp }, () => undefined);
     }
     this.revisions = new Map(groups.map((group) => [group, node.storeOf(group).revision]));

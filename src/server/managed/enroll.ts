@@ -65,10 +65,10 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   const others = join.filter((endpoint) => endpoint !== self);
   const mayCreate = init && join[0] === self;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
-  const joined = await joinCluster({ others, mayCreate, token, request, timeoutMs }, logger);
-  if (joined === null) return await newCluster(settings, options);
+  const grant = await joinCluster({ others, mayCreate, token, request, timeoutMs }, logger);
+  if (grant === null) return await newCluster(settings, options);
 
-  const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = joined;
+  const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = grant;
   const own = servers.find((server) => server.id === id);
   assert(own !== undefined, "the leader did not list the new member");
   logger.log("info", `joined cluster ${cluster} as node ${id}`, {
@@ -123,11 +123,11 @@ async function requestAdmission(
   const result = await exchange(
     leader,
     { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
-    { beginWithinMs: withinMs, endWithinMs: withinMs },
+    { headersTimeoutMs: withinMs, totalTimeoutMs: withinMs },
     { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) },
   );
   if (result.kind === "failed") return `${leader}: ${result.reason}`;
-  const { body, status } = result.answer;
+  const { body, status } = result.response;
   const error = parseServerError(body, status);
   if (error === null) return joinGrant.safeParse(parseJson(body)).data ?? `${leader}: unexpected response ${status}`;
   if (error.exit === 3 || error.code === "OUTCOME_UNKNOWN") return error.message;

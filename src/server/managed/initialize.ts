@@ -7,7 +7,7 @@ import { sleep } from "../../lib/sleep.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { caRecord, initializedRecord, joinTokenTtlMsDefault, tokenChange } from "../../service/join/join_records.ts";
-import { levelOf, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
+import { featureLevels, type RulesChange, writeLevel, writeRecordChanges, writeRules } from "../../wire/mod.ts";
 import { rootUserChanges } from "../root_reset.ts";
 
 /** Waits until the only member of a cluster has elected itself and applied its whole log. */
@@ -32,7 +32,7 @@ export async function initializeCluster(
     { kind: "enable", secret: new Uint8Array(randomBytes(32)) },
   ];
   const writer = new ByteWriter();
-  writeLevel(writer, levelOf.records);
+  writeLevel(writer, featureLevels.records);
   writeRecordChanges(writer, [
     ...node.records.list("join/").map(({ name }) => ({ name, value: null })),
     { name: caRecord, value: JSON.stringify(authority) },

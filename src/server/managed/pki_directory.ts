@@ -11,7 +11,7 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
-import { factsOf, parseCertificate } from "../../net/tls/inspect.ts";
+import { certificateDetails, parseCertificate } from "../../net/tls/inspect.ts";
 import type { CertificateRequest, KeyPair, Subject } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
@@ -36,8 +36,8 @@ type PkiFile = (typeof managedFiles)[number] | "README";
 const caLifetimeMs = 20 * 365 * 86_400_000;
 
 export async function newAuthority(cluster: string): Promise<KeyPair> {
-  const { makeAuthority } = await import("../../net/tls/issue.ts");
-  return makeAuthority(cluster, validFor(caLifetimeMs));
+  const { createCa } = await import("../../net/tls/issue.ts");
+  return createCa(cluster, validFor(caLifetimeMs));
 }
 
 /** Methods that write require the lock of the data directory. */
@@ -62,7 +62,7 @@ export class PkiDirectory {
 
   /** Replaces the files of an earlier or interrupted setup. */
   create(member: Member, files: Partial<Record<PkiFile, string>>): void {
-    this.refuseForeignFiles();
+    this.rejectForeignFiles();
     this.write("README", "proa manages the files in this directory. See docs/operating/security.md.\n");
     for (const file of managedFiles) rmSync(this.path(file), { force: true });
     for (const [file, text] of Object.entries(files)) writeStateFile(join(this.data, "pki", file), text);
@@ -70,7 +70,7 @@ export class PkiDirectory {
   }
 
   /** Throws DATA_FOREIGN if the operator keeps other certificates under the same names. */
-  refuseForeignFiles(): void {
+  rejectForeignFiles(): void {
     const foreign = this.has("README") ? undefined : managedFiles.find((file) => this.has(file));
     if (foreign === undefined) return;
     throw new ProaError("DATA_FOREIGN", `${this.path(foreign)} was not created by proa`, { hint: "move it elsewhere" });
@@ -114,7 +114,7 @@ export class PkiDirectory {
 function isCurrent(path: string, { commonName, hosts = [] }: Subject, lifetimeMs: number): boolean {
   const pem = readStateFile(path);
   if (pem === null) return false;
-  const { name, until, alternativeNames } = factsOf(parseCertificate(pem, path));
+  const { name, until, alternativeNames } = certificateDetails(parseCertificate(pem, path));
   const remainingMs = until.getTime() - Date.now();
   // More than a lifetime remains if the setting was lowered or the clock was set back.
   if (name !== commonName || remainingMs < lifetimeMs / 2 || remainingMs > lifetimeMs) return false;

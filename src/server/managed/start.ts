@@ -8,23 +8,23 @@ import { authorityIn, initializedRecord } from "../../service/join/join_records.
 import {
   checkNewDirectory,
   createDirectory,
-  explainingFileErrors,
+  wrapFileErrors,
   hasIdentity,
   lockDirectory,
   readIdentity,
 } from "../../storage/mod.ts";
 import { addressesOf, parseAddress, selfOf } from "../addresses.ts";
 import { startTask } from "../background_task.ts";
-import type { NodeSettings, Surroundings } from "../settings.ts";
+import type { NodeSettings, NodeEnvironment } from "../settings.ts";
 import { startNode } from "../start_node.ts";
 import { CertificatePolicy } from "./certificate_policy.ts";
 import { initializeCluster, waitUntilLeading } from "./initialize.ts";
 import { listenAddresses, type ManagedOptions } from "./options.ts";
 import { type Member, newAuthority, PkiDirectory } from "./pki_directory.ts";
-import { Upkeep } from "./upkeep.ts";
+import { PkiMaintenance } from "./pki_maintenance.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
-class StartAgain extends Error {}
+class RestartRequired extends Error {}
 
 /** The member that a data directory belongs to; null unless it is the directory of a managed node. */
 export function managedMember(data: string): Member | null {
@@ -37,39 +37,43 @@ export function managedMember(data: string): Member | null {
 export async function provisionAndStart(
   settings: NodeSettings,
   options: ManagedOptions,
-  around: Surroundings,
+  environment: NodeEnvironment,
 ): Promise<Disposals> {
   const { data } = settings;
   const isNew = (): boolean => !hasIdentity(data) && managedMember(data) === null;
   const isRequested = options.init || (isNew() && options.token !== null);
-  if (isRequested || managedMember(data) !== null) refuseConflicts(settings);
+  if (isRequested || managedMember(data) !== null) rejectConflicts(settings);
   if (isRequested && isNew()) {
     checkNewDirectory(data);
-    new PkiDirectory(data).refuseForeignFiles();
+    new PkiDirectory(data).rejectForeignFiles();
     const { enroll } = await import("./enroll.ts");
-    const enrollment = await enroll(settings, options, around.logger);
-    await whileLocked(data, around, () => {
+    const enrollment = await enroll(settings, options, environment.logger);
+    await whileLocked(data, environment, () => {
       if (isNew()) new PkiDirectory(data).create(...enrollment);
     });
   }
   const member = managedMember(data);
   try {
     return await (member === null
-      ? startUnmanaged(settings, options, around)
-      : startMember(member, settings, options, around));
+      ? startUnmanaged(settings, options, environment)
+      : startMember(member, settings, options, environment));
   } catch (error) {
-    if (!(error instanceof StartAgain)) throw error;
-    return provisionAndStart(settings, { ...options, newCa: false }, around);
+    if (!(error instanceof RestartRequired)) throw error;
+    return provisionAndStart(settings, { ...options, newCa: false }, environment);
   }
 }
 
-function startUnmanaged(given: NodeSettings, options: ManagedOptions, around: Surroundings): Promise<Disposals> {
+function startUnmanaged(
+  configured: NodeSettings,
+  options: ManagedOptions,
+  environment: NodeEnvironment,
+): Promise<Disposals> {
   const settings = {
-    ...given,
-    ...(options.advertise !== null && { advertised: { id: given.id, ...options.advertise } }),
+    ...configured,
+    ...(options.advertise !== null && { advertised: { id: configured.id, ...options.advertise } }),
   };
   const beforeListening = async (node: Node): Promise<void> => {
-    refuseMove(node, settings);
+    rejectAddressChange(node, settings);
     const isRestored = authorityIn(node.records) !== null && (settings.tls ?? null) === null && !options.insecure;
     if (options.init || isRestored) await createPki(node, settings, options);
     if (options.token !== null) {
@@ -81,16 +85,16 @@ function startUnmanaged(given: NodeSettings, options: ManagedOptions, around: Su
         },
       );
     }
-    await around.beforeListening?.(node);
+    await environment.beforeListening?.(node);
   };
-  return startNode(settings, { ...around, beforeListening });
+  return startNode(settings, { ...environment, beforeListening });
 }
 
 /** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
 async function createPki(node: Node, settings: NodeSettings, options: ManagedOptions): Promise<never> {
-  if (isAlone(node)) await waitUntilLeading(node);
+  if (isSoleMember(node)) await waitUntilLeading(node);
   const stored = options.newCa ? null : authorityIn(node.records);
-  if (stored === null && !isAlone(node)) {
+  if (stored === null && !isSoleMember(node)) {
     throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
       hint: "restore a backup to one node and use --init there, or configure TLS by hand: see docs/operating/tls.md",
     });
@@ -99,68 +103,68 @@ async function createPki(node: Node, settings: NodeSettings, options: ManagedOpt
   const { cert, key } = stored ?? (await newAuthority(cluster));
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
-  throw new StartAgain();
+  throw new RestartRequired();
 }
 
 async function startMember(
   stored: Member,
-  given: NodeSettings,
+  configured: NodeSettings,
   options: ManagedOptions,
-  around: Surroundings,
+  environment: NodeEnvironment,
 ): Promise<Disposals> {
-  const pki = new PkiDirectory(given.data);
-  const settings = memberSettings(stored, given, options);
+  const pki = new PkiDirectory(configured.data);
+  const settings = memberSettings(stored, configured, options);
   const member = { ...stored, self: addressesOf(settings.advertised) };
-  if (!options.init) refuseForeignToken(pki, options);
-  const upkeep = new Upkeep(pki, member, options, around.logger);
-  await whileLocked(given.data, around, () => upkeep.renewCertificates()).catch((error: unknown) => {
+  if (!options.init) rejectForeignToken(pki, options);
+  const maintenance = new PkiMaintenance(pki, member, options, environment.logger);
+  await whileLocked(configured.data, environment, () => maintenance.renewCertificates()).catch((error: unknown) => {
     // On a full disk the present certificate may still be valid. The renewal task tries again.
     if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
   });
   let token: JoinToken | null = null;
   return startNode(settings, {
-    ...around,
+    ...environment,
     certificatePolicy: (node) => new CertificatePolicy(member.clusterId, node),
     async beforeListening(node) {
       if (member.self.replicate !== stored.self.replicate || member.self.service !== stored.self.service)
-        refuseMove(node, settings, stored.self);
+        rejectAddressChange(node, settings, stored.self);
       if (options.newCa) await createPki(node, settings, options);
       pki.writeMember(member);
-      if (isAlone(node)) token = await initializeIfNeeded(node, pki, options);
-      upkeep.announceAdministrator(node, token !== null);
-      await around.beforeListening?.(node);
+      if (isSoleMember(node)) token = await initializeIfNeeded(node, pki, options);
+      maintenance.announceAdministrator(node, token !== null);
+      await environment.beforeListening?.(node);
     },
     onServing(node, serving) {
       const { context, running } = serving;
-      const localAccess = upkeep.localAccessTask(settings.listen.service);
-      for (const task of [upkeep.joinTask(), upkeep.renewalTask(), upkeep.removalTask(), localAccess])
-        running.defer(startTask(task, context, around.logger));
-      running.defer(node.onChange(() => upkeep.announceAdministrator(node)));
+      const localAccess = maintenance.localAccessTask(settings.listen.service);
+      for (const task of [maintenance.joinTask(), maintenance.renewalTask(), maintenance.removalTask(), localAccess])
+        running.defer(startTask(task, context, environment.logger));
+      running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
       if (token !== null) options.onInitialized(token, member.self.service);
-      around.onServing?.(node, serving);
+      environment.onServing?.(node, serving);
     },
   });
 }
 
 function memberSettings(
   { cluster, clusterId, self, seeds }: Member,
-  given: NodeSettings,
+  configured: NodeSettings,
   options: ManagedOptions,
 ): NodeSettings & Required<Pick<NodeSettings, "advertised">> & { readonly listen: ReturnType<typeof listenAddresses> } {
   const { id } = self;
-  const pki = new PkiDirectory(given.data);
-  const hasStarted = hasIdentity(given.data);
-  const listed = hasStarted ? given.servers : [];
+  const pki = new PkiDirectory(configured.data);
+  const hasStarted = hasIdentity(configured.data);
+  const listed = hasStarted ? configured.servers : [];
   const advertised = { ...(options.advertise ?? listed.find((server) => server.id === id) ?? parseAddress(self)), id };
   const files = { ca: pki.path("ca.crt"), cert: pki.path("node.crt"), key: pki.path("node.key") };
   return {
-    ...given,
+    ...configured,
     ...(!hasStarted && { id, cluster }),
     clusterId,
     advertised,
     servers: hasStarted || seeds.length > 0 ? listed : [advertised],
     join: seeds.length === 0 ? null : { clusterId, servers: seeds },
-    listen: listenAddresses(given, advertised),
+    listen: listenAddresses(configured, advertised),
     tls: { ...files, mode: "required", clientCertificates: options.clientCertificates },
   };
 }
@@ -177,12 +181,12 @@ async function initializeIfNeeded(node: Node, pki: PkiDirectory, options: Manage
   return initializeCluster(node, authority, token?.caFingerprint === null ? token : null);
 }
 
-function isAlone(node: Node): boolean {
+function isSoleMember(node: Node): boolean {
   const { voters, outgoing, learners } = node.status(0).members;
   return [...voters, ...outgoing, ...learners].join() === String(node.id);
 }
 
-function refuseConflicts({ tls = null, transport }: NodeSettings): void {
+function rejectConflicts({ tls = null, transport }: NodeSettings): void {
   if (tls !== null) {
     throw new ProaError(
       "USAGE",
@@ -198,7 +202,7 @@ function refuseConflicts({ tls = null, transport }: NodeSettings): void {
 }
 
 /** A restart does not need the token. But a token of another cluster shows that the operator expects to join that one. */
-function refuseForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
+function rejectForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
   let pinned: string | null = null;
   try {
     pinned = options.token?.().caFingerprint ?? null;
@@ -212,10 +216,10 @@ function refuseForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
   });
 }
 
-/** The other members would not learn a new address from `--advertise`. `joinedAs` applies until the log arrives. */
-function refuseMove(node: Node, { advertised, servers }: NodeSettings, joinedAs?: Member["self"]): void {
-  const known = node.inspect(0).log.memberships.current.servers.find(({ id }) => id === node.id) ?? joinedAs;
-  if (advertised === undefined || known === undefined || isAlone(node) || servers.length > 1) return;
+/** The other members would not learn a new address from `--advertise`. `joinAddresses` applies until the log arrives. */
+function rejectAddressChange(node: Node, { advertised, servers }: NodeSettings, joinAddresses?: Member["self"]): void {
+  const known = node.inspect(0).log.memberships.current.servers.find(({ id }) => id === node.id) ?? joinAddresses;
+  if (advertised === undefined || known === undefined || isSoleMember(node) || servers.length > 1) return;
   const { replicate, service } = addressesOf(advertised);
   if (replicate === known.replicate && service === known.service) return;
   throw new ProaError(
@@ -229,10 +233,10 @@ function refuseMove(node: Node, { advertised, servers }: NodeSettings, joinedAs?
 
 async function whileLocked(
   directory: string,
-  { runtime }: Surroundings,
+  { runtime }: NodeEnvironment,
   work: () => void | Promise<void>,
 ): Promise<void> {
-  explainingFileErrors(`create ${directory}`, () => createDirectory(directory));
+  wrapFileErrors(`create ${directory}`, () => createDirectory(directory));
   const lock = lockDirectory({ runtime, directory });
   try {
     await work();

@@ -48,7 +48,7 @@ export class Admin {
       try {
         return (await this.run({ path, body, deadline, mayForward: true })) as Results[Path];
       } catch (error) {
-        const isTransient = error instanceof ProaError && error.exit === 3 && this.node.closedBy === null;
+        const isTransient = error instanceof ProaError && error.exit === 3 && this.node.closeReason === null;
         if (!isTransient || systemClock.now() + 4 * retryMs > deadline) throw error;
         await sleep(retryMs);
       }
@@ -67,12 +67,12 @@ export class Admin {
     const ms = Math.max(1, Math.min(attemptMsMax, Math.floor(deadline - systemClock.now())));
     const headers = { [forwardedHeader]: "1", "x-proa-timeout-ms": String(ms) };
     const request = { method: "POST", path, headers, body: new Uint8Array(body) } as const;
-    const result = await exchange(endpoint, request, { beginWithinMs: ms, endWithinMs: ms }, this.security);
+    const result = await exchange(endpoint, request, { headersTimeoutMs: ms, totalTimeoutMs: ms }, this.security);
     if (result.kind === "failed") {
       const code = result.sent === "no" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
-      throw result.refusal ?? new ProaError(code, `The leader at ${endpoint} did not respond: ${result.reason}`);
+      throw result.rejection ?? new ProaError(code, `The leader at ${endpoint} did not respond: ${result.reason}`);
     }
-    const { status, body: response } = result.answer;
+    const { status, body: response } = result.response;
     if (status === 200) return parseJson(response);
     throw parseServerError(response, status) ?? new ProaError("OUTCOME_UNKNOWN", `The leader returned HTTP ${status}`);
   }

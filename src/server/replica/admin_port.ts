@@ -48,8 +48,8 @@ export class AdminPort {
       connectionLimit: {
         connectionsMax: () => connectionsMax,
         idleMsMin: 1000,
-        refuse: () => this.failure(new ProaError("OVERLOADED", "The service port has too many connections")),
-        closedIdle: ignore,
+        rejectionResponse: () => this.failure(new ProaError("OVERLOADED", "The service port has too many connections")),
+        onIdleClosed: ignore,
       },
     };
   }
@@ -62,8 +62,8 @@ export class AdminPort {
     if (tls !== null) checkClient(request.client, path, tls);
     if (method === "POST" && (path === "/v1/members" || path === "/v1/leader/transfer")) {
       const deadline = systemClock.now() + timeoutOf(headers, limits);
-      const wanted = { action: "read the request", what: "the body", bytesMax: limits.jsonBytesMax, deadline };
-      const body = await this.bodies.receive(request, wanted);
+      const bodyRequest = { action: "read the request", what: "the body", bytesMax: limits.jsonBytesMax, deadline };
+      const body = await this.bodies.receive(request, bodyRequest);
       return this.json(200, await admin.run({ path, body, deadline, mayForward: !headers.has(forwardedHeader) }));
     }
     switch (method === "GET" || method === "HEAD" ? path : "") {
@@ -90,10 +90,14 @@ export class AdminPort {
 
   private readiness(): ServerResponse {
     const { node } = this.options;
-    const { closedBy } = node;
-    if (closedBy === null && node.group.ready) return this.json(200, { ok: true });
-    const reasons = [closedBy === null ? "no leader is ready" : `the replica was ${closedBy}`];
-    return this.json(503, { ok: false, reasons, ...(closedBy === "removed" && { elsewhere: otherEndpoints(node) }) });
+    const { closeReason } = node;
+    if (closeReason === null && node.group.ready) return this.json(200, { ok: true });
+    const reasons = [closeReason === null ? "no leader is ready" : `the replica was ${closeReason}`];
+    return this.json(503, {
+      ok: false,
+      reasons,
+      ...(closeReason === "removed" && { elsewhere: otherEndpoints(node) }),
+    });
   }
 
   private metrics(): string {

@@ -6,10 +6,10 @@ import type { Security } from "../../client/security.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
 import { readIdentity } from "../../storage/mod.ts";
-import type { AskPeer } from "../peer_discovery.ts";
+import type { QueryPeer } from "../peer_discovery.ts";
 import type { NodeSettings } from "../settings.ts";
 
-const limits = { beginWithinMs: 3000, endWithinMs: 3000 };
+const limits = { headersTimeoutMs: 3000, totalTimeoutMs: 3000 };
 
 /** A replica that has joined before also starts if no endpoint responds, so that a whole cluster can restart. */
 export async function findCluster(
@@ -18,15 +18,15 @@ export async function findCluster(
   security: Security,
 ): Promise<NodeSettings["join"]> {
   const identity = readIdentity(data);
-  const tried: string[] = [];
+  const failures: string[] = [];
   for (const text of endpoints) {
-    const reading = readEndpoint(text);
-    if (!reading.ok) throw new ProaError("USAGE", `Cannot join ${JSON.stringify(text)}: expected host:port`);
-    const result = await exchange(reading.endpoint, { method: "GET", path: "/api/status" }, limits, security);
-    const report = result.kind === "answered" ? parseNodeReport(result.answer.body) : null;
+    const parsed = readEndpoint(text);
+    if (!parsed.ok) throw new ProaError("USAGE", `Cannot join ${JSON.stringify(text)}: expected host:port`);
+    const result = await exchange(parsed.endpoint, { method: "GET", path: "/api/status" }, limits, security);
+    const report = result.kind === "answered" ? parseNodeReport(result.response.body) : null;
     if (report === null) {
-      tried.push(
-        `${text}: ${result.kind === "failed" ? (result.refusal?.message ?? result.reason) : `HTTP ${result.answer.status}`}`,
+      failures.push(
+        `${text}: ${result.kind === "failed" ? (result.rejection?.message ?? result.reason) : `HTTP ${result.response.status}`}`,
       );
       continue;
     }
@@ -45,13 +45,13 @@ export async function findCluster(
     return { clusterId: report.cluster_id, servers };
   }
   if (identity !== null) return { clusterId: identity.clusterId, servers: [] };
-  throw new ProaError("UNREACHABLE", `Cannot join the cluster: ${tried.join("; ")}`, { tried });
+  throw new ProaError("UNREACHABLE", `Cannot join the cluster: ${failures.join("; ")}`, { tried: failures });
 }
 
-export function askReplica(security: Security): AskPeer {
+export function queryReplica(security: Security): QueryPeer {
   return async ({ service }, timeoutMs) => {
-    const within = { beginWithinMs: timeoutMs, endWithinMs: timeoutMs };
-    const result = await exchange(service, { method: "GET", path: "/api/status" }, within, security);
-    return result.kind === "answered" ? parseJson(result.answer.body) : null;
+    const timeouts = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+    const result = await exchange(service, { method: "GET", path: "/api/status" }, timeouts, security);
+    return result.kind === "answered" ? parseJson(result.response.body) : null;
   };
 }

@@ -21,10 +21,10 @@ import { clusterIdOf, newTransport, nodeConfigOf } from "../new_node.ts";
 import { PeerDiscovery } from "../peer_discovery.ts";
 import { admitsFormerPeer } from "../removed_peers.ts";
 import type { NodeSettings } from "../settings.ts";
-import { refuseOtherMembers, warnOfOpenDoor } from "../start_checks.ts";
+import { rejectMembershipMismatch, warnOfOpenPeerPort } from "../start_checks.ts";
 import { Admin } from "./admin.ts";
 import { AdminPort } from "./admin_port.ts";
-import { askReplica, findCluster } from "./join.ts";
+import { queryReplica, findCluster } from "./join.ts";
 import { RunningReplica } from "./running_replica.ts";
 import type { Replica, ReplicaOptions } from "./types.ts";
 
@@ -56,13 +56,14 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   checkOptions(options);
   const { id, logger = silentLogger, codec = messagePack, join = [] } = options;
   const runtime = await currentRuntime();
-  const given = await replicaSettingsOf(options);
-  const { data, cluster, tls = null, allowedHosts = [] } = given;
-  const self = given.servers.find((server) => server.id === id);
-  if (self === undefined) throw notListed(id, given.servers);
+  const configured = await replicaSettingsOf(options);
+  const { data, cluster, tls = null, allowedHosts = [] } = configured;
+  const self = configured.servers.find((server) => server.id === id);
+  if (self === undefined) throw notListed(id, configured.servers);
   const secure = tls === null ? null : (await import("../secure_node.ts")).secureNode(tls, logger);
   const security = secure?.service.security ?? plainHttp;
-  const settings = join.length === 0 ? given : { ...given, join: await findCluster(join, given, security) };
+  const settings =
+    join.length === 0 ? configured : { ...configured, join: await findCluster(join, configured, security) };
 
   await using resources = new Disposals();
   const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
@@ -83,7 +84,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   const transport = newTransport(settings, peerOptions, { runtime, logger });
   resources.defer(() => transport.close());
   const isOpen = key === null && secure === null;
-  if (isOpen) warnOfOpenDoor(address, logger);
+  if (isOpen) warnOfOpenPeerPort(address, logger);
 
   const failed = Promise.withResolvers<unknown>();
   const clock = guardedClock((error) => {
@@ -91,7 +92,11 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     failed.resolve(error);
     node.stop();
   });
-  const config = nodeConfigOf(settings, { identity, key, acceptsStrangers: () => isOpen && !isLoopback(address.host) });
+  const config = nodeConfigOf(settings, {
+    identity,
+    key,
+    acceptsUnauthenticatedPeers: () => isOpen && !isLoopback(address.host),
+  });
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const node = new MachineNode(config, {
     machine,
@@ -105,7 +110,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     logger,
   });
   resources.defer(() => node.stop());
-  if (join.length === 0) refuseOtherMembers({ inspect: () => node.group.raft.view }, settings);
+  if (join.length === 0) rejectMembershipMismatch({ inspect: () => node.group.raft.view }, settings);
   const discovery = new PeerDiscovery({
     clusterId: identity.clusterId,
     state: () => node.group.raft.view,
@@ -115,7 +120,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   });
   node.listeners.add(() => discovery.update());
   await transport.listen();
-  discovery.start(askReplica(security));
+  discovery.start(queryReplica(security));
   resources.defer(() => discovery.stop());
 
   const admin = new Admin(node, security);
@@ -162,7 +167,7 @@ async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings>
     snapshotEntries,
     snapshotSizeBytes: 16 * 1024 * 1024, // an application replays its log more slowly than the store
     trailingEntries: Math.ceil(snapshotEntries / 10),
-    commitNewsMs: 0, // a follower's proposal completes only when the follower learns of the commit
+    commitNotificationMs: 0, // a follower's proposal completes only when the follower learns of the commit
   };
   return { ...settings, limits };
 }

@@ -6,43 +6,50 @@
  */
 import type { AuditLog } from "../../auth/audit_log.ts";
 import { PasswordChecks } from "../../auth/password_checks.ts";
-import { lackOfCommands, lackOfQueries, lackOfQuery } from "../../auth/permits.ts";
+import { missingForCommands, missingForQueries, missingForQuery } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import type { Rules, User } from "../../auth/rules.ts";
-import { type Claims, readToken, type Seal, writeToken } from "../../auth/tokens.ts";
+import { type Claims, readToken, type SigningKey, writeToken } from "../../auth/tokens.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
-import { CommandCursor, decodeRules, defaultSpace, type Query, QueryCursor, readLeaseAnswer } from "../../wire/mod.ts";
+import {
+  CommandCursor,
+  decodeRules,
+  defaultSpace,
+  type Query,
+  QueryCursor,
+  readLeaseResponse,
+} from "../../wire/mod.ts";
 import { responseTooLargeError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import {
   badAuthorization,
   badToken,
-  barred,
-  busy,
+  throttledError,
+  authBusyError,
   expiredInStream,
-  expiredProof,
+  expiredDelegationToken,
   expiredToken,
   forbidden,
   noUser,
   unknownCertificate,
   unreadableLease,
   wrongPassword,
-  wrongPasswordOfMany,
+  wrongPasswordThrottled,
 } from "./access_errors.ts";
 import { Caller, type Credentials, type Identity } from "./caller.ts";
 import { Freshness, type FreshnessOptions } from "./freshness.ts";
-import type { Need } from "./need.ts";
+import type { AccessRequirement } from "./requirement.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
 import { noCertificate } from "./tls.ts";
 
 /** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
 /** The lifetime of a delegation token. The clocks of two nodes may differ by half of it. Milliseconds. */
-const proofMs = 10 * 60_000;
+const delegationTtlMs = 10 * 60_000;
 
 /** The most keys of leases that are authorized for one response. Clients split a batch of reads that has more. */
 const leaseKeysMax = 30_000;
@@ -60,7 +67,7 @@ export class Access {
   private readonly clock: Clock;
   private readonly needsCertificateWithoutUsers: boolean;
   private readonly passwords: PasswordChecks;
-  private readonly proofs = new WeakMap<
+  private readonly delegationTokens = new WeakMap<
     Caller,
     { readonly token: string; readonly rules: Rules; readonly until: number }
   >();
@@ -84,35 +91,35 @@ export class Access {
   /** The client's current permissions, or the reason why it is not authenticated. */
   rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
     const { rules } = this;
-    if (!rules.enabled) return this.problemWithoutUsers(caller) ?? Rights.all;
+    if (!rules.enabled) return this.authorizeWithoutUsers(caller) ?? Rights.all;
     if (caller.identity.kind === "nobody" && caller.checkedBy !== rules) this.identifyWithoutPassword(caller);
-    const { identity, decided } = caller;
-    if (identity.kind === "nobody") return identity.problem ?? noUser();
-    if (decided?.rules !== rules && isOfOtherSecret(identity, rules)) return badToken();
+    const { identity, cachedRights } = caller;
+    if (identity.kind === "nobody") return identity.error ?? noUser();
+    if (cachedRights?.rules !== rules && isOfOtherSecret(identity, rules)) return badToken();
     if (identity.kind === "node") return Rights.all;
     const { lifetime } = identity;
     const now = Date.now();
     if (lifetime !== undefined && lifetime.expiresAt > now) lifetime.expiresAt = now + lifetime.idleMs;
     else if (identity.expiresAt <= now) return identity.isForwarded === true ? expiredInStream() : expiredToken();
-    if (decided?.rules === rules && decided.space === space) return decided.rights;
+    if (cachedRights?.rules === rules && cachedRights.space === space) return cachedRights.rights;
     const user = rules.users.get(identity.name);
     if (identity.since === null && user === undefined) return unknownCertificate(identity.name, this.rules);
     if (user === undefined || (identity.since !== null && identity.since !== user.since))
       return identity.expiresAt === Infinity ? wrongPassword() : badToken();
     const rights = rules.rightsOf(user, space);
-    caller.decided = { rules, space, rights };
+    caller.cachedRights = { rules, space, rights };
     return rights;
   }
 
   /** The ports check this for each new request. A connection that was opened while users were enabled gets here. */
-  problemWithoutUsers({ credentials }: Caller): ProaError | null {
+  authorizeWithoutUsers({ credentials }: Caller): ProaError | null {
     return this.needsCertificateWithoutUsers && credentials.lacksCertificate === true ? noCertificate() : null;
   }
 
   /**
    * Why a client does not meet a route's requirement; null if it does. Accurate only if this node's policy is current.
    */
-  problemWithNeed(caller: Caller, need: Need): ProaError | null {
+  authorizeNeed(caller: Caller, need: AccessRequirement): ProaError | null {
     if (need === "nothing") return null;
     const rights = this.rightsOf(caller);
     if (!(rights instanceof Rights)) return rights;
@@ -122,51 +129,46 @@ export class Access {
   }
 
   /** The same for valid commands or queries. */
-  problemWith(
-    caller: Caller,
-    kind: "write" | "read",
-    body: Uint8Array,
-    space: string = defaultSpace,
-  ): ProaError | null {
-    if (!this.rules.enabled) return this.problemWithoutUsers(caller);
+  authorize(caller: Caller, kind: "write" | "read", body: Uint8Array, space: string = defaultSpace): ProaError | null {
+    if (!this.rules.enabled) return this.authorizeWithoutUsers(caller);
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
-    const lack = kind === "write" ? lackOfCommands(body, rights) : lackOfQueries(body, rights);
-    if (lack?.kind === "root" && isOwnPassword(caller, body)) return null;
-    return lack === null ? null : forbidden(caller.user ?? "", lack, { rules: this.rules, rights, space });
+    const missing = kind === "write" ? missingForCommands(body, rights) : missingForQueries(body, rights);
+    if (missing?.kind === "root" && isOwnPassword(caller, body)) return null;
+    return missing === null ? null : forbidden(caller.user ?? "", missing, { rules: this.rules, rights, space });
   }
 
-  problemWithQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
-    if (!this.rules.enabled) return this.problemWithoutUsers(caller);
+  authorizeQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
+    if (!this.rules.enabled) return this.authorizeWithoutUsers(caller);
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
-    const lack = lackOfQuery(query, rights);
-    return lack === null ? null : forbidden(caller.user ?? "", lack, { rules: this.rules, rights, space });
+    const missing = missingForQuery(query, rights);
+    return missing === null ? null : forbidden(caller.user ?? "", missing, { rules: this.rules, rights, space });
   }
 
   /**
    * Why the response to an authorized query must be withheld: it lists keys of a lease that the client may not read.
    */
-  problemWithAnswer(
+  authorizeResponse(
     caller: Caller,
     {
       queries,
-      answers,
+      responses,
       space = defaultSpace,
-    }: { readonly queries: Uint8Array; readonly answers: Uint8Array; readonly space?: string },
+    }: { readonly queries: Uint8Array; readonly responses: Uint8Array; readonly space?: string },
   ): ProaError | null {
     if (!this.rules.enabled) return null;
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
     if (rights.mayReadAll) return null;
-    const reader = new ByteReader(answers);
+    const reader = new ByteReader(responses);
     let checked = 0;
     for (const query = new QueryCursor(queries); query.next();) {
-      if (query.isGet || !query.asksForTime || query.decode().kind !== "lease") {
+      if (query.isGet || !query.needsLeaseClock || query.decode().kind !== "lease") {
         reader.skip(reader.u32());
         continue;
       }
-      const { keys } = readLeaseAnswer(reader);
+      const { keys } = readLeaseResponse(reader);
       if ((checked += keys.length) > leaseKeysMax) return responseTooLargeError();
       if (keys.some((key) => !rights.mayReadKey(key))) return unreadableLease(caller.user ?? "");
     }
@@ -184,22 +186,22 @@ export class Access {
     await this.catchUp();
     if (caller.checkedBy !== this.rules && !(this.rightsOf(caller) instanceof Rights)) await this.identify(caller);
     // A password without a verdict is tried again for the next request. Within one request it would look like a retry.
-    if (caller.identity.kind === "nobody" && caller.identity.passing === true) caller.checkedBy = null;
+    if (caller.identity.kind === "nobody" && caller.identity.isTransient === true) caller.checkedBy = null;
   }
 
   /**
-   * Calls `done` synchronously if `problemWith` finds no problem. Otherwise checks again under the newest policy, and
+   * Calls `done` synchronously if `authorize` finds no problem. Otherwise checks again under the newest policy, and
    * passes on that result.
    */
   decide(
     caller: Caller,
-    problemWith: (caller: Caller) => ProaError | null,
-    done: (problem: ProaError | null) => void,
+    authorize: (caller: Caller) => ProaError | null,
+    done: (denial: ProaError | null) => void,
   ): void {
-    if (problemWith(caller) === null) done(null);
+    if (authorize(caller) === null) done(null);
     else
       this.renew(caller)
-        .then(() => done(problemWith(caller)))
+        .then(() => done(authorize(caller)))
         .catch((error: unknown) => reportInternalError("request", error));
   }
 
@@ -218,11 +220,11 @@ export class Access {
     caller.checkedBy = rules;
   }
 
-  /** The client for which `sender` forwards a request, as identified by the delegation token `proof`; anonymous without one. */
-  callerOfProof(proof: string | null, sender: Caller): Caller {
-    const authorization = proof === null ? null : `Bearer ${proof}`;
+  /** The client for which `sender` forwards a request, as identified by the delegation token `delegationToken`; anonymous without one. */
+  callerOfDelegationToken(delegationToken: string | null, sender: Caller): Caller {
+    const authorization = delegationToken === null ? null : `Bearer ${delegationToken}`;
     const caller = new Caller(sender.from, { ...sender.credentials, authorization, commonName: null });
-    if (proof !== null) caller.identity = this.identityOfToken(proof);
+    if (delegationToken !== null) caller.identity = this.identityOfToken(delegationToken);
     return caller;
   }
 
@@ -242,7 +244,7 @@ export class Access {
   private readCredentials(credentials: Credentials): Identity | { readonly name: string; readonly password: string } {
     const { authorization, commonName } = credentials;
     if (authorization === null) {
-      if (commonName === null) return { kind: "nobody", problem: null };
+      if (commonName === null) return { kind: "nobody", error: null };
       return { kind: "user", name: commonName, since: null, expiresAt: Infinity };
     }
     const [, scheme = "", value = ""] = /^\s*(\S+)\s+(\S+)\s*$/.exec(authorization) ?? [];
@@ -252,20 +254,20 @@ export class Access {
       case "basic": {
         const text = Buffer.from(value, "base64").toString("utf8");
         const colon = text.indexOf(":");
-        if (colon === -1) return { kind: "nobody", problem: badAuthorization() };
+        if (colon === -1) return { kind: "nobody", error: badAuthorization() };
         return { name: text.slice(0, colon), password: text.slice(colon + 1) };
       }
       default:
-        return { kind: "nobody", problem: badAuthorization() };
+        return { kind: "nobody", error: badAuthorization() };
     }
   }
 
   private identityOfToken(token: string): Identity {
-    const claims = readToken(token, this.seal);
-    if (claims === null) return { kind: "nobody", problem: badToken() };
+    const claims = readToken(token, this.signingKey);
+    if (claims === null) return { kind: "nobody", error: badToken() };
     const lifetime = this.slidingTokens.lifetimeOf(claims);
     if ((lifetime ?? claims).expiresAt <= Date.now())
-      return { kind: "nobody", problem: claims.kind === "user" ? expiredToken() : expiredProof() };
+      return { kind: "nobody", error: claims.kind === "user" ? expiredToken() : expiredDelegationToken() };
     const { secret } = this.rules;
     return claims.kind === "node"
       ? { kind: "node", secret }
@@ -280,19 +282,19 @@ export class Access {
       case "right":
         return { kind: "user", name, since: user?.since ?? 0, expiresAt: Infinity };
       case "wrong":
-        return { kind: "nobody", problem: check.isSlowed ? wrongPasswordOfMany(from) : wrongPassword() };
+        return { kind: "nobody", error: check.isSlowed ? wrongPasswordThrottled(from) : wrongPassword() };
       case "busy":
-        return { kind: "nobody", problem: busy(), passing: true };
+        return { kind: "nobody", error: authBusyError(), isTransient: true };
       case "barred":
-        return { kind: "nobody", problem: barred(from), passing: true };
+        return { kind: "nobody", error: throttledError(from), isTransient: true };
     }
   }
 
   /** Issues a token for `user` that is valid for `ttlMs`. */
-  tokenOf({ name, since }: User, ttlMs: number, { slides = false } = {}): string {
+  tokenOf({ name, since }: User, ttlMs: number, { isSliding = false } = {}): string {
     return writeToken(
-      { kind: "user", name, since, expiresAt: Date.now() + ttlMs, ...(slides && { idleMs: ttlMs }) },
-      this.seal,
+      { kind: "user", name, since, expiresAt: Date.now() + ttlMs, ...(isSliding && { idleMs: ttlMs }) },
+      this.signingKey,
     );
   }
 
@@ -300,32 +302,35 @@ export class Access {
    * The delegation token that identifies `caller` to another node; null if authentication is disabled or the caller is
    * anonymous.
    */
-  proofOf(caller: Caller): string | null {
+  delegationTokenOf(caller: Caller): string | null {
     const { rules } = this;
     if (!rules.enabled) return null;
     const now = Date.now();
-    const known = this.proofs.get(caller);
+    const known = this.delegationTokens.get(caller);
     if (known?.rules === rules && known.until > now) return known.token;
-    const claims = this.claimsOf(caller, now + proofMs);
+    const claims = this.claimsOf(caller, now + delegationTtlMs);
     if (claims === null) return null;
-    const token = writeToken(claims, this.seal);
-    this.proofs.set(caller, { token, rules, until: now + proofMs / 2 });
+    const token = writeToken(claims, this.signingKey);
+    this.delegationTokens.set(caller, { token, rules, until: now + delegationTtlMs / 2 });
     return token;
   }
 
   /** The headers that identify `caller` to another node. Default: this node itself. */
   headersFor(caller: Caller = ownCaller): Readonly<Record<string, string>> {
-    const proof = caller.user === null ? this.proofOf(caller) : this.lastingProofOf(caller);
-    return proof === null ? {} : { authorization: `Bearer ${proof}` };
+    const delegationToken = caller.user === null ? this.delegationTokenOf(caller) : this.streamTokenOf(caller);
+    return delegationToken === null ? {} : { authorization: `Bearer ${delegationToken}` };
   }
 
   /** The response may be a stream, so this token expires with the client's token, or otherwise when it is idle. */
-  private lastingProofOf(caller: Caller): string | null {
+  private streamTokenOf(caller: Caller): string | null {
     const { identity } = caller;
-    const claims = this.rules.enabled ? this.claimsOf(caller, Date.now() + proofMs) : null;
+    const claims = this.rules.enabled ? this.claimsOf(caller, Date.now() + delegationTtlMs) : null;
     if (claims === null || identity.kind !== "user") return null;
     const expires = identity.expiresAt !== Infinity && identity.lifetime === undefined;
-    return writeToken({ ...claims, ...(expires ? { expiresAt: identity.expiresAt } : { idleMs: proofMs }) }, this.seal);
+    return writeToken(
+      { ...claims, ...(expires ? { expiresAt: identity.expiresAt } : { idleMs: delegationTtlMs }) },
+      this.signingKey,
+    );
   }
 
   private claimsOf({ identity }: Caller, expiresAt: number): Claims | null {
@@ -341,7 +346,7 @@ export class Access {
     };
   }
 
-  private get seal(): Seal {
+  private get signingKey(): SigningKey {
     this.clusterId ??= this.node.status(groupZero).cluster_id;
     return { secret: this.rules.secret, clusterId: this.clusterId };
   }

@@ -1,16 +1,16 @@
 /** The errors for a client that is not authenticated (401) or not authorized (403). */
-import type { Lack } from "../../auth/permits.ts";
+import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rights } from "../../auth/rights.ts";
 import { rootRole, type Rules } from "../../auth/rules.ts";
-import { shownKey, utf8Text } from "../../client/keys/key_text.ts";
+import { displayKey, utf8Text } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { quoteLine, quoteWord } from "../../lib/shell_quote.ts";
 import { defaultSpace, type KeyRange } from "../../wire/mod.ts";
 
-const signIn = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
+const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
-export function unauthorized(reason: string, hint = signIn): ProaError {
+export function unauthorized(reason: string, hint = signInHint): ProaError {
   return new ProaError("UNAUTHORIZED", `Cannot serve the request: ${reason}`, { hint });
 }
 
@@ -38,19 +38,19 @@ export const unknownCertificate = (name: string, rules: Rules): ProaError =>
     `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password${name === "admin" ? " --role root" : ""}${asRoot(rules)}`,
   );
 
-const tooManyWrong = (from: string): string =>
+const tooManyFailures = (from: string): string =>
   `too many wrong passwords came from ${from === "" ? "this address" : from}`;
 
-export const wrongPasswordOfMany = (from: string): ProaError =>
-  unauthorized(wrongCredentials, `${tooManyWrong(from)}, so further attempts are delayed; a token is not affected`);
+export const wrongPasswordThrottled = (from: string): ProaError =>
+  unauthorized(wrongCredentials, `${tooManyFailures(from)}, so further attempts are delayed; a token is not affected`);
 
 /** The password may be right, so the error is retryable. */
-export const barred = (from: string): ProaError =>
-  new ProaError("OVERLOADED", `Cannot check the password: ${tooManyWrong(from)}`, {
+export const throttledError = (from: string): ProaError =>
+  new ProaError("OVERLOADED", `Cannot check the password: ${tooManyFailures(from)}`, {
     hint: "try again with the same password; a token is not affected",
   });
 
-export const busy = (): ProaError =>
+export const authBusyError = (): ProaError =>
   new ProaError("OVERLOADED", "Cannot check the password: too many are being checked", {
     hint: "try again, or get a token and reuse it: POST /v1/auth/token",
   });
@@ -58,22 +58,22 @@ export const busy = (): ProaError =>
 /** The error for a missing permission, which it names. */
 export function forbidden(
   user: string,
-  lack: Lack,
+  missing: MissingPermission,
   { rules, rights, space = defaultSpace }: { readonly rules: Rules; readonly rights: Rights; readonly space?: string },
 ): ProaError {
-  if (lack.kind === "root") {
+  if (missing.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
       hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root${asRoot(rules)}`,
     });
   }
-  const what = lack.kind === "key" ? shownKey(lack.key) : shownRange(lack.range);
+  const subject = missing.kind === "key" ? displayKey(missing.key) : formatRange(missing.range);
   // A grant replaces the role's permission on the same keys, so the suggestion includes the access that the user has.
-  const range = lack.kind === "key" ? { start: lack.key, end: successor(lack.key) } : lack.range;
-  const access = rights.mayRead(range) || rights.mayWrite(range) ? "readwrite" : lack.access;
+  const range = missing.kind === "key" ? { start: missing.key, end: successor(missing.key) } : missing.range;
+  const access = rights.mayRead(range) || rights.mayWrite(range) ? "readwrite" : missing.access;
   const grant = [access, ...rangeArguments(range), ...(space === defaultSpace ? [] : ["--space", space])];
   return new ProaError(
     "FORBIDDEN",
-    `Cannot ${lack.access} ${what}: user ${user} lacks permission to ${lack.access} it`,
+    `Cannot ${missing.access} ${subject}: user ${user} lacks permission to ${missing.access} it`,
     { hint: grantHint(user, grant, { rules, space }) },
   );
 }
@@ -84,7 +84,7 @@ function grantHint(
   grant: readonly string[],
   { rules, space }: { readonly rules: Rules; readonly space: string },
 ): string {
-  const command = (...words: readonly string[]): string => `proa ${quoteLine(words)}${asRoot(rules)}`;
+  const command = (...args: readonly string[]): string => `proa ${quoteLine(args)}${asRoot(rules)}`;
   const roles = rules.users.get(user)?.roles ?? [];
   const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
   if (role !== undefined)
@@ -107,25 +107,25 @@ function asRoot({ users }: Rules): string {
 /** The arguments of `proa role grant` that cover a range. A range without an end needs the empty prefix. */
 function rangeArguments({ start, end }: KeyRange): readonly string[] {
   if (end === null || end.length === 0) return ["--prefix", ""];
-  if (Buffer.compare(successor(start), end) === 0) return typedKeys([start]);
+  if (Buffer.compare(successor(start), end) === 0) return keyArguments([start]);
   const last = prefixEnd(start);
   return last !== null && Buffer.compare(last, end) === 0
-    ? ["--prefix", ...typedKeys([start])]
-    : typedKeys([start, end]);
+    ? ["--prefix", ...keyArguments([start])]
+    : keyArguments([start, end]);
 }
 
-function typedKeys(keys: readonly Uint8Array[]): readonly string[] {
+function keyArguments(keys: readonly Uint8Array[]): readonly string[] {
   const texts = keys.flatMap((key) => utf8Text(key) ?? []).filter((text) => !/^-|\p{C}/u.test(text));
   if (texts.length === keys.length) return texts;
   return [...keys.map((key) => Buffer.from(key).toString("hex")), "--key-encoding", "hex"];
 }
 
-function shownRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
+function formatRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
   if (start.length === 0 && (end === null || end.length === 0)) return "all keys";
   const last = prefixEnd(start);
   if (last !== null && end !== null && Buffer.compare(last, end) === 0)
-    return `the keys that begin with ${shownKey(start)}`;
-  return `the keys from ${shownKey(start)} ${end === null || end.length === 0 ? "on" : `to ${shownKey(end)}`}`;
+    return `the keys that begin with ${displayKey(start)}`;
+  return `the keys from ${displayKey(start)} ${end === null || end.length === 0 ? "on" : `to ${displayKey(end)}`}`;
 }
 
 /** Names no key, because the user may not know that the key exists. */
@@ -136,7 +136,7 @@ export function unreadableLease(user: string): ProaError {
 }
 
 /** The forwarding node considered the credential valid, so the two nodes disagree about the time. */
-export function expiredProof(): ProaError {
+export function expiredDelegationToken(): ProaError {
   return unauthorized(
     "a forwarded credential has expired, so the clocks of two nodes differ by more than 5 minutes",
     "synchronize the clocks with NTP; proa doctor shows the difference",

@@ -1,5 +1,5 @@
 /** Writes the audit lines for changes and denials (docs/operating/users.md). */
-import type { AuditFacts, AuditLog } from "../../auth/audit_log.ts";
+import type { AuditFields, AuditLog } from "../../auth/audit_log.ts";
 import { jsonBytes } from "../../client/keys/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
@@ -16,7 +16,7 @@ import {
 import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceOutcome, ServiceRequest } from "../request.ts";
 import { eventOfCommand } from "./audit_events.ts";
-import { type Caller, stranger } from "./caller.ts";
+import { type Caller, anonymousCaller } from "./caller.ts";
 
 /** The operations in one line. A larger request continues on further lines. */
 const operationsMax = 100;
@@ -25,19 +25,19 @@ const operationsMax = 100;
 export function auditChange(
   audit: AuditLog | null,
   caller: Caller,
-  { event, ...facts }: AuditFacts & { readonly event: string },
-  problem: ProaError | null = null,
+  { event, ...fields }: AuditFields & { readonly event: string },
+  error: ProaError | null = null,
 ): void {
-  if (audit === null || caller.isForwarded || isRefusal(problem)) return; // a denial has its own line
-  audit.record(event, { ...whoOf(caller), ...facts, ...outcomeOf(problem) });
+  if (audit === null || caller.isForwarded || isDenial(error)) return; // a denial has its own line
+  audit.record(event, { ...callerFields(caller), ...fields, ...outcomeOf(error) });
 }
 
-/** Records `problem` if it is a denial. */
-export function auditRefusal(audit: AuditLog | null, caller: Caller, request: string, problem: ProaError | null): void {
-  if (audit === null || problem === null || caller.isForwarded || !isRefusal(problem)) return;
-  const facts = { request, reason: problem.message };
-  if (caller.user === null) audit.countStranger(caller.from, facts);
-  else audit.record("refused", { ...whoOf(caller), ...facts });
+/** Records `error` if it is a denial. */
+export function auditDenial(audit: AuditLog | null, caller: Caller, request: string, error: ProaError | null): void {
+  if (audit === null || error === null || caller.isForwarded || !isDenial(error)) return;
+  const fields = { request, reason: error.message };
+  if (caller.user === null) audit.countUnauthenticated(caller.from, fields);
+  else audit.record("refused", { ...callerFields(caller), ...fields });
 }
 
 /** Records how a valid read or write ended: its denial, its administrative commands, and with `writes` its keys. */
@@ -47,15 +47,15 @@ export function auditRequest(
   request: ServiceRequest,
   outcome: ServiceOutcome,
 ): void {
-  const { caller = stranger, kind, label = kind, body, group, isRaw = false } = request;
+  const { caller = anonymousCaller, kind, label = kind, body, group, isRaw = false } = request;
   const error = outcome.kind === "failed" ? outcome.error : null;
-  if (isRefusal(error)) return auditRefusal(audit, caller, label, error);
+  if (isDenial(error)) return auditDenial(audit, caller, label, error);
   if (kind === "read" || caller.isForwarded || !(audit.writes || isRaw)) return;
-  const common = { ...whoOf(caller), space: spaceOf({ node, group }) };
-  let operations: AuditFacts[] = [];
-  let ending: AuditFacts = {};
+  const common = { ...callerFields(caller), space: spaceOf({ node, group }) };
+  let operations: AuditFields[] = [];
+  let outcomeFields: AuditFields = {};
   const flush = (): void => {
-    if (operations.length > 0) audit.record("write", { ...common, operations, ...ending });
+    if (operations.length > 0) audit.record("write", { ...common, operations, ...outcomeFields });
     operations = [];
   };
   visitCommands(body, outcome.kind === "done" ? outcome.body : null, (command, result) => {
@@ -63,9 +63,9 @@ export function auditRequest(
     if (change === null && !audit.writes) return;
     const next = result === null ? outcomeOf(error) : { outcome: statusOf(command, result), revision: result.revision };
     if (change !== null) return audit.record(change.event, { ...common, ...change, ...next });
-    if (next["outcome"] !== ending["outcome"] || operations.length >= operationsMax) flush();
+    if (next["outcome"] !== outcomeFields["outcome"] || operations.length >= operationsMax) flush();
     operations.push(...operationsAt(command));
-    ending = next;
+    outcomeFields = next;
   });
   flush();
 }
@@ -104,27 +104,27 @@ export function auditLeaders(audit: AuditLog, node: NodeService): () => void {
   });
 }
 
-function whoOf({ user, from }: Caller): AuditFacts {
+function callerFields({ user, from }: Caller): AuditFields {
   return { user, from };
 }
 
-function isRefusal(problem: ProaError | null): boolean {
-  return problem?.code === "UNAUTHORIZED" || problem?.code === "FORBIDDEN";
+function isDenial(error: ProaError | null): boolean {
+  return error?.code === "UNAUTHORIZED" || error?.code === "FORBIDDEN";
 }
 
-function outcomeOf(problem: ProaError | null): AuditFacts {
-  if (problem === null) return { outcome: "ok" };
-  return { outcome: problem.applied === "unknown" ? "unknown" : "failed", code: problem.code };
+function outcomeOf(error: ProaError | null): AuditFields {
+  if (error === null) return { outcome: "ok" };
+  return { outcome: error.applied === "unknown" ? "unknown" : "failed", code: error.code };
 }
 
 /** The operation and keys of each command, without values. */
-function operationsOf(commands: Uint8Array): readonly AuditFacts[] {
-  const found: AuditFacts[] = [];
+function operationsOf(commands: Uint8Array): readonly AuditFields[] {
+  const found: AuditFields[] = [];
   for (const cursor = new CommandCursor(commands); cursor.next();) found.push(...operationsAt(cursor));
   return found;
 }
 
-function operationsAt(cursor: CommandCursor): readonly AuditFacts[] {
+function operationsAt(cursor: CommandCursor): readonly AuditFields[] {
   switch (cursor.kind) {
     case "put":
     case "delete":

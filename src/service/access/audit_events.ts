@@ -1,5 +1,5 @@
 /** The audit events for changes of users and spaces. They never contain a password or its digest. */
-import type { AuditFacts } from "../../auth/audit_log.ts";
+import type { AuditFields } from "../../auth/audit_log.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import {
   type CommandCursor,
@@ -13,7 +13,7 @@ import {
 import { rightJson } from "./rules_json.ts";
 
 /** One line of the audit log, without the caller and the outcome. */
-export type AuditEvent = AuditFacts & { readonly event: string };
+export type AuditEvent = AuditFields & { readonly event: string };
 
 export function usersEvent(changes: readonly RulesChange[]): AuditEvent {
   return { event: "users", changes: changes.map(fieldsOf) };
@@ -30,7 +30,7 @@ export function spacesEvent(space: string, change: SpaceChange): AuditEvent {
   };
 }
 
-function fieldsOf(change: RulesChange): AuditFacts {
+function fieldsOf(change: RulesChange): AuditFields {
   const { kind } = change;
   if ("right" in change) return { change: kind, role: change.name, ...rightJson(change.right) };
   if ("role" in change) return { change: kind, user: change.name, role: change.role };

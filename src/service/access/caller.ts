@@ -36,17 +36,17 @@ export type Identity =
   /** An unauthenticated client. */
   | {
       readonly kind: "nobody";
-      readonly problem: ProaError | null;
+      readonly error: ProaError | null;
       /** Set if the credentials were not checked, and may be checked later. */
-      readonly passing?: true;
+      readonly isTransient?: true;
     };
 
-const nobody: Identity = { kind: "nobody", problem: null };
+const anonymousIdentity: Identity = { kind: "nobody", error: null };
 
 export class Caller {
-  identity: Identity = nobody;
+  identity: Identity = anonymousIdentity;
   /** The cached permissions for one space. They are valid while the policy is unchanged. */
-  decided: { readonly rules: Rules; readonly space: string; readonly rights: Rights } | null = null;
+  cachedRights: { readonly rules: Rules; readonly space: string; readonly rights: Rights } | null = null;
   /**
    * The policy under which the credentials were checked, or null. A wrong password stays wrong under the same policy.
    */
@@ -91,4 +91,4 @@ export function credentialsOf(
 }
 
 /** An anonymous client. */
-export const stranger = new Caller("", { authorization: null, commonName: null });
+export const anonymousCaller = new Caller("", { authorization: null, commonName: null });

@@ -53,7 +53,7 @@ export class Freshness {
   private isConfirming = false;
   /** Floors that a confirmation has overruled. A restored cluster may never reach the revision of an old entry. */
   private readonly confirmedFloors = new WeakSet<PolicyFloor>();
-  private readonly doubtedFloors = new Set<PolicyFloor>();
+  private readonly unconfirmedFloors = new Set<PolicyFloor>();
   private leaderlessSince: number | null = null;
   private readonly listeners = new Set<() => void>();
   /** In order of arrival. */
@@ -90,7 +90,7 @@ export class Freshness {
     const floor = node.policyFloorOf(group);
     if (this.confirmedFloors.has(floor)) return true;
     if (floor.revision === null ? this.isCutOff : floor.revision <= node.rules(groupZero).revision) return true;
-    this.doubtedFloors.add(floor);
+    this.unconfirmedFloors.add(floor);
     this.confirm();
     return false;
   }
@@ -160,8 +160,8 @@ export class Freshness {
     this.isConfirming = true;
     const { node, clock, limits } = this.options;
     const startedAt = clock.now();
-    const floors = [...this.doubtedFloors];
-    this.doubtedFloors.clear();
+    const floors = [...this.unconfirmedFloors];
+    this.unconfirmedFloors.clear();
     node.read(groupZero, { queries: emptyQuery, count: 1, consistency: "linearizable" }, ({ kind }) => {
       // Published together with the notification, so that no later request overtakes one that waits.
       clock.defer(() => {

@@ -18,17 +18,17 @@ import {
   decodeOnce,
   decodeTxn,
   endOnce,
-  isPayloadMark,
+  isFingerprintLeaseId,
   keyBytes,
   keyText,
   type Right,
-  writeAs,
-  writeWithin,
+  writeAsUser,
+  writeWithRights,
 } from "../../wire/mod.ts";
 import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceRequest } from "../request.ts";
 import type { Access } from "./access.ts";
-import { stranger } from "./caller.ts";
+import { anonymousCaller } from "./caller.ts";
 
 export interface GuardedWrite {
   /** The commands as they are written to the log. */
@@ -60,7 +60,7 @@ export class LeaseGuard {
   ) {}
 
   /** Null if the request needs no check here, and `later` if it must wait. Throws FORBIDDEN or TOO_LARGE. */
-  check({ group, body, caller = stranger }: ServiceRequest): GuardedWrite | "later" | null {
+  check({ group, body, caller = anonymousCaller }: ServiceRequest): GuardedWrite | "later" | null {
     const { node, access } = this;
     const uses = leaseUses(body, null);
     if (uses === null || node.view(group).role !== "leader") return null;
@@ -72,7 +72,8 @@ export class LeaseGuard {
     if (!(rights instanceof Rights)) throw rights;
     if (rights.mayWriteAll) return { commands: body, begin };
     // The store of `default` knows the policy, so it checks renewals and revocations itself.
-    const asUser = (): Uint8Array => rewritten(body, uses, (writer, command) => writeAs(writer, user, command));
+    const asUser = (): Uint8Array =>
+      rewriteLeaseCommands(body, uses, (writer, command) => writeAsUser(writer, user, command));
     const contested = [...uses.attached.keys(), ...(group === groupZero ? [] : uses.revoked)].filter(
       (id) => id !== newLease,
     );
@@ -84,7 +85,7 @@ export class LeaseGuard {
       return "later";
     for (const [id, keys] of uses.attached) {
       const isForeign = id !== newLease && firstUnwritable(leases, id, rights) !== null;
-      if (isForeign && !keys.every((key) => isAttached(leases, id, key))) throw foreignLease(user, id);
+      if (isForeign && !keys.every((key) => isAttached(leases, id, key))) throw foreignLeaseError(user, id);
     }
     return { commands: group === groupZero ? asUser() : withDenials(body, uses, { leases, rights, space }), begin };
   }
@@ -118,7 +119,7 @@ export class LeaseGuard {
 }
 
 /** Names no key, because the user may not know that the key exists. */
-function foreignLease(user: string, id: number): ProaError {
+function foreignLeaseError(user: string, id: number): ProaError {
   const reason = `user ${user} lacks permission to write a key that is attached to it`;
   return new ProaError("FORBIDDEN", `Cannot attach a key to lease ${id}: ${reason}`, {
     hint: "use a lease of your own: proa lease grant 30s",
@@ -143,7 +144,7 @@ function leaseUses(commands: Uint8Array, found: LeaseUses | null): LeaseUses | n
     } else if (cursor.kind === "lease") {
       const command = decodeLease(cursor.body());
       if (command.kind === "revoke") (uses ??= none()).revoked.add(command.id);
-      else if (command.kind === "renew" && !isPayloadMark(command.id)) (uses ??= none()).renewed.add(command.id);
+      else if (command.kind === "renew" && !isFingerprintLeaseId(command.id)) (uses ??= none()).renewed.add(command.id);
     }
   }
   return uses;
@@ -166,10 +167,10 @@ function withDenials(
     if (end !== null) restrictions.revoke.set(id, [{ space, access: "write", start: new Uint8Array(0), end }]);
   }
   if (restrictions.renew.size + restrictions.revoke.size === 0) return body;
-  return rewritten(body, uses, (writer, command, { kind, id }) => {
+  return rewriteLeaseCommands(body, uses, (writer, command, { kind, id }) => {
     const restriction = restrictions[kind].get(id);
     if (restriction === undefined) writer.bytes(command);
-    else writeWithin(writer, restriction, command);
+    else writeWithRights(writer, restriction, command);
   });
 }
 
@@ -180,7 +181,7 @@ type Rewrite = (
 ) => void;
 
 /** A copy of `body` in which `rewrite` has written each renewal and revocation. */
-function rewritten(body: Uint8Array, { renewed, revoked }: LeaseUses, rewrite: Rewrite): Uint8Array {
+function rewriteLeaseCommands(body: Uint8Array, { renewed, revoked }: LeaseUses, rewrite: Rewrite): Uint8Array {
   if (renewed.size + revoked.size === 0) return body;
   const writer = new ByteWriter(body.length + 128);
   const copy = (commands: Uint8Array): void => {

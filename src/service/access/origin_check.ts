@@ -17,14 +17,18 @@ export interface AdmissionOptions {
 }
 
 /** Sent with every response, so that other sites can neither load it as an image or script, nor sniff its type. */
-const guards = { vary: "origin", "x-content-type-options": "nosniff", "cross-origin-resource-policy": "same-origin" };
+const securityHeaders = {
+  vary: "origin",
+  "x-content-type-options": "nosniff",
+  "cross-origin-resource-policy": "same-origin",
+};
 
 export class Admission {
   private readonly servers: () => readonly Server[];
   private readonly allowed: readonly Host[];
   private readonly isLoopback: boolean;
   /** Caches the last `Host` that is always allowed, because a client sends the same value with every request. */
-  private passingHost = "";
+  private lastAllowedHost = "";
 
   /** Throws USAGE for an invalid host. */
   constructor({ hostname, allowedHosts, servers }: AdmissionOptions) {
@@ -48,8 +52,8 @@ export class Admission {
   /** The CORS headers that let only a page with a known `Origin` read the response. */
   headersFor(headers: ServerRequest["headers"]): Readonly<Record<string, string>> {
     const origin = headers.get("origin");
-    if (origin === null || !this.isOriginKnown(origin)) return guards;
-    const known = { ...guards, "access-control-allow-origin": origin, "access-control-expose-headers": "*" };
+    if (origin === null || !this.isOriginKnown(origin)) return securityHeaders;
+    const known = { ...securityHeaders, "access-control-allow-origin": origin, "access-control-expose-headers": "*" };
     if (!headers.has("access-control-request-method")) return known;
     return {
       ...known,
@@ -61,12 +65,12 @@ export class Admission {
 
   /** On a network, load balancers and containers send their own host names, so only the setting decides. */
   private isHostKnown(text: string): boolean {
-    if ((!this.isLoopback && this.allowed.length === 0) || text === this.passingHost) return true;
+    if ((!this.isLoopback && this.allowed.length === 0) || text === this.lastAllowedHost) return true;
     const host = parseHost(text);
     if (host === null) return false;
     const { name, port } = host;
     if (isAddress(name) || isLoopbackName(name)) {
-      this.passingHost = text;
+      this.lastAllowedHost = text;
       return true;
     }
     if (this.allowed.some((allowed) => allowed.name === name && (allowed.port ?? port) === port)) return true;
@@ -94,10 +98,10 @@ function isSameHost(a: string, b: string): boolean {
   return a === b || (isLoopbackName(a) && isLoopbackName(b));
 }
 
-function forbidden(what: "host" | "origin", value: string): ProaError {
-  const shown = JSON.stringify(value.slice(0, 100));
-  const reason = { host: `the host name ${shown} is not allowed`, origin: `the origin ${shown} is not allowed` };
-  return new ProaError("FORBIDDEN", `Cannot serve the request: ${reason[what]}`, {
+function forbidden(header: "host" | "origin", value: string): ProaError {
+  const quoted = JSON.stringify(value.slice(0, 100));
+  const reason = { host: `the host name ${quoted} is not allowed`, origin: `the origin ${quoted} is not allowed` };
+  return new ProaError("FORBIDDEN", `Cannot serve the request: ${reason[header]}`, {
     hint: "if you trust this host name, add it to --allowed-hosts; nodes are always reachable by IP address",
   });
 }

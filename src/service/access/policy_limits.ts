@@ -1,11 +1,11 @@
 /** The limits on changes to users and roles. They also apply to clients that encode such a change themselves. */
 import { isStandardDigest } from "../../auth/passwords.ts";
 import {
-  boundProblem,
+  validateBoundLength,
   isStorableName,
-  refuse,
-  type Refused,
-  refused,
+  throwIfInvalid,
+  type ValidationFailure,
+  validationFailure,
   type RulesChange,
   rulesChangesIn,
 } from "../../wire/mod.ts";
@@ -14,45 +14,52 @@ const nameBytesMax = 128;
 const tokenSecretBytesMin = 16;
 
 /** Why the changes in the body of a `rules` command are invalid; null if they are valid. */
-export function checkRules(body: Uint8Array): Refused | null {
+export function checkRules(body: Uint8Array): ValidationFailure | null {
   for (const change of rulesChangesIn(body)) {
-    const problem = checkChange(change);
-    if (problem !== null) return problem;
+    const violation = checkChange(change);
+    if (violation !== null) return violation;
   }
   return null;
 }
 
 /** Returns `name` if a new user or role may have it. Throws INVALID_REQUEST otherwise. */
-export function checkedName(what: "user" | "role", name: string): string {
-  refuse(checkName(what, name));
+export function checkedName(kind: "user" | "role", name: string): string {
+  throwIfInvalid(checkName(kind, name));
   return name;
 }
 
-function checkChange(change: RulesChange): Refused | null {
+function checkChange(change: RulesChange): ValidationFailure | null {
   if (change.kind === "addRole") return checkName("role", change.name);
   if (change.kind === "addUser") return checkName("user", change.name) ?? checkDigest(change.secret);
   if (change.kind === "setPassword") return checkDigest(change.secret);
   if (change.kind === "enable" && change.secret.length < tokenSecretBytesMin)
-    return refused(
+    return validationFailure(
       "INVALID_REQUEST",
       `Cannot enable authentication: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
     );
   if (change.kind !== "allow") return null;
   const { space, start, end } = change.right;
-  if (!isStorableName(space)) return refused("INVALID_REQUEST", "Cannot grant: the name of the space is invalid");
-  return boundProblem("grant", "start", start.length) ?? boundProblem("grant", "end", end?.length ?? 0);
+  if (!isStorableName(space))
+    return validationFailure("INVALID_REQUEST", "Cannot grant: the name of the space is invalid");
+  return validateBoundLength("grant", "start", start.length) ?? validateBoundLength("grant", "end", end?.length ?? 0);
 }
 
 /** Names appear in files, in headers and in client certificates. */
-function checkName(what: "user" | "role", name: string): Refused | null {
+function checkName(kind: "user" | "role", name: string): ValidationFailure | null {
   if (name !== "" && Buffer.byteLength(name) <= nameBytesMax && !/[\p{Cc}:,]|^\s|\s$/u.test(name)) return null;
   const rule =
     `a name has 1 to ${nameBytesMax} bytes, no colon, comma or control character, and no leading or trailing ` +
     "space";
-  return refused("INVALID_REQUEST", `Cannot add the ${what} ${JSON.stringify(name.slice(0, nameBytesMax))}: ${rule}`);
+  return validationFailure(
+    "INVALID_REQUEST",
+    `Cannot add the ${kind} ${JSON.stringify(name.slice(0, nameBytesMax))}: ${rule}`,
+  );
 }
 
-function checkDigest(digest: Uint8Array): Refused | null {
+function checkDigest(digest: Uint8Array): ValidationFailure | null {
   if (digest.length === 0 || isStandardDigest(digest)) return null;
-  return refused("INVALID_REQUEST", "Cannot set the password: its digest does not use the scrypt parameters of proa");
+  return validationFailure(
+    "INVALID_REQUEST",
+    "Cannot set the password: its digest does not use the scrypt parameters of proa",
+  );
 }

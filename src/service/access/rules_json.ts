@@ -34,10 +34,10 @@ const invalid = invalidRequestTo(
 export function rangeOf(body: z.infer<typeof rangeBody>): KeyRange {
   const bytes = (name: "key" | "prefix" | "start" | "end"): Uint8Array | null => {
     const plain = body[name];
-    const coded = body[`${name}_b64`];
-    if (plain !== undefined && coded !== undefined) throw invalid(`${name} is given twice`);
-    const found = coded === undefined ? (plain === undefined ? null : Buffer.from(plain)) : base64Decode(coded);
-    if (coded !== undefined && found === null) throw invalid(`${name}_b64 is not base64`);
+    const encoded = body[`${name}_b64`];
+    if (plain !== undefined && encoded !== undefined) throw invalid(`${name} is given twice`);
+    const found = encoded === undefined ? (plain === undefined ? null : Buffer.from(plain)) : base64Decode(encoded);
+    if (encoded !== undefined && found === null) throw invalid(`${name}_b64 is not base64`);
     if (found !== null && found.length > keyBytesMax) throw invalid(`${name} has more than ${keyBytesMax} bytes`);
     return found === null ? null : new Uint8Array(found);
   };

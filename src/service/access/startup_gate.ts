@@ -5,7 +5,7 @@
 import type { ProaError } from "../../lib/errors.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
-import { behindError, type RequestKind, waitError } from "../errors.ts";
+import { notCaughtUpError, type RequestKind, waitError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 
@@ -28,13 +28,13 @@ export function holdUntilCaughtUp(
 ): () => void {
   const group = (): GroupId => groupOf() ?? groupZero;
   const hasCaughtUp = (): boolean => freshness.hasCaughtUp(group());
-  const isHopeless = (): boolean => node.view(groupZero).removed || node.health.outOfService !== null;
-  if (failsFast || isHopeless()) {
-    done(behindError(kind, { node, group: group() }, 0));
+  const cannotCatchUp = (): boolean => node.view(groupZero).removed || node.health.outOfService !== null;
+  if (failsFast || cannotCatchUp()) {
+    done(notCaughtUpError(kind, { node, group: group() }, 0));
     return () => undefined;
   }
   return freshness.hold({
-    isReady: () => hasCaughtUp() || isHopeless(),
+    isReady: () => hasCaughtUp() || cannotCatchUp(),
     deadline: clock.now() + nodeTimeoutMs(timeoutMs),
     bytes,
     done: (outcome) =>

@@ -5,7 +5,7 @@ import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
 
 /** A certificate that this node uses now. */
-export interface ShownCertificate {
+export interface ActiveCertificate {
   readonly kind: "node" | "authority";
   readonly name: string;
   readonly from: Date;
@@ -20,8 +20,8 @@ export interface ServiceTls {
   readonly acceptsPlain: boolean;
   readonly needsCertificate: boolean;
   /** Further reasons to reject a client, such as the certificate of a removed node. */
-  readonly clientProblem?: ((client: ClientConnection, path: string) => ProaError | null) | undefined;
-  readonly certificates?: () => readonly ShownCertificate[];
+  readonly checkClient?: ((client: ClientConnection, path: string) => ProaError | null) | undefined;
+  readonly certificates?: () => readonly ActiveCertificate[];
 }
 
 /** Tells plain clients that this port also supports TLS. Nodes check it during a migration to TLS. */
@@ -37,14 +37,11 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
     throw unauthorized("this node requires TLS", "specify the cluster's CA with --ca ca.crt, or use https://");
   }
   if (openPaths.has(path)) return;
-  const problem = tls.clientProblem?.(client, path) ?? null;
-  if (problem !== null) throw problem;
+  const rejection = tls.checkClient?.(client, path) ?? null;
+  if (rejection !== null) throw rejection;
   if (!tls.needsCertificate || client.certificate !== null) return;
-  if (client.certificateProblem !== null)
-    throw unauthorized(
-      client.certificateProblem,
-      "issue a new certificate with the cluster's CA: proa cert client NAME",
-    );
+  if (client.certificateError !== null)
+    throw unauthorized(client.certificateError, "issue a new certificate with the cluster's CA: proa cert client NAME");
   throw unauthorized(
     "the client presented no certificate",
     "issue one with the cluster's CA (proa cert client NAME), and pass it with --cert",

@@ -6,12 +6,12 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
-  levelOf,
+  featureLevels,
   readResult,
-  readRulesProblem,
+  readRulesRejection,
   type Right,
   type RulesChange,
-  type RulesProblem,
+  type RulesRejection,
   writeRules,
 } from "../../wire/mod.ts";
 import { type Call, catchUp, deny, submit } from "../call.ts";
@@ -54,34 +54,34 @@ export const tokenTtlMs = { usual: 3600_000, min: 1000, max: 24 * 3600_000 };
 
 /** Exchanges a name and a password for a token. Rejects with UNAUTHORIZED. */
 export const signIn = operation<
-  { readonly name: string; readonly password: string; readonly ttlMs?: number; readonly slides?: boolean },
+  { readonly name: string; readonly password: string; readonly ttlMs?: number; readonly isSliding?: boolean },
   { readonly token: string; readonly roles: readonly string[] }
 >({
   action: "sign in",
   need: "nothing",
-  async run(call, { name, password, ttlMs = tokenTtlMs.usual, slides = false }) {
+  async run(call, { name, password, ttlMs = tokenTtlMs.usual, isSliding = false }) {
     const { access } = call.context;
     const basic = Buffer.from(`${name}:${password}`).toString("base64");
     const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
     await access.catchUp();
     await access.identify(caller);
-    if (access.rules.enabled && access.problemWithNeed(caller, "user") !== null) await access.renew(caller);
+    if (access.rules.enabled && access.authorizeNeed(caller, "user") !== null) await access.renew(caller);
     if (!access.rules.enabled) throw invalidRequest("sign in", "authentication is not enabled", "no token is needed");
-    const denial = access.problemWithNeed(caller, "user");
+    const denial = access.authorizeNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
-    return { token: access.tokenOf(user, ttlMs, { slides }), roles: user.roles };
+    return { token: access.tokenOf(user, ttlMs, { isSliding }), roles: user.roles };
   },
 });
 
 async function change(call: Call, changes: readonly RulesChange[]): Promise<CommandResult> {
   const writer = new ByteWriter();
   writeRules(writer, changes);
-  await agreeOnLevel(call, levelOf.users);
+  await agreeOnLevel(call, featureLevels.users);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
-  return submit(call, batch, (answer) => {
-    const result = readResult(answer);
-    if (result.status === "rulesRefused") throw problemError(readRulesProblem(result.body ?? new Uint8Array(0)));
+  return submit(call, batch, (reader) => {
+    const result = readResult(reader);
+    if (result.status === "rulesRefused") throw policyChangeError(readRulesRejection(result.body ?? new Uint8Array(0)));
     return result;
   });
 }
@@ -100,7 +100,7 @@ export async function enableUsers(call: Call): Promise<void> {
     if (!users.has(rootRole)) throw noRootError();
     changes.unshift({ kind: "giveRole", name: rootRole, role: rootRole });
   }
-  await refuseStrangers(call);
+  await rejectOpenPeerPorts(call);
   await changeRules(call, changes);
 }
 
@@ -122,7 +122,7 @@ export async function digestOfPassword(password: string | null, caller?: Caller)
 }
 
 /** Authentication protects nothing while a node accepts unauthenticated peers on its replicate port. */
-async function refuseStrangers(call: Call): Promise<void> {
+async function rejectOpenPeerPorts(call: Call): Promise<void> {
   const open = (await statusOfMembers(call)).filter(({ status }) => status?.["accepts_strangers"] === true);
   if (open.length === 0) return;
   const nodes = `node${open.length === 1 ? "" : "s"} ${open.map(({ id }) => id).join(", ")}`;
@@ -140,37 +140,37 @@ function noRootError(): ProaError {
   });
 }
 
-function problemError({ reason, name }: RulesProblem): ProaError {
-  const shown = JSON.stringify(name);
-  const refuse = (why: string, hint?: string, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
-    new ProaError(code, `Cannot change users and roles: ${why}`, hint === undefined ? {} : { hint });
+function policyChangeError({ reason, name }: RulesRejection): ProaError {
+  const quoted = JSON.stringify(name);
+  const reject = (detail: string, hint?: string, code: ProaError["code"] = "INVALID_REQUEST"): ProaError =>
+    new ProaError(code, `Cannot change users and roles: ${detail}`, hint === undefined ? {} : { hint });
   switch (reason) {
     case "noUser":
-      return refuse(`there is no user ${shown}`, "proa user ls", "NOT_FOUND");
+      return reject(`there is no user ${quoted}`, "proa user ls", "NOT_FOUND");
     case "noRole":
-      return refuse(`there is no role ${shown}`, "proa role ls", "NOT_FOUND");
+      return reject(`there is no role ${quoted}`, "proa role ls", "NOT_FOUND");
     case "noRight":
-      return refuse(`role ${shown} has no permission on exactly these keys`, `proa role show ${name}`, "NOT_FOUND");
+      return reject(`role ${quoted} has no permission on exactly these keys`, `proa role show ${name}`, "NOT_FOUND");
     case "lacksRole":
-      return refuse(`the user does not have the role ${shown}`, "proa user ls", "NOT_FOUND");
+      return reject(`the user does not have the role ${quoted}`, "proa user ls", "NOT_FOUND");
     case "userExists":
-      return refuse(`user ${shown} already exists`, `proa user passwd ${name}`, "ALREADY_EXISTS");
+      return reject(`user ${quoted} already exists`, `proa user passwd ${name}`, "ALREADY_EXISTS");
     case "roleExists":
-      return refuse(`role ${shown} already exists`, `proa role show ${name}`, "ALREADY_EXISTS");
+      return reject(`role ${quoted} already exists`, `proa role show ${name}`, "ALREADY_EXISTS");
     case "hasRole":
-      return refuse(`the user has the role ${shown} already`, "proa user ls", "ALREADY_EXISTS");
+      return reject(`the user has the role ${quoted} already`, "proa user ls", "ALREADY_EXISTS");
     case "lastRoot":
-      return refuse(
+      return reject(
         "no user with the role root would be left",
         "give the role to another user first, or: proa auth disable",
       );
     case "rootRole":
-      return refuse("the role root has all permissions and cannot be changed", "make another role: proa role add NAME");
+      return reject("the role root has all permissions and cannot be changed", "make another role: proa role add NAME");
     case "tooMany":
-      return refuse(`the limit of ${name} is reached`);
+      return reject(`the limit of ${name} is reached`);
     case "enabled":
-      return refuse("authentication is already enabled", undefined, "ALREADY_EXISTS");
+      return reject("authentication is already enabled", undefined, "ALREADY_EXISTS");
     case "disabled":
-      return refuse("authentication is not enabled", "proa auth enable", "ALREADY_EXISTS");
+      return reject("authentication is not enabled", "proa auth enable", "ALREADY_EXISTS");
   }
 }

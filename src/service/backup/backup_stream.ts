@@ -37,7 +37,7 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
   const failures = new Map<Space, MissingSpace>();
   const probe = (space: Space): Promise<unknown> =>
     newestRevision(inSpace(space, nodeTimeoutMs(remainingMs(call)))).catch((error: unknown) =>
-      failures.set(space, missingBy(space, error)),
+      failures.set(space, toMissingSpace(space, error)),
     );
   if (consistency === "linearizable") await Promise.all(list.map(probe));
 
@@ -52,7 +52,7 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
         encoder.endSpace(space.name);
       } catch (error) {
         if (call.context.router.isStopping) throw error;
-        encoder.skipSpace(missingBy(space, error));
+        encoder.skipSpace(toMissingSpace(space, error));
       }
     }
     yield encoder.finish();
@@ -97,13 +97,13 @@ async function* copy(
       encoder.update(value);
       yield new Uint8Array(value);
     }
-    if (!check.isWhole()) interrupted();
+    if (!check.isIntact()) interrupted();
   } finally {
     cancel();
   }
 }
 
-function missingBy({ name }: Space, error: unknown): MissingSpace {
+function toMissingSpace({ name }: Space, error: unknown): MissingSpace {
   if (!(error instanceof ProaError)) throw error;
   return { space: name, reason: error.message };
 }

@@ -77,8 +77,8 @@ export function backupStatus(node: NodeService, now = Date.now()): BackupStatus 
     if (ageMs > 2 * intervalMs + graceMs) return "overdue";
     return result?.since === since ? "ok" : "pending";
   };
-  const shown = last && { ...last, at: new Date(last.at).toISOString() };
-  return { state: stateOf(), to, interval_ms: intervalMs, keep, age_ms: ageMs, last: shown, error };
+  const lastJson = last && { ...last, at: new Date(last.at).toISOString() };
+  return { state: stateOf(), to, interval_ms: intervalMs, keep, age_ms: ageMs, last: lastJson, error };
 }
 
 function parseRecord<T>(records: Records, name: string, shape: z.ZodType<T>): T | null {

@@ -50,7 +50,7 @@ export function parseBackupSettings(body: Readonly<Record<string, unknown>>): Ba
 /** Empty if no backups are scheduled, for a space other than `default`, and for callers without the role root. */
 export function readBackupSettings({ context: { node, group, access }, caller }: Call): BackupSettings {
   const schedule = scheduleIn(node.records);
-  if (schedule === null || group !== groupZero || access.problemWithNeed(caller, "root") !== null) return {};
+  if (schedule === null || group !== groupZero || access.authorizeNeed(caller, "root") !== null) return {};
   return { backup_to: schedule.to, backup_interval: durationText(schedule.intervalMs), backup_keep: schedule.keep };
 }
 

@@ -13,8 +13,9 @@ export async function storeBackup(target: BackupTarget, name: string, backup: Ba
       written += chunk.length;
       yield chunk;
     }
-    const late = backup.missing[missingAtStart]; // the name may already promise a complete backup
-    if (late !== undefined) throw new ProaError("UNREACHABLE", `Cannot save the space ${late.space}: ${late.reason}`);
+    const newlyMissing = backup.missing[missingAtStart]; // the name may already promise a complete backup
+    if (newlyMissing !== undefined)
+      throw new ProaError("UNREACHABLE", `Cannot save the space ${newlyMissing.space}: ${newlyMissing.reason}`);
   }
   await target.write(name, chunks()).finally(() => backup.close());
 
@@ -24,7 +25,7 @@ export async function storeBackup(target: BackupTarget, name: string, backup: Ba
     check.update(chunk);
     read += chunk.length;
   }
-  if (read === written && check.isWhole()) return written;
+  if (read === written && check.isIntact()) return written;
   await target.remove(name);
   throw new ProaError("DATA_CORRUPT", `${name} did not match its digest when it was read back, and was deleted`);
 }
@@ -38,9 +39,9 @@ export async function applyRetention(target: BackupTarget, newest: string, keep:
   const own = all.find(({ name }) => name === newest);
   if (own === undefined) return; // the listing lags; the next run catches up
   const others = all.filter((one) => one !== own && one.cluster === own.cluster);
-  const alike = others.filter(({ complete }) => complete === own.complete);
-  const expired = alike.slice(0, Math.max(0, alike.length - (keep - 1)));
-  const horizon = own.complete && expired.length > 0 ? (alike[expired.length] ?? own).name : "";
+  const sameKind = others.filter(({ complete }) => complete === own.complete);
+  const expired = sameKind.slice(0, Math.max(0, sameKind.length - (keep - 1)));
+  const horizon = own.complete && expired.length > 0 ? (sameKind[expired.length] ?? own).name : "";
   const oldPartial = others.filter(({ name, complete }) => !complete && name < horizon);
   for (const { name } of [...expired, ...oldPartial]) await target.remove(name);
 }

@@ -5,7 +5,7 @@ import { eventJson, type EventKind, type EventLog, type NodeEvent } from "../../
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import { refusalError } from "../errors.ts";
+import { rejectionError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
 
@@ -17,10 +17,10 @@ export interface EventStreamsOptions {
   readonly group?: GroupId;
 }
 
-export interface EventWish {
+export interface EventSubscription {
   readonly kinds: ReadonlySet<EventKind>;
   /** The id of the last event that the client has seen; null where it has seen none. */
-  readonly seen: EventId | null;
+  readonly lastSeen: EventId | null;
   /** The maximum number of retained events to send; null for all. */
   readonly last: number | null;
   /** Whether the stream continues with new events. */
@@ -35,28 +35,28 @@ export interface EventId {
 }
 
 /** The maximum number of events per chunk. */
-const eventsAtOnceMax = 128;
+const eventsPerChunkMax = 128;
 
 /**
  * The minimum interval between chunks once a client has caught up. Faster updates are imperceptible, and each chunk
  * costs both sides CPU time. Milliseconds.
  */
-const gatherMs = 100;
+const batchDelayMs = 100;
 
 /** The interval of keep-alive comments while nothing happens. Milliseconds. */
-const quietMs = 3000;
+const keepAliveMs = 3000;
 
 export class EventStreams {
   private readonly streams = new Set<EventStream>();
   /** The reason why streaming has stopped; null while streams are accepted. */
-  private ending: ProaError | null = null;
+  private stopReason: ProaError | null = null;
 
   constructor(private readonly options: EventStreamsOptions) {}
 
   /** Throws STOPPING or OVERLOADED. */
-  open(wish: EventWish): ReadableStream<Uint8Array<ArrayBuffer>> {
+  open(subscription: EventSubscription): ReadableStream<Uint8Array<ArrayBuffer>> {
     const { node, group = groupZero, clock, limits } = this.options;
-    if (this.ending !== null) throw this.ending;
+    if (this.stopReason !== null) throw this.stopReason;
     if (this.streams.size >= limits.eventStreamsMax) {
       throw new ProaError(
         "OVERLOADED",
@@ -66,42 +66,42 @@ export class EventStreams {
         },
       );
     }
-    const stream = new EventStream(node.eventsOf(group), wish, clock);
+    const stream = new EventStream(node.eventsOf(group), subscription, clock);
     this.streams.add(stream);
     return stream.open(() => this.streams.delete(stream));
   }
 
   /** Ends all streams with `reason`. The default reason is that the node is stopping. */
   stop(reason: ProaError = this.stopping()): void {
-    this.ending = reason;
+    this.stopReason = reason;
     for (const stream of [...this.streams]) stream.end(reason);
   }
 
   private stopping(): ProaError {
     const { node } = this.options;
-    return refusalError("read", { reason: "stopping", leader: node.view(groupZero).leader }, node);
+    return rejectionError("read", { reason: "stopping", leader: node.view(groupZero).leader }, node);
   }
 }
 
 class EventStream {
   /** The last event that was examined for this client. */
-  private place: number;
+  private position: number;
   /** The id after which a gap would begin. Null until the client has seen an event; no gap is reported before that. */
-  private seen: EventId | null;
-  private ending: ProaError | null = null;
+  private lastSeen: EventId | null;
+  private stopReason: ProaError | null = null;
   /** The earliest time for the next chunk. */
   private readyAt = 0;
   private wake: () => void = () => undefined;
 
   constructor(
     private readonly events: EventLog,
-    private readonly wish: EventWish,
+    private readonly subscription: EventSubscription,
     private readonly clock: Clock,
   ) {
-    const { seen, last, kinds } = wish;
-    this.seen = seen;
-    const seenHere = seen?.boot === events.boot ? Math.min(seen.number, events.last) : 0;
-    this.place = last === null ? seenHere : Math.max(seenHere, events.placeBefore(last, kinds));
+    const { lastSeen, last, kinds } = subscription;
+    this.lastSeen = lastSeen;
+    const resumeAfter = lastSeen?.boot === events.boot ? Math.min(lastSeen.number, events.last) : 0;
+    this.position = last === null ? resumeAfter : Math.max(resumeAfter, events.numberBeforeLast(last, kinds));
   }
 
   /** Produces data as the client reads. Calls `onClose` when the stream ends or the client disconnects. */
@@ -114,7 +114,7 @@ class EventStream {
             controller.enqueue(utf8.encode(text));
             return;
           }
-          if (this.ending !== null) controller.enqueue(utf8.encode(errorText(this.ending)));
+          if (this.stopReason !== null) controller.enqueue(utf8.encode(errorText(this.stopReason)));
           onClose();
           controller.close();
         },
@@ -129,46 +129,51 @@ class EventStream {
 
   /** The client gets `reason` as the last event. */
   end(reason: ProaError): void {
-    this.ending = reason;
+    this.stopReason = reason;
     this.wake();
   }
 
   /** The next chunk; null at the end of the stream. */
   private async next(): Promise<string | null> {
-    const quietFrom = this.clock.now() + quietMs;
-    if (this.wish.follows && this.clock.now() < this.readyAt) await this.pause(this.readyAt, { untilNews: false });
+    const idleSince = this.clock.now() + keepAliveMs;
+    if (this.subscription.follows && this.clock.now() < this.readyAt)
+      await this.pause(this.readyAt, { untilEvent: false });
     for (;;) {
-      const denial = this.wish.guard?.() ?? null;
+      const denial = this.subscription.guard?.() ?? null;
       if (denial !== null) {
-        this.ending = denial;
+        this.stopReason = denial;
         return null;
       }
       const text = this.read();
       if (text !== "") return text;
-      if (this.ending !== null || !this.wish.follows) return null;
-      if (this.clock.now() >= quietFrom) return ": nothing new\n\n";
-      await this.pause(quietFrom, { untilNews: true });
+      if (this.stopReason !== null || !this.subscription.follows) return null;
+      if (this.clock.now() >= idleSince) return ": nothing new\n\n";
+      await this.pause(idleSince, { untilEvent: true });
     }
   }
 
   private read(): string {
     const { boot } = this.events;
-    const after = this.place;
-    const { events, next, hasGap } = this.events.read({ after, wanted: this.wish.kinds, max: eventsAtOnceMax });
-    const isRestarted = this.seen !== null && this.seen.boot !== boot;
+    const after = this.position;
+    const { events, next, hasGap } = this.events.read({
+      after,
+      wanted: this.subscription.kinds,
+      max: eventsPerChunkMax,
+    });
+    const isRestarted = this.lastSeen !== null && this.lastSeen.boot !== boot;
     const gap =
-      this.seen !== null && (hasGap || isRestarted)
-        ? missedText(this.seen, { boot, number: events[0]?.number ?? next })
+      this.lastSeen !== null && (hasGap || isRestarted)
+        ? missedText(this.lastSeen, { boot, number: events[0]?.number ?? next })
         : "";
-    this.place = next;
-    if (events.length > 0 && next === this.events.last) this.readyAt = this.clock.now() + gatherMs;
-    if (this.seen !== null || events.length > 0) this.seen = { boot, number: next };
+    this.position = next;
+    if (events.length > 0 && next === this.events.last) this.readyAt = this.clock.now() + batchDelayMs;
+    if (this.lastSeen !== null || events.length > 0) this.lastSeen = { boot, number: next };
     return gap + events.map(eventText).join("");
   }
 
-  /** Waits until `deadline` or the end of the stream. With `untilNews`, a new event also ends the wait. */
-  private pause(deadline: number, { untilNews }: { readonly untilNews: boolean }): Promise<void> {
-    if (this.ending !== null) return Promise.resolve();
+  /** Waits until `deadline` or the end of the stream. With `untilEvent`, a new event also ends the wait. */
+  private pause(deadline: number, { untilEvent }: { readonly untilEvent: boolean }): Promise<void> {
+    if (this.stopReason !== null) return Promise.resolve();
     return new Promise((resolve) => {
       const done = (): void => {
         stopListening();
@@ -176,7 +181,7 @@ class EventStream {
         this.wake = () => undefined;
         resolve();
       };
-      const stopListening = untilNews ? this.events.onEvent(done) : () => undefined;
+      const stopListening = untilEvent ? this.events.onEvent(done) : () => undefined;
       const cancel = this.clock.at(deadline, done);
       this.wake = done;
     });

@@ -25,7 +25,7 @@ export const transferLeadership = operation<NodeId | null, TransferResult>({
     const { node, group, clock } = call.context;
     const termBefore = node.view(group).term;
     const startedAt = clock.now();
-    const outcome = await transferAndSee(call, to);
+    const outcome = await transferAndAwaitLeader(call, to);
     if (outcome.kind !== "transferred") throw transferError(outcome, node, to);
     if (to !== null && outcome.leader !== to) throw otherLeaderError(outcome.leader, to);
     return {
@@ -38,10 +38,10 @@ export const transferLeadership = operation<NodeId | null, TransferResult>({
   },
 });
 
-const showLeader = "proa leader show";
+const showLeaderHint = "proa leader show";
 
 /** If a slow transfer leaves the group without a leader, the next election determines its outcome. */
-async function transferAndSee(call: Call, to: NodeId | null): Promise<TransferOutcome> {
+async function transferAndAwaitLeader(call: Call, to: NodeId | null): Promise<TransferOutcome> {
   const { node, group } = call.context;
   const { term } = node.view(group);
   const outcome = await transfer(call, to);
@@ -56,11 +56,11 @@ async function transferAndSee(call: Call, to: NodeId | null): Promise<TransferOu
 function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly term: number } | null> {
   const { clock, node, group } = call.context;
   return new Promise((resolve) => {
-    const look = (): void => {
+    const checkLeader = (): void => {
       const { leader, term } = node.view(group);
       if (leader !== null) end({ leader, term });
     };
-    const stopListening = node.onChange(look);
+    const stopListening = node.onChange(checkLeader);
     const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(call)), () => {
       end(null);
     });
@@ -69,7 +69,7 @@ function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly ter
       cancel();
       resolve(found);
     };
-    look();
+    checkLeader();
   });
 }
 
@@ -80,7 +80,7 @@ function transfer(call: Call, to: NodeId | null): Promise<TransferOutcome> {
     const cancel = clock.at(clock.now() + nodeTimeoutMs(timeoutMs), () => {
       reject(
         new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: it was not done within ${timeoutMs} ms`, {
-          hint: showLeader,
+          hint: showLeaderHint,
         }),
       );
     });

@@ -5,10 +5,10 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
-import { levelKnown, readResult, writeLevel } from "../../wire/mod.ts";
+import { supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
-import { authorize, authorizeAgain, awaitApplied, type Call, catchUp, inCluster, submitHere } from "../call.ts";
+import { authorize, reauthorize, awaitApplied, type Call, catchUp, inDefaultSpace, submitHere } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { type MemberStatus, statusOfMembers } from "./member_statuses.ts";
@@ -22,23 +22,23 @@ const action = "set the feature level";
 export async function agreeOnLevel(call: Call, level: number): Promise<void> {
   const { node, access } = call.context;
   if (node.view(groupZero).level >= level) return;
-  if (level > levelKnown) throw invalidRequest(action, `this build supports only feature level ${levelKnown}`);
-  if (node.isEstablishedLeader(groupZero)) await authorizeAgain(call);
+  if (level > supportedLevel) throw invalidRequest(action, `this build supports only feature level ${supportedLevel}`);
+  if (node.isEstablishedLeader(groupZero)) await reauthorize(call);
   else await catchUp(call); // also waits for a leader
   await authorize(call, "user");
   if (node.view(groupZero).level >= level) return;
   // Any permitted request may need a level. The node raises it for a user who could not, and does nothing else.
-  const isRoot = access.problemWithNeed(call.caller, "root") === null;
-  const raising = { ...inCluster(call), caller: isRoot ? call.caller : ownCaller };
+  const isRoot = access.authorizeNeed(call.caller, "root") === null;
+  const raiseCall = { ...inDefaultSpace(call), caller: isRoot ? call.caller : ownCaller };
   try {
-    await raiseLevel(raising, level);
+    await raiseLevel(raiseCall, level);
   } catch (error) {
     // An older leader rejects the route or the level. Name the members that need the upgrade instead.
-    if (error instanceof ProaError && error.code === "INVALID_REQUEST") await refuseOldMembers(raising, level);
+    if (error instanceof ProaError && error.code === "INVALID_REQUEST") await rejectOldMembers(raiseCall, level);
     throw error;
   }
   auditChange(access.audit, call.caller, { event: "level", level });
-  await awaitApplied(raising);
+  await awaitApplied(raiseCall);
 }
 
 const raiseLevel = operation<number, unknown>({
@@ -47,27 +47,27 @@ const raiseLevel = operation<number, unknown>({
   forward: (level) => ({ path: "/v1/level", body: { level } }),
   async run(call, level) {
     requireLeader(call);
-    await refuseOldMembers(call, level);
+    await rejectOldMembers(call, level);
     const writer = new ByteWriter(16);
     writeLevel(writer, level);
     await submitHere(call, writer.peek(), readResult);
   },
 });
 
-async function refuseOldMembers(call: Call, level: number): Promise<void> {
-  const lacking = (await statusOfMembers(call)).filter(({ status }) => {
+async function rejectOldMembers(call: Call, level: number): Promise<void> {
+  const outdated = (await statusOfMembers(call)).filter(({ status }) => {
     const levels = status?.["level"];
     return !isRecord(levels) || Number(levels["known"]) < level;
   });
-  if (lacking.length === 0) return;
-  const old = lacking.filter(({ status }) => status !== null);
-  const isOne = lacking.length === 1;
-  const why =
+  if (outdated.length === 0) return;
+  const old = outdated.filter(({ status }) => status !== null);
+  const isSingular = outdated.length === 1;
+  const reason =
     old.length > 0
       ? `${namesOf(old)} an older build, which could not read the log from then on`
-      : `${isOne ? "node" : "nodes"} ${lacking.map(({ id }) => id).join(", ")} ${isOne ? "does" : "do"} not respond, and may run an older build`;
+      : `${isSingular ? "node" : "nodes"} ${outdated.map(({ id }) => id).join(", ")} ${isSingular ? "does" : "do"} not respond, and may run an older build`;
   const first = old.length > 0 ? "upgrade all members" : "start all members";
-  throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${why}`, {
+  throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${reason}`, {
     hint: `${first} first, or remove those that are gone: proa cluster status`,
     passing: old.length === 0,
   });

@@ -5,7 +5,7 @@ import { parseServers } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
-import { authorizeAgain, type Call, remainingMs } from "../call.ts";
+import { reauthorize, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
@@ -40,18 +40,18 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
   need: "root",
   audit: ({ request, plan, isFollowUp = false }) => (plan || isFollowUp ? null : { event: "members", change: request }),
   forward: ({ request, plan }) => ({ path: "/v1/members", body: { [request.kind]: operandOf(request), plan } }),
-  async run(call, wanted) {
-    const { request, plan } = wanted;
+  async run(call, desired) {
+    const { request, plan } = desired;
     const { node } = call.context;
     if (request.kind === "add") checkServer(request.server);
-    if (request.kind === "set") checkMajorityStays(call, request.voters);
+    if (request.kind === "set") checkMajorityRetained(call, request.voters);
     await checkNewVoters(call, request);
-    const outcome = await changeWithRetries(call, wanted);
+    const outcome = await changeWithRetries(call, desired);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
     if (outcome.kind === "demoted") await removeDemoted(call, outcome.leaving);
     // A repeated request waits too: the first one may have been interrupted before the spaces had followed.
-    const isInForce = outcome.kind === "changed" || (outcome.kind === "refused" && outcome.reason === "unchanged");
-    if (isInForce && !plan && (request.kind === "promote" || request.kind === "set"))
+    const isApplied = outcome.kind === "changed" || (outcome.kind === "refused" && outcome.reason === "unchanged");
+    if (isApplied && !plan && (request.kind === "promote" || request.kind === "set"))
       await awaitFollowers(call, "they keep trying: repeat the command to wait, and keep all nodes running until then");
     if (!("after" in outcome)) throw membershipError(outcome, node);
     return { changed: outcome.kind !== "planned", before: setsOf(outcome.before), after: setsOf(outcome.after) };
@@ -84,19 +84,19 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
 
 /** Waits for the spaces that use the voters of the cluster. */
 async function awaitFollowers(call: Call, hint: string): Promise<void> {
-  const late = await awaitSpaceVoters(call, ({ voters }) => voters === null);
-  if (late.length === 0) return;
-  const message = `The voters of the cluster have changed, but ${spacesNamed(late)} did not follow in time`;
+  const lagging = await awaitSpaceVoters(call, ({ voters }) => voters === null);
+  if (lagging.length === 0) return;
+  const message = `The voters of the cluster have changed, but ${spacesNamed(lagging)} did not follow in time`;
   throw new ProaError("OUTCOME_UNKNOWN", message, { hint });
 }
 
 /** Until a space has followed, it relies on its old voters. Most of them must be nodes that the operator keeps. */
-function checkMajorityStays({ context: { node } }: Call, wanted: readonly NodeId[]): void {
+function checkMajorityRetained({ context: { node } }: Call, desired: readonly NodeId[]): void {
   const following = node.spaces.list.find((space) => space.voters === null);
   if (following === undefined || node.view(groupZero).role !== "leader") return;
   const { voters } = node.status(groupZero).members;
-  const staying = voters.filter((id) => wanted.includes(id)).length;
-  if (2 * staying > voters.length || voters.length - staying === 1) return;
+  const retained = voters.filter((id) => desired.includes(id)).length;
+  if (2 * retained > voters.length || voters.length - retained === 1) return;
   throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action}: the space ${following.name} would lose its majority`, {
     hint: "remove fewer than half of the voters at a time, and add the new voters first",
     final: true,
@@ -149,25 +149,25 @@ export function setsOf({ voters, learners }: Membership): MemberSets {
  * How long to wait for a voter that does not respond, because a busy node looks like a dead one at first: a fifth of
  * the caller's timeout, from 1 to 5 seconds, and never more than half of that timeout.
  */
-function silenceMs(timeoutMs: number): number {
+function unresponsiveTimeoutMs(timeoutMs: number): number {
   return Math.min(Math.max(1000, timeoutMs / 5), 5000, timeoutMs / 2);
 }
 
 /** Retries while a needed voter is silent, or while spaces are still moving away from a leaving node. */
-async function changeWithRetries(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
+async function changeWithRetries(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
   const timeoutMs = remainingMs(call);
   for (;;) {
-    await authorizeAgain(call);
-    const outcome = await change(call, wanted);
-    const isSilence = outcome.kind === "refused" && outcome.reason === "quorumLost";
+    await reauthorize(call);
+    const outcome = await change(call, desired);
+    const isQuorumLost = outcome.kind === "refused" && outcome.reason === "quorumLost";
     const isMoving = outcome.kind === "blocked" && outcome.blockers.every(({ reason }) => reason !== "pinned");
-    const patienceMs = isMoving ? 0.8 * timeoutMs : silenceMs(timeoutMs);
-    if (!(isSilence || isMoving) || timeoutMs - remainingMs(call) > patienceMs) return outcome;
+    const retryWindowMs = isMoving ? 0.8 * timeoutMs : unresponsiveTimeoutMs(timeoutMs);
+    if (!(isQuorumLost || isMoving) || timeoutMs - remainingMs(call) > retryWindowMs) return outcome;
     await sleep(surveyPauseMs);
   }
 }
 
-function change(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
+function change(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
   const { clock, node } = call.context;
   const timeoutMs = remainingMs(call);
   return new Promise((resolve, reject) => {
@@ -185,7 +185,7 @@ function change(call: Call, wanted: MemberChange): Promise<GuardedOutcome> {
     const survey = (done: (voters: SpaceVoters) => void): void => {
       surveySpaceVoters(call).then(done).catch(throwUncaught); // the survey never rejects, and `done` is consensus code
     };
-    node.changeClusterMembers({ ...wanted, survey }, (outcome) => {
+    node.changeClusterMembers({ ...desired, collectVoters: survey }, (outcome) => {
       cancel();
       resolve(outcome);
     });

@@ -1,7 +1,7 @@
 /** Converts failed membership changes to user-facing errors. */
 import { ProaError } from "../../lib/errors.ts";
 import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../store/groups/mod.ts";
-import { type NodeAddresses, refusalError } from "../errors.ts";
+import { type NodeAddresses, rejectionError } from "../errors.ts";
 
 /** The error for a change that failed or has an unknown outcome. */
 export function membershipError(
@@ -10,7 +10,7 @@ export function membershipError(
 ): ProaError {
   switch (outcome.kind) {
     case "notApplied":
-      return refusalError("members", outcome, node);
+      return rejectionError("members", outcome, node);
     case "unknown":
       return new ProaError(
         "OUTCOME_UNKNOWN",
@@ -20,7 +20,7 @@ export function membershipError(
         },
       );
     case "refused":
-      return refusedError(outcome, node);
+      return rejectedError(outcome, node);
   }
 }
 
@@ -29,24 +29,24 @@ export function blockedError(
   { blockers, leaving }: Extract<GuardedOutcome, { kind: "blocked" }>,
   { spaces }: NodeService,
 ): ProaError {
-  const names = (wanted: string): readonly string[] =>
-    blockers.flatMap(({ space, reason }) => (reason === wanted ? [space] : []));
-  const refuse = (why: string, hint: string, final = false): ProaError =>
-    new ProaError("MEMBERSHIP_REFUSED", `Cannot change the members: ${why}`, { hint, final, passing: !final });
+  const names = (blockerReason: string): readonly string[] =>
+    blockers.flatMap(({ space, reason }) => (reason === blockerReason ? [space] : []));
+  const reject = (detail: string, hint: string, final = false): ProaError =>
+    new ProaError("MEMBERSHIP_REFUSED", `Cannot change the members: ${detail}`, { hint, final, passing: !final });
   const [pinned] = names("pinned");
   if (pinned !== undefined) {
     const ids = leaving.filter((id) => spaces.named(pinned)?.voters?.includes(id));
     const hint = `move it first: proa space set ${pinned} --voters IDS, or --voters all`;
-    return refuse(`node ${ids.join(", ")} is a voter of ${spacesNamed(names("pinned"))}`, hint, true);
+    return reject(`node ${ids.join(", ")} is a voter of ${spacesNamed(names("pinned"))}`, hint, true);
   }
   if (names("unconfirmed").length > 0) {
-    return refuse(
+    return reject(
       `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
       "start the nodes that are down; if a space has lost its majority permanently, save it with proa snapshot " +
         "save --space NAME --consistency stale, then proa space rm NAME",
     );
   }
-  return refuse(
+  return reject(
     `node ${leaving.join(", ")} still votes in ${spacesNamed(names("moving"))}`,
     "the new voters must be up and catch up: see proa space ls, and repeat with a longer --timeout",
   );
@@ -58,63 +58,63 @@ export function spacesNamed(names: readonly string[]): string {
   return `the space${names.length === 1 ? "" : "s"} ${names.slice(0, 10).join(", ")}${more}`;
 }
 
-function refusedError(
+function rejectedError(
   { reason, nodes }: MembershipOutcome & { readonly kind: "refused" },
   node: NodeAddresses,
 ): ProaError {
-  const isOne = nodes.length === 1;
-  const named = `node${isOne ? "" : "s"} ${nodes.join(", ")}`;
-  const refuse = (code: ProaError["code"], why: string, hint: string, { passing = false } = {}): ProaError =>
-    new ProaError(code, `Cannot change the members: ${why}`, {
+  const isSingular = nodes.length === 1;
+  const nodeList = `node${isSingular ? "" : "s"} ${nodes.join(", ")}`;
+  const reject = (code: ProaError["code"], detail: string, hint: string, { passing = false } = {}): ProaError =>
+    new ProaError(code, `Cannot change the members: ${detail}`, {
       hint,
       passing,
       final: code === "MEMBERSHIP_REFUSED" && !passing,
     });
   switch (reason) {
     case "transferring":
-      return refusalError("members", { reason, leader: node.id }, node);
+      return rejectionError("members", { reason, leader: node.id }, node);
     case "notReady":
-      return refuse("NO_LEADER", "the leader has only just been elected", "nothing was changed: try again");
+      return reject("NO_LEADER", "the leader has only just been elected", "nothing was changed: try again");
     case "changing":
-      return refuse("MEMBERSHIP_BUSY", "another change is in progress", "wait for it to finish: proa cluster members");
+      return reject("MEMBERSHIP_BUSY", "another change is in progress", "wait for it to finish: proa cluster members");
     case "unchanged":
-      return refuse("MEMBERSHIP_REFUSED", "the membership is already as requested", "see proa cluster members");
+      return reject("MEMBERSHIP_REFUSED", "the membership is already as requested", "see proa cluster members");
     case "noVoters":
-      return refuse(
+      return reject(
         "MEMBERSHIP_REFUSED",
         "no voter would be left",
         "add another voter first: proa cluster add ID HOST:PORT",
       );
     case "retired":
-      return refuse(
+      return reject(
         "MEMBERSHIP_REFUSED",
-        `${named} ${isOne ? "has" : "have"} left permanently`,
+        `${nodeList} ${isSingular ? "has" : "have"} left permanently`,
         "use an id that was never used, with an empty directory",
       );
     case "tooMany":
-      return refuse("MEMBERSHIP_REFUSED", "there would be too many members", "a cluster has at most 64 members");
+      return reject("MEMBERSHIP_REFUSED", "there would be too many members", "a cluster has at most 64 members");
     case "notCaughtUp":
-      return refuse(
+      return reject(
         "NOT_CAUGHT_UP",
-        isOne
-          ? `${named} must be a learner that is up and has caught up before it votes`
-          : `${named} must be learners that are up and have caught up before they vote`,
+        isSingular
+          ? `${nodeList} must be a learner that is up and has caught up before it votes`
+          : `${nodeList} must be learners that are up and have caught up before they vote`,
         "start the node with proa node start --join, and wait: proa cluster status",
       );
     case "quorumLost":
-      return refuse(
+      return reject(
         "MEMBERSHIP_REFUSED",
-        isOne
-          ? `${named} does not respond, and without it there would be no majority`
-          : `${named} do not respond, and without them there would be no majority`,
+        isSingular
+          ? `${nodeList} does not respond, and without it there would be no majority`
+          : `${nodeList} do not respond, and without them there would be no majority`,
         "bring the missing nodes back first, or remove them: proa cluster status",
         { passing: true }, // it may only be busy, or just about to start
       );
     case "unknownNode":
-      return refuse("NOT_FOUND", `there is no ${named}`, "see the members: proa cluster members");
+      return reject("NOT_FOUND", `there is no ${nodeList}`, "see the members: proa cluster members");
     case "alreadyMember":
-      return refuse("MEMBERSHIP_REFUSED", `${named} belongs to the cluster already`, "see proa cluster members");
+      return reject("MEMBERSHIP_REFUSED", `${nodeList} belongs to the cluster already`, "see proa cluster members");
     case "addressTaken":
-      return refuse("MEMBERSHIP_REFUSED", `${named} has that address already`, "each node needs its own ports");
+      return reject("MEMBERSHIP_REFUSED", `${nodeList} has that address already`, "each node needs its own ports");
   }
 }

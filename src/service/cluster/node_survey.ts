@@ -2,7 +2,7 @@
  * Collects the status of the other nodes. Concurrent clients share one request per node, and an unresponsive node
  * delays a response only briefly.
  */
-import { exchange, type HttpAnswer } from "../../client/http/exchange.ts";
+import { exchange, type HttpResponse } from "../../client/http/exchange.ts";
 import type { Security } from "../../client/security.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
@@ -23,8 +23,8 @@ import { spaceStatus } from "./status_json.ts";
 const timeoutMsMin = 1000;
 const timeoutMsMax = 10_000;
 /** How long a survey waits for a node, and for a node whose last request failed. Milliseconds. */
-const patienceMs = 400;
-const silentPatienceMs = 50;
+const waitMs = 400;
+const unresponsiveWaitMs = 50;
 
 /** A node as `GET /v1/nodes` shows it. */
 export interface NodeReply {
@@ -39,19 +39,19 @@ export interface NodeReply {
 }
 
 /** What is known of one other node. */
-interface Subject {
+interface PeerState {
   readonly service: string;
   status: NodeReply["status"];
   reason: string | null;
   /** When the last request succeeded or failed; null before the first result. */
   at: Millis | null;
   /** The in-flight request. */
-  asking: Promise<void> | null;
+  inFlight: Promise<void> | null;
   /** The timeout of the next request. */
   timeoutMs: Millis;
 }
 
-interface SurveyPorts {
+interface SurveyDependencies {
   readonly node: NodeService;
   /** Holds second-hand information about groups that this node does not host. */
   readonly router: Router;
@@ -69,10 +69,10 @@ export class NodeSurveys {
   /** In LRU order: the most recently used survey is last. */
   private readonly surveys = new Map<GroupId, NodeSurvey>();
 
-  constructor(private readonly ports: SurveyPorts) {}
+  constructor(private readonly dependencies: SurveyDependencies) {}
 
   of(space: NamedSpace): NodeSurvey {
-    const survey = this.surveys.get(space.id) ?? new NodeSurvey(this.ports, space);
+    const survey = this.surveys.get(space.id) ?? new NodeSurvey(this.dependencies, space);
     this.surveys.delete(space.id);
     this.surveys.set(space.id, survey);
     const [oldest] = this.surveys.keys();
@@ -82,28 +82,28 @@ export class NodeSurveys {
 }
 
 class NodeSurvey {
-  private readonly subjects = new Map<NodeId, Subject>();
+  private readonly peers = new Map<NodeId, PeerState>();
 
   constructor(
-    private readonly ports: SurveyPorts,
+    private readonly dependencies: SurveyDependencies,
     private readonly space: NamedSpace,
   ) {}
 
   /** All nodes of the cluster, in the order of their ids. */
-  async look(): Promise<readonly NodeReply[]> {
-    const { node } = this.ports;
-    await Promise.all(node.servers.filter(({ id }) => id !== node.id).map((server) => this.ask(server)));
+  async collect(): Promise<readonly NodeReply[]> {
+    const { node } = this.dependencies;
+    await Promise.all(node.servers.filter(({ id }) => id !== node.id).map((server) => this.refresh(server)));
     return node.servers.map((server) => this.replyOf(server)).sort((a, b) => a.id - b.id);
   }
 
   private replyOf({ id, service }: Server): NodeReply {
-    const { node, clock, router, access } = this.ports;
+    const { node, clock, router, access } = this.dependencies;
     const { id: group } = this.space;
     if (id === node.id) {
       const status = spaceStatus({ node, group, router, access });
       return { id, service, status, reason: null, age_ms: 0 };
     }
-    const { status, reason, at } = this.subjectOf({ id, service });
+    const { status, reason, at } = this.peerStateOf({ id, service });
     if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
     const age_ms = Math.round(clock.now() - at);
     // The survey runs in the name of this node, whose policy may still admit a client that the other node would reject.
@@ -112,47 +112,47 @@ class NodeSurvey {
     return { id, service, status, reason, age_ms };
   }
 
-  private subjectOf({ id, service }: Pick<Server, "id" | "service">): Subject {
-    const known = this.subjects.get(id);
+  private peerStateOf({ id, service }: Pick<Server, "id" | "service">): PeerState {
+    const known = this.peers.get(id);
     if (known?.service === service) return known;
-    const subject: Subject = { service, status: null, reason: null, at: null, asking: null, timeoutMs: timeoutMsMax };
-    this.subjects.set(id, subject);
-    return subject;
+    const peer: PeerState = { service, status: null, reason: null, at: null, inFlight: null, timeoutMs: timeoutMsMax };
+    this.peers.set(id, peer);
+    return peer;
   }
 
   /** Resolves when the node responds, or after a short wait. */
-  private ask(server: Server): Promise<void> {
-    const { clock } = this.ports;
-    const subject = this.subjectOf(server);
-    const asking = (subject.asking ??= this.exchangeWith(server.id, subject).finally(() => {
-      subject.asking = null;
+  private refresh(server: Server): Promise<void> {
+    const { clock } = this.dependencies;
+    const peer = this.peerStateOf(server);
+    const inFlight = (peer.inFlight ??= this.fetchStatus(server.id, peer).finally(() => {
+      peer.inFlight = null;
     }));
-    const isSilent = subject.at !== null && subject.status === null;
+    const isUnresponsive = peer.at !== null && peer.status === null;
     return new Promise((resolve) => {
-      const cancel = clock.at(clock.now() + (isSilent ? silentPatienceMs : patienceMs), resolve);
-      detach(asking.finally(cancel).finally(resolve));
+      const cancel = clock.at(clock.now() + (isUnresponsive ? unresponsiveWaitMs : waitMs), resolve);
+      detach(inFlight.finally(cancel).finally(resolve));
     });
   }
 
-  private async exchangeWith(id: NodeId, subject: Subject): Promise<void> {
-    const startedAt = this.ports.clock.now();
-    const limits = { beginWithinMs: subject.timeoutMs, endWithinMs: subject.timeoutMs };
+  private async fetchStatus(id: NodeId, peer: PeerState): Promise<void> {
+    const startedAt = this.dependencies.clock.now();
+    const limits = { headersTimeoutMs: peer.timeoutMs, totalTimeoutMs: peer.timeoutMs };
     const path = pathInSpace("/api/status", this.space.name);
-    const request = { method: "GET", path, headers: this.ports.access.headersFor() } as const;
-    const result = await exchange(subject.service, request, limits, this.ports.security);
-    const status = result.kind === "answered" ? parseJson(result.answer.body) : null;
+    const request = { method: "GET", path, headers: this.dependencies.access.headersFor() } as const;
+    const result = await exchange(peer.service, request, limits, this.dependencies.security);
+    const status = result.kind === "answered" ? parseJson(result.response.body) : null;
     // Another program, or another node, may have taken the port.
-    const isIts = isRecord(status) && status["node_id"] === id;
-    subject.status = isIts ? status : null;
-    subject.reason = isIts ? null : result.kind === "failed" ? result.reason : reasonIn(result.answer);
-    subject.at = this.ports.clock.now();
-    const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (subject.at - startedAt)));
-    subject.timeoutMs = isIts ? Math.min(adaptedMs, timeoutMsMax) : timeoutMsMax;
+    const isExpectedNode = isRecord(status) && status["node_id"] === id;
+    peer.status = isExpectedNode ? status : null;
+    peer.reason = isExpectedNode ? null : result.kind === "failed" ? result.reason : reasonIn(result.response);
+    peer.at = this.dependencies.clock.now();
+    const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (peer.at - startedAt)));
+    peer.timeoutMs = isExpectedNode ? Math.min(adaptedMs, timeoutMsMax) : timeoutMsMax;
   }
 }
 
 /** Why a response is not the status of the expected node. */
-function reasonIn({ status, body }: HttpAnswer): string {
-  const refusal = status === 404 ? decodeError(body) : null;
-  return refusal?.code === "NO_SPACE" ? "it does not know the space yet" : "another program listens there";
+function reasonIn({ status, body }: HttpResponse): string {
+  const rejection = status === 404 ? decodeError(body) : null;
+  return rejection?.code === "NO_SPACE" ? "it does not know the space yet" : "another program listens there";
 }

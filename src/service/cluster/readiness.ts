@@ -1,6 +1,6 @@
 /** Whether this node can serve linearizable requests, for the probes of every protocol. */
 import type { ServiceContext } from "../context.ts";
-import { hasLeft } from "../errors.ts";
+import { removedReason } from "../errors.ts";
 import { groupZero } from "../group.ts";
 
 /** Null if the node is ready. A disk or memory alarm does not count, because reads and deletes must still arrive. */
@@ -13,7 +13,7 @@ export function unreadyReason({
   const { ready, leader, removed } = node.view(group);
   const alarm = node.health.outOfService;
   if (router.isStopping) return "this node is stopping";
-  if (removed) return hasLeft;
+  if (removed) return removedReason;
   if (alarm !== null) return `alarm ${alarm.kind}: ${alarm.message}`;
   const hasCaughtUp = access.freshness.hasCaughtUp(group);
   if (ready && hasCaughtUp) return null;

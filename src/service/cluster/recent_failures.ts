@@ -24,21 +24,22 @@ export async function awaitFailureDetection(call: Call, voters: readonly NodeId[
   const detectionMs = detectionTimeouts * (start?.election_timeout_ms ?? defaultLimits.electionTimeoutMs);
   const budgetMs = budgetShare * remainingMs(call);
   const detectedAt = clock.now() + detectionMs;
-  const silent = await unresponsive(call, servers, Math.min(detectionMs, budgetMs));
-  if (silent === null) return;
-  if (budgetMs < detectionMs) throw membershipError({ kind: "refused", reason: "quorumLost", nodes: silent }, node);
+  const unresponsiveIds = await unresponsive(call, servers, Math.min(detectionMs, budgetMs));
+  if (unresponsiveIds === null) return;
+  if (budgetMs < detectionMs)
+    throw membershipError({ kind: "refused", reason: "quorumLost", nodes: unresponsiveIds }, node);
   await sleep(Math.max(0, detectedAt - clock.now()));
 }
 
 /** The servers that do not respond in time; null as soon as the others are a majority. */
 async function unresponsive(call: Call, servers: readonly Server[], timeoutMs: number): Promise<NodeId[] | null> {
   const { node, router } = call.context;
-  const silent = new Set(servers.map(({ id }) => id));
+  const unresponsiveIds = new Set(servers.map(({ id }) => id));
   const majority = Promise.withResolvers<null>();
   const probes = servers.map(async (server) => {
     if (server.id === node.id || (await router.http.get(server, "/api/status", timeoutMs)) !== null)
-      silent.delete(server.id);
-    if (2 * silent.size < servers.length) majority.resolve(null);
+      unresponsiveIds.delete(server.id);
+    if (2 * unresponsiveIds.size < servers.length) majority.resolve(null);
   });
-  return Promise.race([majority.promise, Promise.all(probes).then(() => [...silent])]);
+  return Promise.race([majority.promise, Promise.all(probes).then(() => [...unresponsiveIds])]);
 }

@@ -2,8 +2,8 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { levelOf, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
-import { type Call, catchUp, inCluster, submit } from "../call.ts";
+import { featureLevels, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
+import { type Call, catchUp, inDefaultSpace, submit } from "../call.ts";
 import { agreeOnLevel } from "./level.ts";
 
 /** The records, including every change that was acknowledged before the call. */
@@ -16,9 +16,9 @@ export async function newestRecords(call: Call): Promise<NodeService["records"]>
 export async function changeRecords(call: Call, changes: readonly RecordChange[]): Promise<boolean> {
   const writer = new ByteWriter();
   writeRecordChanges(writer, changes);
-  await agreeOnLevel(call, levelOf.records);
+  await agreeOnLevel(call, featureLevels.records);
   const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
-  const { status } = await submit(inCluster(call), batch, readResult);
+  const { status } = await submit(inDefaultSpace(call), batch, readResult);
   if (status === "ok") return true;
   if ((await newestRecords(call)).after(changes) !== "full") return false;
   throw new ProaError("TOO_LARGE", "Cannot store the change: the cluster records are full", {

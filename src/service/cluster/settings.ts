@@ -1,11 +1,11 @@
 /** Reads and changes the replicated settings of a space. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { readResult, readSettingsAnswer, type Settings, writeSet, writeSettingsQuery } from "../../wire/mod.ts";
+import { readResult, readSettingsResponse, type Settings, writeSet, writeSettingsQuery } from "../../wire/mod.ts";
 import { type Call, query, submit } from "../call.ts";
 import { operation } from "../operation.ts";
 
 export function readSettings(call: Call): Promise<Settings> {
-  return query(call, "linearizable", writeSettingsQuery, readSettingsAnswer);
+  return query(call, "linearizable", writeSettingsQuery, readSettingsResponse);
 }
 
 export const changeSettings = operation<Partial<Settings>>({

@@ -4,7 +4,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
 import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
-import { refusalError } from "../errors.ts";
+import { rejectionError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
 
@@ -28,7 +28,7 @@ export class SnapshotStreams {
     const { node, limits, clock } = this.options;
     while (!this.stopped && node.hosts(group) && node.view(group).isApplying) await nextTurn(clock);
     if (!node.hosts(group)) throw new ProaError("NO_SPACE", "Cannot save a snapshot: the space has just been removed");
-    if (this.stopped) throw refusalError("read", { reason: "stopping", leader: null }, node);
+    if (this.stopped) throw rejectionError("read", { reason: "stopping", leader: null }, node);
     if (this.streams.size >= limits.snapshotsMax) {
       throw new ProaError("OVERLOADED", `Cannot save a snapshot: this node is already sending ${limits.snapshotsMax}`, {
         hint: "try another node, or wait until they are done",
@@ -69,7 +69,7 @@ export class SnapshotStream {
   private ended = false;
   private closed = false;
   private cancelTimeout: () => void = () => undefined;
-  private breakOff: () => void = () => undefined;
+  private abort: () => void = () => undefined;
 
   constructor(
     { node, group, image }: ServedGroup & { readonly image: OpenImage },
@@ -99,7 +99,7 @@ export class SnapshotStream {
     return new ReadableStream(
       {
         start: (controller) => {
-          this.breakOff = () => {
+          this.abort = () => {
             controller.error(new ProaError("STOPPING", "The snapshot transfer was interrupted"));
           };
           this.waitForReader();
@@ -133,7 +133,7 @@ export class SnapshotStream {
   close(): void {
     if (this.closed) return;
     this.finish();
-    this.breakOff();
+    this.abort();
   }
 
   private finish(): void {

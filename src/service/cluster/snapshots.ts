@@ -1,5 +1,5 @@
 /** Opens a snapshot of a space that this node hosts. */
-import { authorizeAgain, newestRevision, streamGuard } from "../call.ts";
+import { reauthorize, newestRevision, streamGuard } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import type { SnapshotStream } from "./snapshot_streams.ts";
@@ -16,7 +16,7 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
     try {
       // The space may have advanced while the snapshot was opened, and the policy must be at least as new.
       if (group !== groupZero) await newestRevision(call, "stale");
-      await authorizeAgain(call);
+      await reauthorize(call);
     } catch (error) {
       snapshot.close();
       throw error;

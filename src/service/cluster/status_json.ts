@@ -7,8 +7,8 @@ import type { Router } from "../routing/router.ts";
 
 /** Transport counters appear under two names: `messages_sent`, and `messagesSent` for backward compatibility. */
 export function statusJson(status: NodeStatus | ReplicaStatus): Readonly<Record<string, unknown>> {
-  const twins = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
-  return { ...status, transport: { ...status.transport, ...Object.fromEntries(twins) } };
+  const snakeCaseEntries = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
+  return { ...status, transport: { ...status.transport, ...Object.fromEntries(snakeCaseEntries) } };
 }
 
 /** `messages_sent` for `messagesSent`. */
@@ -39,7 +39,7 @@ export function spaceStatus(sources: StatusSources): Json {
 function fullStatus({ node, group, router }: StatusSources): Json {
   if (node.hosts(group)) return statusJson({ ...node.status(group), health: node.health.status() });
   const { term, leader, revision, appliedIndex } = router.viewOf(group);
-  const voters = node.whereIs(group).filter((host) => node.servers.some(({ id }) => id === host));
+  const voters = node.locate(group).filter((host) => node.servers.some(({ id }) => id === host));
   const none = { voters, outgoing: [], learners: [], learners_next: [], retired: [] };
   return {
     ...statusJson(node.status(groupZero)),

@@ -1,11 +1,11 @@
 /** Checks permissions on keys ahead of the commands and queries that need them. */
-import type { Lack } from "../../auth/permits.ts";
+import type { MissingPermission } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import { forbidden } from "../access/access_errors.ts";
 import { type Call, ensureAllowed } from "../call.ts";
 
 /** A permission on a key or a range. */
-export type KeyPermission = Exclude<Lack, { kind: "root" }>;
+export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
 
 /** Rejects with UNAUTHORIZED or FORBIDDEN, and audits the denial, unless the caller has all of `needed`. */
 export function authorizeKeys(call: Call, needed: readonly KeyPermission[]): Promise<void> {
@@ -13,12 +13,12 @@ export function authorizeKeys(call: Call, needed: readonly KeyPermission[]): Pro
   return ensureAllowed(call, (caller) => {
     const rights = access.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
-    const lack = needed.find((permission) => !has(rights, permission));
-    return lack === undefined ? null : forbidden(caller.user ?? "", lack, { rules: access.rules, rights, space });
+    const missing = needed.find((permission) => !isPermitted(rights, permission));
+    return missing === undefined ? null : forbidden(caller.user ?? "", missing, { rules: access.rules, rights, space });
   });
 }
 
-function has(rights: Rights, permission: KeyPermission): boolean {
+function isPermitted(rights: Rights, permission: KeyPermission): boolean {
   const isRead = permission.access === "read";
   if (permission.kind === "key") return isRead ? rights.mayReadKey(permission.key) : rights.mayWriteKey(permission.key);
   return isRead ? rights.mayRead(permission.range) : rights.mayWrite(permission.range);

@@ -8,8 +8,8 @@ import {
   decodeLease,
   decodeTxn,
   fingerprintOf,
-  onceProblem,
-  readGranted,
+  onceStatusError,
+  readGrantedLease,
   readResult,
   readTxnResult,
   type TxnOperationResult,
@@ -26,10 +26,10 @@ export async function submitCommand(call: Call, command: Uint8Array): Promise<Co
   writeOnce(writer, { ...id, commands: command });
   const digest = fingerprint === null ? undefined : fingerprintOf(fingerprint);
   const { status, body } = await send(call, writer.peek(), digest).catch((error: unknown) => {
-    throw withRepetition(error);
+    throw withRetryHint(error);
   });
-  const problem = onceProblem(status);
-  if (problem !== null) throw problem;
+  const requestIdError = onceStatusError(status);
+  if (requestIdError !== null) throw requestIdError;
   const result = ownResult(new ByteReader(body ?? new Uint8Array(0)));
   if (fingerprint !== null && !canBeResultOf(command, result)) throw reusedError();
   return result;
@@ -45,7 +45,7 @@ function ownResult(reader: ByteReader): CommandResult {
 }
 
 /** With a request id, a write with an unknown outcome can be retried safely. */
-function withRepetition(error: unknown): unknown {
+function withRetryHint(error: unknown): unknown {
   if (!(error instanceof ProaError) || error.code !== "OUTCOME_UNKNOWN") return error;
   const { code, message, tried } = error;
   return new ProaError(code, message, {
@@ -64,7 +64,7 @@ function canBeResultOf(command: Uint8Array, result: CommandResult): boolean {
   if (result.status !== "ok" || (cursor.kind !== "txn" && !grants)) return true;
   if (result.body === undefined) return false;
   try {
-    if (grants) return readGranted(result).id > 0;
+    if (grants) return readGrantedLease(result).id > 0;
     const { succeeded, operations } = readTxnResult(result.body);
     const branch = new CommandCursor(decodeTxn(cursor.body())[succeeded ? "then" : "else"]);
     const matches = ({ kind }: TxnOperationResult): boolean =>

@@ -1,7 +1,7 @@
 /** Compacts the history on request. Only the leader knows whether a revision exists yet. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { readHistoryAnswer, readResult, writeCompact, writeHistory, levelOf } from "../../wire/mod.ts";
+import { readHistoryResponse, readResult, writeCompact, writeHistory, featureLevels } from "../../wire/mod.ts";
 import { type Call, submit, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
@@ -12,36 +12,36 @@ export const compactHistory = operation<number, { readonly revision: number; rea
   need: "root",
   audit: (revision) => ({ event: "compact", revision }),
   forward: (revision) => ({ path: "/v1/compact", body: { revision } }),
-  async run(call, wanted) {
+  async run(call, target) {
     requireLeader(call);
-    return { revision: await compact(call, wanted), compacted_revision: wanted };
+    return { revision: await compact(call, target), compacted_revision: target };
   },
 });
 
 /** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
-async function compact(call: Call, wanted: number): Promise<number> {
-  const { revision, compactedRevision } = await bounds(call);
-  if (wanted > revision)
+async function compact(call: Call, target: number): Promise<number> {
+  const { revision, compactedRevision } = await revisionBounds(call);
+  if (target > revision)
     throw new ProaError(
       "FUTURE_REVISION",
-      `Cannot compact at revision ${wanted}: the store is at revision ${revision}`,
+      `Cannot compact at revision ${target}: the store is at revision ${revision}`,
     );
-  if (wanted <= compactedRevision)
-    throw new ProaError("COMPACTED", `Cannot compact at revision ${wanted}: it is already compacted`, {
+  if (target <= compactedRevision)
+    throw new ProaError("COMPACTED", `Cannot compact at revision ${target}: it is already compacted`, {
       revision: compactedRevision,
     });
   const writer = new ByteWriter(16);
-  writeCompact(writer, wanted, { retain: call.context.node.view(groupZero).level >= levelOf.etcd });
+  writeCompact(writer, target, { retain: call.context.node.view(groupZero).level >= featureLevels.etcd });
   await submitHere(call, writer.peek(), readResult);
   return revision;
 }
 
 /** Read locally. This node is the leader, so it has applied every write that it acknowledged. */
-async function bounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
+async function revisionBounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
   const writer = new ByteWriter(32);
   writeHistory(writer, { key: Uint8Array.of(0), below: null, limit: 1 });
-  return submit(call, { kind: "read", consistency: "stale", count: 1, body: writer.peek() }, (answer) => {
-    const { revision, compactedRevision } = readHistoryAnswer(answer);
+  return submit(call, { kind: "read", consistency: "stale", count: 1, body: writer.peek() }, (reader) => {
+    const { revision, compactedRevision } = readHistoryResponse(reader);
     return { revision, compactedRevision };
   });
 }

@@ -6,7 +6,7 @@ import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
   type Comparison,
-  readGetAnswer,
+  readGetResponse,
   readTxnResult,
   txnOperationsMax,
   writeDelete,
@@ -46,9 +46,9 @@ export async function writeKey(call: Call, write: KeyWrite, condition: WriteCond
     return submitCommand(call, writer.peek());
   }
   const { compare, writesIf } = comparisonsOf(write.key, condition);
-  if (compare.length > txnOperationsMax || isTimed(write)) throw tooMuch(write.kind);
+  if (compare.length > txnOperationsMax || hasTtl(write)) throw tooManyConditionsError(write.kind);
   append(writer, write, null);
-  const branches = { [String(writesIf)]: writer.take(), [String(!writesIf)]: lookAt(write.key) };
+  const branches = { [String(writesIf)]: writer.take(), [String(!writesIf)]: revisionQuery(write.key) };
   writeTxn(writer, {
     compare,
     then: branches["true"] ?? new Uint8Array(0),
@@ -57,7 +57,7 @@ export async function writeKey(call: Call, write: KeyWrite, condition: WriteCond
   return resultOf(await submitCommand(call, writer.peek()), writesIf);
 }
 
-function isTimed(write: KeyWrite): boolean {
+function hasTtl(write: KeyWrite): boolean {
   return write.kind === "put" && write.ttlMs !== undefined;
 }
 
@@ -84,7 +84,7 @@ function comparisonsOf(
 }
 
 /** The query that returns the key's current revision when the condition fails. */
-function lookAt(key: Uint8Array): Uint8Array {
+function revisionQuery(key: Uint8Array): Uint8Array {
   const query = new ByteWriter();
   writeGet(query, key);
   const branch = new ByteWriter();
@@ -103,11 +103,11 @@ function resultOf(result: CommandResult, writesIf: boolean): CommandResult {
     if (done.kind === "put") return { status, revision, modRevision: done.modRevision, changed: 1 };
     return { status, revision, modRevision: 0, changed: done.kind === "delete" ? done.deleted : 0 };
   }
-  const state = done.kind === "query" ? readGetAnswer(new ByteReader(done.answer)).state : null;
+  const state = done.kind === "query" ? readGetResponse(new ByteReader(done.answer)).state : null;
   return { status: "preconditionFailed", revision, modRevision: state?.modRevision ?? 0, changed: 0 };
 }
 
-function tooMuch(action: string): ProaError {
+function tooManyConditionsError(action: string): ProaError {
   return invalidRequest(
     action,
     `a put with a ttl accepts one revision as its condition, and other writes accept at most ${txnOperationsMax}`,

@@ -6,16 +6,16 @@ import type { Index } from "../../raft/mod.ts";
 import {
   type CommandResult,
   type GetQuery,
-  type HistoryAnswer,
+  type HistoryResponse,
   type HistoryQuery,
   type KeyRange,
   type KeyState,
   leaseError,
-  type RangeAnswer,
+  type RangeResponse,
   type RangeQuery,
-  readGetAnswer,
-  readHistoryAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readHistoryResponse,
+  readRangeResponse,
   type Txn,
   writeDeleteRange,
   writeGetAt,
@@ -38,7 +38,7 @@ export function readKey(
     get.consistency,
     (writer) => writeGetAt(writer, get),
     (response) => {
-      const { state } = readGetAnswer(response);
+      const { state } = readGetResponse(response);
       return state === null ? null : { ...state, value: new Uint8Array(state.value) };
     },
   );
@@ -48,22 +48,22 @@ export function readKey(
 export type Page<Answer> = Answer & { readonly applied: Index };
 
 /** Reads one page of a range. */
-export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<RangeAnswer>> {
+export function listKeys(call: Call, range: Read<RangeQuery>): Promise<Page<RangeResponse>> {
   return query(
     call,
     range.consistency,
     (writer) => writeRange(writer, range),
-    (response, applied) => ({ ...readRangeAnswer(response.copy()), applied }),
+    (response, applied) => ({ ...readRangeResponse(response.copy()), applied }),
   );
 }
 
 /** Reads one page of the versions of a key, newest first. */
-export function listVersions(call: Call, history: Read<HistoryQuery>): Promise<Page<HistoryAnswer>> {
+export function listVersions(call: Call, history: Read<HistoryQuery>): Promise<Page<HistoryResponse>> {
   return query(
     call,
     history.consistency,
     (writer) => writeHistory(writer, history),
-    (response, applied) => ({ ...readHistoryAnswer(response.copy()), applied }),
+    (response, applied) => ({ ...readHistoryResponse(response.copy()), applied }),
   );
 }
 

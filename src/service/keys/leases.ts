@@ -2,12 +2,12 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import {
   type CommandResult,
-  type LeaseAnswer,
+  type LeaseResponse,
   type LeaseCommand,
   leaseError,
-  type LeasesAnswer,
-  readLeaseAnswer,
-  readLeasesAnswer,
+  type LeasesResponse,
+  readLeaseResponse,
+  readLeasesResponse,
   writeLease,
   writeLeaseQuery,
   writeLeasesQuery,
@@ -29,22 +29,22 @@ export async function changeLease(call: Call, action: string, command: LeaseComm
 export function readLease<T>(
   call: Call,
   lease: Parameters<typeof writeLeaseQuery>[1],
-  encode: (page: LeaseAnswer) => T,
+  encode: (page: LeaseResponse) => T,
 ): Promise<T> {
   return query(
     call,
     "linearizable",
     (writer) => writeLeaseQuery(writer, lease),
-    (response) => encode(readLeaseAnswer(response)),
+    (response) => encode(readLeaseResponse(response)),
   );
 }
 
 /** Reads one page of the leases, in the order in which they were granted. */
-export function listLeases(call: Call, page: Parameters<typeof writeLeasesQuery>[1]): Promise<LeasesAnswer> {
+export function listLeases(call: Call, page: Parameters<typeof writeLeasesQuery>[1]): Promise<LeasesResponse> {
   return query(
     call,
     "linearizable",
     (writer) => writeLeasesQuery(writer, page),
-    (response) => readLeasesAnswer(response),
+    (response) => readLeasesResponse(response),
   );
 }

@@ -1,5 +1,5 @@
 /** Metrics as text: in the format of Prometheus, version 0.0.4, and as OpenMetrics 1.0, which differ in a few lines. */
-import { durationBounds, Durations } from "../../lib/duration_histogram.ts";
+import { durationBounds, DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Metric, Readings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
 import { metrics, samplesOf } from "./table.ts";
@@ -34,7 +34,7 @@ function head({ name, type, unit, help }: Metric<never>, format: Format): string
 
 function lines({ name }: Metric<never>, { labels, value }: Sample): string {
   const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(String(text))}"`);
-  if (!(value instanceof Durations)) return line(name, pairs, value);
+  if (!(value instanceof DurationHistogram)) return line(name, pairs, value);
   const counts = value.cumulative();
   const buckets = counts.map((count, at) =>
     line(`${name}_bucket`, [...pairs, `le="${durationBounds[at] ?? "+Inf"}"`], count),

@@ -1,8 +1,8 @@
 /** The definition of a metric: its Prometheus name and help text, and the source of its values. */
-import type { Durations } from "../../lib/duration_histogram.ts";
+import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { NodeMetrics, NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
-import type { DataFigures, ProcessFigures } from "../../runtime/host_statistics.ts";
-import type { ShownCertificate } from "../access/tls.ts";
+import type { DataStats, ProcessStats } from "../../runtime/host_statistics.ts";
+import type { ActiveCertificate } from "../access/tls.ts";
 import type { BackupStatus } from "../backup/schedule.ts";
 import type { RequestCounts } from "./request_counts.ts";
 import type { Sample } from "./sample.ts";
@@ -17,10 +17,10 @@ export interface Readings {
   /** The hosted spaces besides `default`; omitted if there are none. */
   readonly others?: readonly SpaceReadings[];
   /** Null if this process is not measured, or if the disk does not respond in time. */
-  readonly process: ProcessFigures | null;
-  readonly data: DataFigures | null;
+  readonly process: ProcessStats | null;
+  readonly data: DataStats | null;
   /** Omitted if the node does not use TLS. */
-  readonly certificates?: readonly ShownCertificate[];
+  readonly certificates?: readonly ActiveCertificate[];
 }
 
 /** The readings that do not depend on the kind of state machine. */
@@ -50,7 +50,7 @@ export interface Metric<Source = Readings> {
   /** The label names in output order. Their values come from a fixed set, or from the cluster's members. */
   readonly labels?: readonly string[];
   /** Returns a single value for a metric without labels, and null if this node has no value. */
-  readonly read: (readings: Source) => number | Durations | null | readonly Sample[];
+  readonly read: (readings: Source) => number | DurationHistogram | null | readonly Sample[];
   /**
    * The variant for spaces besides `default`, of which there may be thousands. If omitted, those spaces have no such
    * metric.

@@ -1,6 +1,6 @@
 /** The metrics of a node as a whole: its connections to peers, its disk, its process and its build. */
 import { internalErrorCounts } from "../../net/http/failure_boundary.ts";
-import type { DataFigures, ProcessFigures } from "../../runtime/host_statistics.ts";
+import type { DataStats, ProcessStats } from "../../runtime/host_statistics.ts";
 import type { Metric, ReplicaReadings } from "./metric.ts";
 
 const transport: readonly Metric[] = [
@@ -183,10 +183,10 @@ const build: readonly Metric[] = [
 
 export const nodeMetrics: readonly Metric[] = [...transport, ...disk, ...certificates, ...processes, ...build];
 
-function ofData(valueOf: (figures: DataFigures) => number): Metric["read"] {
+function ofData(valueOf: (stats: DataStats) => number): Metric["read"] {
   return ({ data }) => (data === null ? null : valueOf(data));
 }
 
-function ofProcess(valueOf: (figures: ProcessFigures) => number | null): Metric["read"] {
+function ofProcess(valueOf: (stats: ProcessStats) => number | null): Metric["read"] {
   return ({ process }) => (process === null ? null : valueOf(process));
 }

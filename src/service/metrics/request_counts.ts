@@ -27,9 +27,9 @@ export class RequestCounts {
   private readonly rpc = new Map<string, Count>();
 
   /** `route` is the path in the route table, or null if no route matched. */
-  addHttp(answered: { readonly route: string | null; readonly method: string; readonly code: number }): void {
-    const { route, code } = answered;
-    const method = methods.has(answered.method) ? answered.method : other;
+  addHttp(response: { readonly route: string | null; readonly method: string; readonly code: number }): void {
+    const { route, code } = response;
+    const method = methods.has(response.method) ? response.method : other;
     const key = `${code} ${method} ${route}`;
     const count = this.http.get(key) ?? begin(this.http, key, { route: route ?? other, method, code });
     count.value++;

@@ -1,7 +1,7 @@
 /** One value of a metric, with its labels. */
-import type { Durations } from "../../lib/duration_histogram.ts";
+import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 
 export interface Sample {
   readonly labels: Readonly<Record<string, string | number>>;
-  readonly value: number | Durations;
+  readonly value: number | DurationHistogram;
 }

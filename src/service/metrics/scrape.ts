@@ -1,10 +1,10 @@
 /** Collects the metrics of this node. It needs no leader and contacts no other node. */
-import type { Need } from "../access/need.ts";
+import type { AccessRequirement } from "../access/requirement.ts";
 import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
 import { type Operation, operation } from "../operation.ts";
 import { contentTypes, exposition, type Format } from "./exposition.ts";
-import { inTime } from "./in_time.ts";
+import { withTimeoutOrNull } from "./timeout.ts";
 import type { Metric } from "./metric.ts";
 
 /** The input is the `Accept` header of the request. */
@@ -13,7 +13,7 @@ export type Scrape = Operation<string | null, { readonly contentType: string; re
 export const scrapeMetrics = scraper([], "user");
 
 /** Serves the metrics of the node, followed by `extra`. */
-export function scraper(extra: readonly Metric[], need: Need): Scrape {
+export function scraper(extra: readonly Metric[], need: AccessRequirement): Scrape {
   return operation({
     action: "read the metrics",
     need,
@@ -22,7 +22,7 @@ export function scraper(extra: readonly Metric[], need: Need): Scrape {
       const [process, data] =
         machine === null
           ? [null, null]
-          : await Promise.all([inTime(machine.process(), clock), inTime(machine.data(), clock)]);
+          : await Promise.all([withTimeoutOrNull(machine.process(), clock), withTimeoutOrNull(machine.data(), clock)]);
       const format = acceptedFormat(accept);
       const readings = {
         status: node.status(groupZero),

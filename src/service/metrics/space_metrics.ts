@@ -2,7 +2,7 @@
 import { snakeCase } from "../cluster/status_json.ts";
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
-import { replicating, spareVoters } from "../../api/cluster_health.ts";
+import { replicatingNodes, spareVoters } from "../../api/cluster_health.ts";
 import type { NodeStatus } from "../../store/groups/mod.ts";
 
 const leadership: readonly Metric<ReplicaReadings>[] = [
@@ -246,5 +246,5 @@ function ofFollowers(
 
 /** Null on any node but the leader. */
 export function toleratedFailures(status: Pick<NodeStatus, "role" | "node_id" | "members" | "peers">): number | null {
-  return status.role === "leader" ? Math.max(0, spareVoters(status.members, replicating(status))) : null;
+  return status.role === "leader" ? Math.max(0, spareVoters(status.members, replicatingNodes(status))) : null;
 }

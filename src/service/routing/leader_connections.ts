@@ -38,7 +38,7 @@ export class LeaderConnections {
   /** Keyed by endpoint, so that a node that moved is reached at its new address. */
   private readonly connections = new Map<string, RpcConnection>();
   /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
-  private readonly distant = new Map<string, RpcConnection>();
+  private readonly slowConnections = new Map<string, RpcConnection>();
   private closed = false;
 
   constructor({ node, clock, links, security, access }: LeaderConnectionsOptions) {
@@ -55,8 +55,8 @@ export class LeaderConnections {
     if (server === undefined) done({ kind: "notSent", reason: "its address is not known" });
     else if (this.links === null) this.send(server.service, request, done);
     else {
-      const send = (sent: typeof request, answered: typeof done): void => {
-        this.send(server.service, sent, answered);
+      const send = (sent: typeof request, onResponse: typeof done): void => {
+        this.send(server.service, sent, onResponse);
       };
       this.links.forward(leader, request, send, done);
     }
@@ -64,13 +64,13 @@ export class LeaderConnections {
 
   close(): void {
     this.closed = true;
-    for (const connection of [...this.connections.values(), ...this.distant.values()]) connection.close();
+    for (const connection of [...this.connections.values(), ...this.slowConnections.values()]) connection.close();
   }
 
   private send(endpoint: string, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
     const connection = this.connection(this.connections, endpoint, promptConnectMs);
     if (connection.isOpen) return connection.request(request, done);
-    const distant = this.distant.get(endpoint);
+    const distant = this.slowConnections.get(endpoint);
     if (distant?.isOpen === true) return distant.request(request, done);
     const startedAt = this.clock.now();
     connection.request(request, (outcome) => {
@@ -83,9 +83,9 @@ export class LeaderConnections {
 
   /** Opens a connection with a status request. The router's retries use the connection once it is open. */
   private connectInBackground(endpoint: string): void {
-    const connection = this.connection(this.distant, endpoint, backgroundConnectMs);
+    const connection = this.connection(this.slowConnections, endpoint, backgroundConnectMs);
     if (connection.isOpen || connection.inFlight > 0) return;
-    const proof = this.access.proofOf(ownCaller);
+    const token = this.access.delegationTokenOf(ownCaller);
     const status = {
       kind: "status",
       consistency: "stale",
@@ -94,7 +94,7 @@ export class LeaderConnections {
       body: new Uint8Array(0),
     } as const;
     connection.request(
-      { ...status, hops: 1, timeoutMs: backgroundConnectMs, ...(proof !== null && { proof }) },
+      { ...status, hops: 1, timeoutMs: backgroundConnectMs, ...(token !== null && { proof: token }) },
       () => undefined,
     );
   }

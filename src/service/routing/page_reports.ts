@@ -28,7 +28,7 @@ export interface PageReportsOptions {
 /** The reports of all groups that a node hosts. */
 export class PageReports {
   /** The function that stops the reports of each group. */
-  private readonly ends = new Map<GroupId, () => void>();
+  private readonly stopFunctions = new Map<GroupId, () => void>();
 
   constructor(
     private readonly options: PageReportsOptions,
@@ -39,15 +39,15 @@ export class PageReports {
 
   /** Starts reporting for a group that the node hosts, and stops reporting for a group that it does not host. */
   follow(group: GroupId): void {
-    const end = this.ends.get(group);
+    const end = this.stopFunctions.get(group);
     if (this.options.node.hosts(group) === (end !== undefined)) return;
     end?.();
-    if (end === undefined) this.ends.set(group, this.begin(group));
-    else this.ends.delete(group);
+    if (end === undefined) this.stopFunctions.set(group, this.begin(group));
+    else this.stopFunctions.delete(group);
   }
 
   stop(): void {
-    for (const end of this.ends.values()) end();
+    for (const end of this.stopFunctions.values()) end();
   }
 
   /** Returns a function that stops the reports. */
@@ -67,8 +67,8 @@ export class PageReports {
       const writer = new ByteWriter();
       writeRange(writer, { start: new Uint8Array(0), end: null, limit: 1, keysOnly: true, revision });
       const read = { kind: "read", consistency: "stale", count: 1, body: writer.take() } as const;
-      const proof = access.proofOf(ownCaller);
-      const report = { ...read, group, hops: 1, timeoutMs, ...(proof !== null && { proof }) };
+      const token = access.delegationTokenOf(ownCaller);
+      const report = { ...read, group, hops: 1, timeoutMs, ...(token !== null && { proof: token }) };
       this.connections.forward(leader, report, ({ kind }) => {
         if (kind !== "done") reported.delete(revision); // the next page reports again
       });

@@ -4,11 +4,16 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
 
 type Request = Omit<RpcRequest, "requestId">;
-type Done = (outcome: RpcOutcome) => void;
+type OnRpcOutcome = (outcome: RpcOutcome) => void;
 
 export interface PeerLinks {
   /** Sends the request to `peer` through `send`. `done` is called exactly once, within the request's timeout. */
-  forward(peer: NodeId, request: Request, send: (request: Request, done: Done) => void, done: Done): void;
+  forward(
+    peer: NodeId,
+    request: Request,
+    send: (request: Request, done: OnRpcOutcome) => void,
+    done: OnRpcOutcome,
+  ): void;
   /** Runs `ask`, which sends an HTTP request to `peer`. Rejects with its error. */
   ask<T>(peer: NodeId, ask: () => Promise<T>): Promise<T>;
 }

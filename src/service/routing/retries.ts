@@ -1,16 +1,16 @@
 /** Decides from the response of a node whether the router may try a request again. */
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import type { RefusalReason } from "../../store/groups/mod.ts";
+import type { RejectionReason } from "../../store/groups/mod.ts";
 import { type ServiceRequest, skipResponse } from "../request.ts";
 
 /** Whether a request that was rejected for `reason` may be held and tried again. */
-export function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RefusalReason): boolean {
+export function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RejectionReason): boolean {
   return reason === "overloaded" ? waitsIfOverloaded === true : reason !== "stopping" && reason !== "removed";
 }
 
 /** Whether `body` from another node has exactly one result for each command or query. */
-export function isWhole({ kind, count }: ServiceRequest, body: Uint8Array): boolean {
+export function hasAllResults({ kind, count }: ServiceRequest, body: Uint8Array): boolean {
   try {
     const reader = new ByteReader(body);
     for (let i = 0; i < count; i++) skipResponse(reader, kind);
@@ -22,7 +22,7 @@ export function isWhole({ kind, count }: ServiceRequest, body: Uint8Array): bool
 }
 
 /** Why another node or a later attempt may succeed after `error`; null if the error is final. */
-export function retryReason(error: ProaError): RefusalReason | null {
+export function retryReason(error: ProaError): RejectionReason | null {
   switch (error.code) {
     case "NOT_LEADER":
     case "NO_LEADER":

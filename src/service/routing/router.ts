@@ -14,21 +14,21 @@ import type {
   GroupView,
   NodeService,
   ReadOutcome,
-  Refusal,
-  RefusalReason,
+  Rejection,
+  RejectionReason,
   WriteOutcome,
 } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import { areOutdated, type RpcRequest, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
-import { stranger } from "../access/caller.ts";
+import { anonymousCaller } from "../access/caller.ts";
 import { OutOfServiceError } from "../alarms.ts";
 import {
-  behindError,
+  notCaughtUpError,
   heldError,
   type HeldReason,
   readTimeoutError,
-  refusalError,
+  rejectionError,
   responseTooLargeError,
   unknownError,
 } from "../errors.ts";
@@ -48,7 +48,7 @@ import { PageReports } from "./page_reports.ts";
 import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type PeerResponse } from "./peer_http.ts";
 import type { PeerLinks } from "./peer_links.ts";
 import { ReadThrottle } from "./read_throttle.ts";
-import { isWhole, mayWait, retryReason, tooManyHops } from "./retries.ts";
+import { hasAllResults, mayWait, retryReason, tooManyHops } from "./retries.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
@@ -141,7 +141,7 @@ export class Router {
     };
     this.deadlines.add(pending);
     this.pendingCount++;
-    if (this.isStopping) this.refuse(pending, "stopping", null);
+    if (this.isStopping) this.reject(pending, "stopping", null);
     else this.attempt(pending);
   }
 
@@ -200,7 +200,7 @@ export class Router {
   viewOf(group: GroupId): RemoteView {
     const { node } = this.options;
     if (node.hosts(group)) return node.view(group);
-    const [leader = null] = node.whereIs(group);
+    const [leader = null] = node.locate(group);
     return this.remoteViews.get(group) ?? { term: 0, leader, revision: 0, appliedIndex: 0 };
   }
 
@@ -229,29 +229,33 @@ export class Router {
     for (const pending of this.deadlines.clear()) {
       const mayBeProposed = pending.phase === "local" && pending.request.kind === "write";
       if (mayBeProposed) this.fail(pending, unknownError({ kind: "stopping" }));
-      else this.refuse(pending, "stopping", null);
+      else this.reject(pending, "stopping", null);
     }
   }
 
   /** The nodes to try, best first. Only the first node of a request looks for a host, and a leader is the last hop. */
   private targets(group: GroupId, forwardedTo: ForwardTarget | undefined): readonly NodeId[] {
     const { node } = this.options;
-    if (!node.hosts(group)) return forwardedTo === undefined ? node.whereIs(group) : [];
+    if (!node.hosts(group)) return forwardedTo === undefined ? node.locate(group) : [];
     const { leader } = node.view(group);
     return leader === null || forwardedTo === "leader" ? [] : [leader];
   }
 
-  private send(to: NodeId, { caller = stranger, ...frame }: Frame, done: (outcome: RpcOutcome) => void): void {
+  private send(to: NodeId, { caller = anonymousCaller, ...frame }: Frame, done: (outcome: RpcOutcome) => void): void {
     const { access, node } = this.options;
-    const proof = access.proofOf(caller);
-    this.connections.forward(to, { ...frame, hops: frame.hops + 1, ...(proof !== null && { proof }) }, (outcome) => {
-      if ("response" in outcome && !node.hosts(frame.group)) {
-        const { term, leader, revision, appliedIndex } = outcome.response;
-        if (this.remoteViews.size > remoteViewsMax) this.remoteViews.clear(); // most of those groups were removed
-        this.remoteViews.set(frame.group, { term, leader, revision, appliedIndex });
-      }
-      done(outcome);
-    });
+    const token = access.delegationTokenOf(caller);
+    this.connections.forward(
+      to,
+      { ...frame, hops: frame.hops + 1, ...(token !== null && { proof: token }) },
+      (outcome) => {
+        if ("response" in outcome && !node.hosts(frame.group)) {
+          const { term, leader, revision, appliedIndex } = outcome.response;
+          if (this.remoteViews.size > remoteViewsMax) this.remoteViews.clear(); // most of those groups were removed
+          this.remoteViews.set(frame.group, { term, leader, revision, appliedIndex });
+        }
+        done(outcome);
+      },
+    );
   }
 
   private attempt(pending: Pending): void {
@@ -261,14 +265,14 @@ export class Router {
     if (node.health.outOfService !== null) return this.fail(pending, new OutOfServiceError(node.health.outOfService));
     if (access.rules !== pending.rules) return this.end(pending, { kind: "policyChanged" });
     if (!node.hosts(group)) return this.forwardToHost(pending);
-    if (!this.isFreshFor(pending)) return this.holdWhileBehind(pending);
+    if (!this.isFreshFor(pending)) return this.holdUntilCaughtUp(pending);
     pending.phase = "local";
     if (request.kind === "read")
       return node.read(group, { queries: body, count, consistency }, (outcome) => this.onRead(pending, outcome));
     const proposal = pending.proposed ? { ...request, inFrame: false } : request;
     pending.proposed = true;
     const error = this.proposer.propose(proposal, (outcome) => this.onWritten(pending, outcome));
-    if (error === "later") this.holdWhileBehind(pending);
+    if (error === "later") this.holdUntilCaughtUp(pending);
     else if (error !== null) this.fail(pending, error);
   }
 
@@ -282,14 +286,14 @@ export class Router {
   }
 
   /** Unlike {@link hold}, also holds a forwarded request, because it has reached the right node. */
-  private holdWhileBehind(pending: Pending): void {
+  private holdUntilCaughtUp(pending: Pending): void {
     this.options.access.freshness.once(this.retry);
-    this.keep(pending, "behind");
+    this.enqueue(pending, "behind");
   }
 
   private onWritten(pending: Pending, outcome: WriteOutcome): void {
     if (pending.phase !== "local") return; // timed out
-    if (outcome.kind === "notApplied") this.onRefused(pending, outcome);
+    if (outcome.kind === "notApplied") this.onRejected(pending, outcome);
     else if (outcome.kind === "unknown") this.fail(pending, unknownError({ kind: outcome.reason }));
     else if (areOutdated(outcome.results)) this.end(pending, { kind: "policyChanged" });
     else this.end(pending, { kind: "done", body: outcome.results, appliedIndex: outcome.index });
@@ -297,18 +301,18 @@ export class Router {
 
   private onRead(pending: Pending, outcome: ReadOutcome): void {
     if (pending.phase !== "local") return; // timed out
-    if (outcome.kind !== "answered") this.onRefused(pending, outcome);
-    else if (!this.options.access.freshness.mayRead(pending.request.group)) this.holdWhileBehind(pending);
-    else if (!this.throttle.admits(outcome.answers.length))
+    if (outcome.kind !== "answered") this.onRejected(pending, outcome);
+    else if (!this.options.access.freshness.mayRead(pending.request.group)) this.holdUntilCaughtUp(pending);
+    else if (!this.throttle.admits(outcome.responses.length))
       this.hold(pending, { kind: "refused", reason: "overloaded" });
-    else this.end(pending, { kind: "done", body: outcome.answers, appliedIndex: outcome.appliedIndex });
+    else this.end(pending, { kind: "done", body: outcome.responses, appliedIndex: outcome.appliedIndex });
   }
 
   /** The request had no effect, so it may be forwarded or held. */
-  private onRefused(pending: Pending, { reason, leader, isTooLarge, error }: Refusal): void {
+  private onRejected(pending: Pending, { reason, leader, isTooLarge, error }: Rejection): void {
     if (error !== undefined) this.fail(pending, error);
     else if (isTooLarge === true) this.fail(pending, responseTooLargeError());
-    else if (!mayWait(pending.request, reason)) this.refuse(pending, reason, leader);
+    else if (!mayWait(pending.request, reason)) this.reject(pending, reason, leader);
     else if (reason === "notLeader" && leader !== null && leader !== this.options.node.id && !pending.request.isLocal)
       this.forwardTo(pending, leader);
     else this.hold(pending, { kind: "refused", reason });
@@ -316,7 +320,7 @@ export class Router {
 
   /** Tries a different host on each attempt, because a host may be down. */
   private forwardToHost(pending: Pending): void {
-    const hosts = this.options.node.whereIs(pending.request.group);
+    const hosts = this.options.node.locate(pending.request.group);
     const host = hosts[pending.hostsTried++ % hosts.length];
     if (host === undefined) this.hold(pending, noLeader);
     else this.forwardTo(pending, host);
@@ -340,7 +344,7 @@ export class Router {
     switch (outcome.kind) {
       case "done": {
         const { body, appliedIndex } = outcome.response;
-        if (isWhole(pending.request, body)) this.end(pending, { kind: "done", body, appliedIndex });
+        if (hasAllResults(pending.request, body)) this.end(pending, { kind: "done", body, appliedIndex });
         else this.onLost(pending, leader, "its response is corrupt");
         return;
       }
@@ -349,7 +353,7 @@ export class Router {
         return;
       case "notSent":
         this.deadlines.add(pending);
-        this.hold(pending, { kind: "unreachable", leader, why: outcome.reason });
+        this.hold(pending, { kind: "unreachable", leader, detail: outcome.reason });
         return;
       case "refused": {
         const { response, error } = outcome;
@@ -366,23 +370,24 @@ export class Router {
   }
 
   /** The outcome is unknown. A read is sent again; a write never is. */
-  private onLost(pending: Pending, leader: NodeId, why: string): void {
-    if (pending.request.kind === "write") return this.fail(pending, unknownError({ kind: "connection", leader, why }));
+  private onLost(pending: Pending, leader: NodeId, detail: string): void {
+    if (pending.request.kind === "write")
+      return this.fail(pending, unknownError({ kind: "connection", leader, detail }));
     this.deadlines.add(pending);
-    this.hold(pending, { kind: "unreachable", leader, why });
+    this.hold(pending, { kind: "unreachable", leader, detail });
   }
 
   /** Holds a request until the group changes. Only the first node of a request waits; later hops fail at once. */
   private hold(pending: Pending, reason: HeldReason): void {
     pending.heldReason = reason;
-    const refusal = reason.kind === "refused" ? reason.reason : "noLeader";
-    if (pending.request.hops > 0 && !this.stopping) this.refuse(pending, refusal, null);
-    else this.keep(pending, "held");
+    const rejection = reason.kind === "refused" ? reason.reason : "noLeader";
+    if (pending.request.hops > 0 && !this.stopping) this.reject(pending, rejection, null);
+    else this.enqueue(pending, "held");
   }
 
-  private keep(pending: Pending, phase: "held" | "behind"): void {
-    if (this.stopping) return this.refuse(pending, "stopping", null);
-    if (!this.count(pending)) return this.refuse(pending, "overloaded", null);
+  private enqueue(pending: Pending, phase: "held" | "behind"): void {
+    if (this.stopping) return this.reject(pending, "stopping", null);
+    if (!this.count(pending)) return this.reject(pending, "overloaded", null);
     pending.phase = phase;
     this.held.add(pending);
     this.cancelRetryTimer ??= this.options.clock.at(this.options.clock.now() + this.options.limits.retryMs, () => {
@@ -413,7 +418,7 @@ export class Router {
     const { node } = this.options;
     const { kind, timeoutMs, group } = pending.request;
     if (pending.phase === "held") this.fail(pending, heldError(kind, pending.heldReason, timeoutMs));
-    else if (pending.phase === "behind") this.fail(pending, behindError(kind, { node, group }, timeoutMs));
+    else if (pending.phase === "behind") this.fail(pending, notCaughtUpError(kind, { node, group }, timeoutMs));
     else if (kind === "write") this.fail(pending, unknownError({ kind: "timeout", timeoutMs }));
     else {
       const leader = node.hosts(group) ? node.view(group).leader : null;
@@ -433,8 +438,8 @@ export class Router {
     return true;
   }
 
-  private refuse(pending: Pending, reason: RefusalReason, leader: NodeId | null): void {
-    this.fail(pending, refusalError(pending.request.kind, { reason, leader }, this.options.node));
+  private reject(pending: Pending, reason: RejectionReason, leader: NodeId | null): void {
+    this.fail(pending, rejectionError(pending.request.kind, { reason, leader }, this.options.node));
   }
 
   private fail(pending: Pending, error: ProaError): void {

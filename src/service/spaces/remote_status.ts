@@ -7,38 +7,38 @@ import { type Call, remainingMs } from "../call.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 /** The timeout for each member. Milliseconds. */
-const patienceMs = 500;
+const hostTimeoutMs = 500;
 
 /** The entries of the members' `GET /v1/spaces`, by group. Omits a space if none of its members responds. */
-export async function toldByHosts(call: Call, spaces: readonly Space[]): Promise<ReadonlyMap<GroupId, Json>> {
+export async function fetchRemoteStatuses(call: Call, spaces: readonly Space[]): Promise<ReadonlyMap<GroupId, Json>> {
   const { node } = call.context;
-  const told = new Map<GroupId, Json>();
-  if (call.forwardedTo !== undefined) return told; // the calling node queries the other members itself
-  const asked = new Set<NodeId>();
+  const statuses = new Map<GroupId, Json>();
+  if (call.forwardedTo !== undefined) return statuses; // the calling node queries the other members itself
+  const queried = new Set<NodeId>();
   for (let missing = spaces; missing.length > 0;) {
-    const next = new Set(missing.flatMap(({ id }) => node.whereIs(id).find((host) => !asked.has(host)) ?? []));
+    const next = new Set(missing.flatMap(({ id }) => node.locate(id).find((host) => !queried.has(host)) ?? []));
     if (next.size === 0) break;
-    for (const host of next) asked.add(host);
+    for (const host of next) queried.add(host);
     const lists = await Promise.all([...next].map((host) => listOf(call, host)));
     for (const space of lists.flat()) {
       const id = Number(space["id"]);
-      if (space["revision"] !== null && missing.some((one) => one.id === id)) told.set(id, space);
+      if (space["revision"] !== null && missing.some((one) => one.id === id)) statuses.set(id, space);
     }
-    missing = missing.filter(({ id }) => !told.has(id));
+    missing = missing.filter(({ id }) => !statuses.has(id));
   }
-  return told;
+  return statuses;
 }
 
 async function listOf(call: Call, host: NodeId): Promise<readonly Json[]> {
   const { context } = call;
   const server = context.node.servers.find(({ id }) => id === host);
   if (server === undefined) return [];
-  const answer = await context.router.http.get(
+  const response = await context.router.http.get(
     server,
     "/v1/spaces",
-    Math.min(patienceMs, remainingMs(call) / 2),
+    Math.min(hostTimeoutMs, remainingMs(call) / 2),
     call.caller,
   );
-  const spaces = isRecord(answer) ? answer["spaces"] : null;
+  const spaces = isRecord(response) ? response["spaces"] : null;
   return Array.isArray(spaces) ? spaces.filter(isRecord) : [];
 }

@@ -16,7 +16,7 @@ export interface NamedSpace {
 const namesMax = 20;
 
 /** The parts of a handler context that must be stopped when the space goes away. */
-interface Ending {
+interface StoppableContext {
   readonly space: string;
   readonly watches: { stop(reason?: ProaError): void };
   readonly events: { stop(reason?: ProaError): void };
@@ -29,7 +29,7 @@ export interface ServedSpacesOptions<Context> {
   readonly newContext: (space: NamedSpace) => Context;
 }
 
-export class ServedSpaces<Context extends Ending> {
+export class ServedSpaces<Context extends StoppableContext> {
   private readonly contexts = new Map<GroupId, Context>();
   private readonly stopListening: () => void;
 

@@ -1,15 +1,15 @@
 /** Reads and changes the directory of spaces, on any node, for authorized clients. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
-import { isSpaceName, spaceNameProblem } from "../../lib/space_name.ts";
+import { isSpaceName, spaceNameError } from "../../lib/space_name.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import {
   type CommandResult,
   defaultSpace,
-  levelOf,
+  featureLevels,
   readResult,
   readSpaceId,
-  readSpaceProblem,
+  readSpaceRejection,
   type Space,
   type SpaceChange,
   writeSpaceChange,
@@ -23,36 +23,36 @@ import { operation } from "../operation.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
 
 /** The settings in a request that creates or changes a space. */
-export interface SpaceWishes {
+export interface SpaceOptions {
   /** Null: follow the voters of `default`, including later changes. */
   readonly voters?: readonly NodeId[] | null | undefined;
   readonly quotaBytes?: number | undefined;
 }
 
 /** Resolves once this node knows the new space. Its members then create the group. */
-export async function createSpace(call: Call, name: string, wishes: SpaceWishes): Promise<GroupId> {
-  const refuse = (why: string, hint?: string): ProaError =>
-    invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, why, hint);
-  if (!isSpaceName(name)) throw refuse(spaceNameProblem(name));
-  await agreeOnLevel(call, levelOf.spaces);
+export async function createSpace(call: Call, name: string, options: SpaceOptions): Promise<GroupId> {
+  const reject = (reason: string, hint?: string): ProaError =>
+    invalidRequest(`create the space ${JSON.stringify(name.slice(0, 64))}`, reason, hint);
+  if (!isSpaceName(name)) throw reject(spaceNameError(name));
+  await agreeOnLevel(call, featureLevels.spaces);
   const all = await votersOfDefault(call);
-  const voters = checkedVoters(call, wishes.voters ?? null, refuse);
+  const voters = checkedVoters(call, options.voters ?? null, reject);
   const result = await change(call, name, {
     kind: "create",
     name,
     founders: voters ?? all,
     voters,
-    quotaBytes: wishes.quotaBytes ?? 0,
+    quotaBytes: options.quotaBytes ?? 0,
   });
   return readSpaceId(result.body ?? new Uint8Array(4));
 }
 
 /** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline. */
-export async function changeSpace(call: Call, name: string, wishes: SpaceWishes): Promise<boolean> {
+export async function changeSpace(call: Call, name: string, options: SpaceOptions): Promise<boolean> {
   const { id } = await newestSpace(call, name, "change");
-  const refuse = (why: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, why, hint);
-  const { quotaBytes } = wishes;
-  const voters = wishes.voters === undefined ? undefined : checkedVoters(call, wishes.voters, refuse);
+  const reject = (reason: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, reason, hint);
+  const { quotaBytes } = options;
+  const voters = options.voters === undefined ? undefined : checkedVoters(call, options.voters, reject);
   await awaitFailureDetection(call, voters ?? []);
   await change(call, name, {
     kind: "change",
@@ -104,15 +104,15 @@ async function votersOfDefault(call: Call): Promise<readonly NodeId[]> {
 function checkedVoters(
   { context }: Call,
   voters: readonly NodeId[] | null,
-  refuse: (why: string, hint?: string) => ProaError,
+  reject: (reason: string, hint?: string) => ProaError,
 ): readonly NodeId[] | null {
   if (voters === null) return null;
   const { members } = context.node.status(groupZero);
   const known = [...members.voters, ...members.learners];
-  const strangers = voters.filter((id) => !known.includes(id));
-  if (voters.length === 0) throw refuse("the list of voters is empty", "omit voters to follow the cluster's voters");
-  if (strangers.length > 0)
-    throw refuse(`node ${strangers.join(", ")} is not a member of the cluster`, "proa cluster members");
+  const unknownIds = voters.filter((id) => !known.includes(id));
+  if (voters.length === 0) throw reject("the list of voters is empty", "omit voters to follow the cluster's voters");
+  if (unknownIds.length > 0)
+    throw reject(`node ${unknownIds.join(", ")} is not a member of the cluster`, "proa cluster members");
   return [...new Set(voters)].sort((a, b) => a - b);
 }
 
@@ -132,15 +132,15 @@ const writeDirectory = operation<{ readonly name: string; readonly what: SpaceCh
     writeSpaceChange(writer, what);
     return submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.take() }, (response) => {
       const result = readResult(response);
-      if (result.status === "spaceRefused") throw problemError(result, name, what.kind);
+      if (result.status === "spaceRefused") throw spaceChangeError(result, name, what.kind);
       return { ...result, body: result.body?.slice() };
     });
   },
 });
 
-function problemError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
-  const problem = readSpaceProblem(body ?? new Uint8Array(0));
-  switch (problem.reason) {
+function spaceChangeError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
+  const violation = readSpaceRejection(body ?? new Uint8Array(0));
+  switch (violation.reason) {
     case "exists":
       return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: it already exists`, {
         hint: `proa space show ${name}`,
@@ -150,7 +150,7 @@ function problemError({ body }: CommandResult, name: string, action: SpaceChange
     case "tooMany":
       return invalidRequest(
         `create the space ${name}`,
-        `the limit of ${problem.name} is reached`,
+        `the limit of ${violation.name} is reached`,
         "proa space rm NAME",
       );
   }

@@ -3,16 +3,16 @@
  * of a write depends only on the watchers that it matches. The feed serves watchers that are up to date. A watcher that
  * is behind reads the history itself and subscribes once it has caught up.
  */
-import { contained, reportInternalError } from "../../net/http/failure_boundary.ts";
+import { catchInternalErrors, reportInternalError } from "../../net/http/failure_boundary.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../store/groups/mod.ts";
 import {
   type Change,
-  type ChangesAnswer,
-  type ChangesPlace,
+  type ChangesResponse,
+  type ChangesPosition,
   type ChangesQuery,
   type KeyRange,
-  readChangesAnswer,
+  readChangesResponse,
 } from "../../wire/mod.ts";
 import { RangeIndex } from "./range_index.ts";
 
@@ -31,7 +31,7 @@ export interface FeedSource {
   /** Whether to read a store whose changes are known up to `revision`. Always true for a source that long-polls. */
   hasChangesAfter(revision: number): boolean;
   /** Calls `done` once, with an answer that is valid during the call, or with null if the read failed. */
-  read(query: ChangesQuery, done: (answer: Uint8Array | null) => void): void;
+  read(query: ChangesQuery, done: (response: Uint8Array | null) => void): void;
 }
 
 interface Subscription {
@@ -53,7 +53,7 @@ export class ChangeFeed {
   private readonly subscriptions = new Map<Subscriber, Subscription>();
   private readonly index = new RangeIndex<Subscription>();
   private readonly advanceListeners = new Set<() => void>();
-  private next: ChangesPlace = { revision: 0, skip: 0 };
+  private next: ChangesPosition = { revision: 0, skip: 0 };
   private isReading = false;
   private isScheduled = false;
 
@@ -130,10 +130,10 @@ export class ChangeFeed {
     this.isReading = true;
     this.source.read({ ...allChanges, from: this.next }, (body) => {
       try {
-        const answer = body === null ? null : changesOrError(body);
+        const response = body === null ? null : changesOrError(body);
         // After a failure, each subscriber finds the cause when it reads the history.
-        if (answer === null || answer instanceof ProaError) this.dropAll();
-        else this.dispatch(answer);
+        if (response === null || response instanceof ProaError) this.dropAll();
+        else this.dispatch(response);
       } catch (error) {
         reportInternalError("request", error);
         this.dropAll();
@@ -141,12 +141,12 @@ export class ChangeFeed {
       this.isReading = false;
       const listeners = [...this.advanceListeners];
       this.advanceListeners.clear();
-      for (const listener of listeners) contained(listener)();
+      for (const listener of listeners) catchInternalErrors(listener)();
       this.schedule();
     });
   }
 
-  private dispatch({ changes, next }: ChangesAnswer): void {
+  private dispatch({ changes, next }: ChangesResponse): void {
     const { revision, skip } = this.next;
     const endsInFirstRevision = next.skip > 0 && next.revision === revision;
     if (skip > 0 || endsInFirstRevision) {
@@ -185,14 +185,14 @@ export class ChangeFeed {
 
   private drop(subscriber: Subscriber): void {
     const from = this.unsubscribe(subscriber);
-    if (from !== null) contained(() => subscriber.onDropped(from))();
+    if (from !== null) catchInternalErrors(() => subscriber.onDropped(from))();
   }
 }
 
 /** Decodes an answer, or returns the COMPACTED error that it holds. */
-export function changesOrError(body: Uint8Array): ChangesAnswer | ProaError {
+export function changesOrError(body: Uint8Array): ChangesResponse | ProaError {
   try {
-    return readChangesAnswer(body);
+    return readChangesResponse(body);
   } catch (error) {
     if (error instanceof ProaError) return error;
     throw error;

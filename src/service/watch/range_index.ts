@@ -16,7 +16,7 @@ interface Interval<Item> extends Bounds {
   left: Tree<Item>;
   right: Tree<Item>;
   /** The greatest end in this subtree. */
-  reach: string;
+  maxEnd: string;
 }
 
 type Tree<Item> = Interval<Item> | null;
@@ -43,7 +43,7 @@ function boundsOf({ start, end }: KeyRange): Bounds {
 }
 
 function search<Item>(tree: Tree<Item>, key: string, visit: (item: Item) => void): void {
-  for (let node = tree; node !== null && key < node.reach; node = node.right) {
+  for (let node = tree; node !== null && key < node.maxEnd; node = node.right) {
     search(node.left, key, visit);
     if (key < node.start) return;
     if (key < node.end) for (const item of node.items) visit(item);
@@ -59,18 +59,18 @@ function sideOf(node: Bounds, { start, end }: Bounds): "left" | "right" | null {
 function insert<Item>(node: Tree<Item>, bounds: Bounds, item: Item): Interval<Item> {
   const { start, end } = bounds;
   if (node === null)
-    return { start, end, items: new Set([item]), priority: Math.random(), left: null, right: null, reach: end };
+    return { start, end, items: new Set([item]), priority: Math.random(), left: null, right: null, maxEnd: end };
   const side = sideOf(node, bounds);
   if (side === null) {
     node.items.add(item);
     return node;
   }
   const child = (node[side] = insert(node[side], bounds, item));
-  if (child.priority <= node.priority) return updateReach(node);
+  if (child.priority <= node.priority) return updateMaxEnd(node);
   const opposite = side === "left" ? "right" : "left";
   node[side] = child[opposite];
-  child[opposite] = updateReach(node);
-  return updateReach(child);
+  child[opposite] = updateMaxEnd(node);
+  return updateMaxEnd(child);
 }
 
 function remove<Item>(node: Tree<Item>, bounds: Bounds, item: Item): Tree<Item> {
@@ -78,22 +78,22 @@ function remove<Item>(node: Tree<Item>, bounds: Bounds, item: Item): Tree<Item> 
   const side = sideOf(node, bounds);
   if (side === null) node.items.delete(item);
   else node[side] = remove(node[side], bounds, item);
-  return node.items.size === 0 ? merge(node.left, node.right) : updateReach(node);
+  return node.items.size === 0 ? merge(node.left, node.right) : updateMaxEnd(node);
 }
 
 function merge<Item>(left: Tree<Item>, right: Tree<Item>): Tree<Item> {
   if (left === null || right === null) return left ?? right;
   if (left.priority > right.priority) {
     left.right = merge(left.right, right);
-    return updateReach(left);
+    return updateMaxEnd(left);
   }
   right.left = merge(left, right.left);
-  return updateReach(right);
+  return updateMaxEnd(right);
 }
 
-function updateReach<Item>(node: Interval<Item>): Interval<Item> {
+function updateMaxEnd<Item>(node: Interval<Item>): Interval<Item> {
   const { left, right } = node;
-  node.reach = left !== null && left.reach > node.end ? left.reach : node.end;
-  if (right !== null && right.reach > node.reach) node.reach = right.reach;
+  node.maxEnd = left !== null && left.maxEnd > node.end ? left.maxEnd : node.end;
+  if (right !== null && right.maxEnd > node.maxEnd) node.maxEnd = right.maxEnd;
   return node;
 }

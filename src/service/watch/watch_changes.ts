@@ -1,6 +1,6 @@
 /** The watch operation of all protocols: validates, authorizes and routes one long poll for changes. */
 import { ProaError } from "../../lib/errors.ts";
-import { queryProblem } from "../../wire/mod.ts";
+import { validateQuery } from "../../wire/mod.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
@@ -15,12 +15,12 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
   };
   let isCancelled = false;
   let cancel: (() => void) | undefined;
-  const invalid = queryProblem(query);
+  const invalid = validateQuery(query);
   if (invalid !== null) end(failed(new ProaError(invalid.code, invalid.message)));
   else
     access.decide(
       caller,
-      () => access.problemWithQuery(caller, query, space),
+      () => access.authorizeQuery(caller, query, space),
       (denial) => {
         if (isCancelled) return;
         if (denial !== null) end(failed(denial));

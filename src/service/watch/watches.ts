@@ -5,12 +5,12 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { Clock, NodeService, ReadOutcome, RefusalReason } from "../../store/groups/mod.ts";
+import type { Clock, NodeService, ReadOutcome, RejectionReason } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { type ChangesQuery, type ChangesSummary, readChangesSummary, writeChanges } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Caller } from "../access/caller.ts";
-import { behindError, refusalError } from "../errors.ts";
+import { notCaughtUpError, rejectionError } from "../errors.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "../limits.ts";
 import type { ServiceOutcome } from "../request.ts";
 import { ChangeFeed, type Subscriber } from "./change_feed.ts";
@@ -26,9 +26,9 @@ export interface WatchesOptions {
 }
 
 /** How many waiting clients are served before yielding to the event loop. */
-const wokenAtOnceMax = 32;
+const wakeBatchMax = 32;
 
-interface Waiting extends Subscriber {
+interface Waiter extends Subscriber {
   readonly caller: Caller;
   query: ChangesQuery;
   readonly deadline: number;
@@ -37,16 +37,16 @@ interface Waiting extends Subscriber {
 
 export class Watches {
   private readonly options: WatchesOptions;
-  private readonly deadlines: Deadlines<Waiting>;
+  private readonly deadlines: Deadlines<Waiter>;
   private readonly stopListening: () => void;
   private readonly feed: ChangeFeed;
   /** All waiting clients. */
-  private readonly waiting = new Set<Waiting>();
+  private readonly waiting = new Set<Waiter>();
   /** The polls that must read the history. All others are subscribed to the feed or are being read. */
-  private readonly woken = new Set<Waiting>();
+  private readonly woken = new Set<Waiter>();
   private wakeDeferred = false;
   /** Why polls are no longer accepted; null while they are. */
-  private ending: ProaError | null = null;
+  private stopReason: ProaError | null = null;
 
   constructor(options: WatchesOptions) {
     const { node, clock, group } = options;
@@ -56,7 +56,8 @@ export class Watches {
     });
     this.feed = new ChangeFeed(clock, {
       hasChangesAfter: (revision) => node.hosts(group) && node.view(group).revision > revision && this.mayRead(),
-      read: (query, done) => this.query(query, (outcome) => done(outcome.kind === "answered" ? outcome.answers : null)),
+      read: (query, done) =>
+        this.query(query, (outcome) => done(outcome.kind === "answered" ? outcome.responses : null)),
     });
     const stopRevisions = node.onRevision(group, () => this.feed.schedule());
     const stopCompactions = node.beforeCompaction(group, (revision) => {
@@ -83,7 +84,7 @@ export class Watches {
 
   /** Throws a {@link ProaError} if this node receives no more changes. */
   openFeed(): ChangeFeed {
-    if (this.ending !== null) throw this.ending;
+    if (this.stopReason !== null) throw this.stopReason;
     if (this.isRemoved) throw this.error("removed");
     return this.feed;
   }
@@ -98,22 +99,23 @@ export class Watches {
     done: (outcome: ServiceOutcome) => void,
   ): () => void {
     const { clock, limits, access, space } = this.options;
-    const answer = (outcome: ServiceOutcome): void => {
-      const problem = outcome.kind === "done" ? access.problemWithQuery(caller, query, space) : null;
-      done(problem === null ? outcome : { kind: "failed", error: problem });
+    const reply = (outcome: ServiceOutcome): void => {
+      const denial = outcome.kind === "done" ? access.authorizeQuery(caller, query, space) : null;
+      done(denial === null ? outcome : { kind: "failed", error: denial });
     };
-    const waiting: Waiting = {
+    const waiting: Waiter = {
       query,
-      done: answer,
+      done: reply,
       deadline: clock.now() + nodeTimeoutMs(timeoutMs),
       caller,
       range: query,
       onChanges: () => this.wake(waiting, this.feed.unsubscribe(waiting)),
       onDropped: (from) => this.wake(waiting, from),
     };
-    if (this.ending !== null) done({ kind: "failed", error: this.ending });
+    if (this.stopReason !== null) done({ kind: "failed", error: this.stopReason });
     else if (this.isRemoved) done({ kind: "failed", error: this.error("removed") });
-    else if (this.waiting.size >= limits.watchersMax) done({ kind: "failed", error: tooMany(limits.watchersMax) });
+    else if (this.waiting.size >= limits.watchersMax)
+      done({ kind: "failed", error: tooManyWatchersError(limits.watchersMax) });
     else {
       this.waiting.add(waiting);
       this.deadlines.add(waiting);
@@ -126,7 +128,7 @@ export class Watches {
 
   /** Fails every waiting poll with `reason`. The default reason is that the node is stopping. */
   stop(reason: ProaError = this.error("stopping")): void {
-    this.ending = reason;
+    this.stopReason = reason;
     this.stopListening();
     this.endAll(reason);
   }
@@ -139,7 +141,7 @@ export class Watches {
   private endDenied(): void {
     const { access, space } = this.options;
     for (const waiting of [...this.waiting]) {
-      const error = access.problemWithQuery(waiting.caller, waiting.query, space);
+      const error = access.authorizeQuery(waiting.caller, waiting.query, space);
       if (error !== null) this.end(waiting, { kind: "failed", error });
     }
   }
@@ -150,12 +152,12 @@ export class Watches {
     return !node.hosts(group) || node.view(group).removed;
   }
 
-  private error(reason: RefusalReason): ProaError {
+  private error(reason: RejectionReason): ProaError {
     const { node, group } = this.options;
-    return refusalError("read", { reason, leader: node.hosts(group) ? node.view(group).leader : null }, node);
+    return rejectionError("read", { reason, leader: node.hosts(group) ? node.view(group).leader : null }, node);
   }
 
-  private wake(waiting: Waiting, from: number | null): void {
+  private wake(waiting: Waiter, from: number | null): void {
     advance(waiting, from);
     this.woken.add(waiting);
     this.deferWake();
@@ -166,7 +168,7 @@ export class Watches {
     this.wakeDeferred = true;
     this.options.clock.defer(() => {
       this.wakeDeferred = false;
-      const first = [...this.woken.values().take(wokenAtOnceMax)];
+      const first = [...this.woken.values().take(wakeBatchMax)];
       for (const waiting of first) this.woken.delete(waiting);
       for (const waiting of first) if (this.waiting.has(waiting)) this.read(waiting, false);
       this.deferWake();
@@ -174,11 +176,11 @@ export class Watches {
   }
 
   /** Responds to `waiting` if there are changes, or if this is the `last` attempt. Otherwise records its position. */
-  private read(waiting: Waiting, last: boolean): void {
+  private read(waiting: Waiter, last: boolean): void {
     this.woken.delete(waiting);
     advance(waiting, this.feed.unsubscribe(waiting));
     if (!this.mayRead()) {
-      if (last) this.end(waiting, { kind: "failed", error: behindError("read", this.options, 0) });
+      if (last) this.end(waiting, { kind: "failed", error: notCaughtUpError("read", this.options, 0) });
       else this.woken.add(waiting);
       return;
     }
@@ -188,11 +190,11 @@ export class Watches {
         this.end(waiting, { kind: "failed", error: this.error(outcome.reason) });
         return;
       }
-      const summary = summaryOf(outcome.answers);
+      const summary = summaryOf(outcome.responses);
       if (summary instanceof ProaError) this.end(waiting, { kind: "failed", error: summary });
       else if (summary.count > 0 || last) {
-        this.end(waiting, { kind: "done", body: outcome.answers, appliedIndex: outcome.appliedIndex });
-      } else this.goOn(waiting, summary);
+        this.end(waiting, { kind: "done", body: outcome.responses, appliedIndex: outcome.appliedIndex });
+      } else this.continuePoll(waiting, summary);
     });
   }
 
@@ -215,19 +217,19 @@ export class Watches {
     this.options.node.read(this.options.group, { queries: writer.peek(), count: 1, consistency: "stale" }, done);
   }
 
-  private goOn(waiting: Waiting, { next, revision }: ChangesSummary): void {
+  private continuePoll(waiting: Waiter, { next, revision }: ChangesSummary): void {
     waiting.query = { ...waiting.query, from: next };
     const isSynced =
       next.revision > revision && this.feed.subscribe(waiting, { from: next.revision, storeRevision: revision });
     if (!isSynced) this.wake(waiting, null);
   }
 
-  private end(waiting: Waiting, outcome: ServiceOutcome): void {
+  private end(waiting: Waiter, outcome: ServiceOutcome): void {
     this.remove(waiting);
     waiting.done(outcome);
   }
 
-  private remove(waiting: Waiting): boolean {
+  private remove(waiting: Waiter): boolean {
     this.deadlines.delete(waiting);
     this.feed.unsubscribe(waiting);
     this.woken.delete(waiting);
@@ -236,20 +238,20 @@ export class Watches {
 }
 
 /** Skips the revisions in which the feed found nothing for the poll. */
-function advance(waiting: Waiting, revision: number | null): void {
+function advance(waiting: Waiter, revision: number | null): void {
   if (revision !== null) waiting.query = { ...waiting.query, from: { revision, skip: 0 } };
 }
 
-function summaryOf(answer: Uint8Array): ChangesSummary | ProaError {
+function summaryOf(reply: Uint8Array): ChangesSummary | ProaError {
   try {
-    return readChangesSummary(answer);
+    return readChangesSummary(reply);
   } catch (error) {
     if (error instanceof ProaError) return error;
     throw error;
   }
 }
 
-function tooMany(watchersMax: number): ProaError {
+function tooManyWatchersError(watchersMax: number): ProaError {
   return new ProaError("OVERLOADED", `Cannot watch: this node already has ${watchersMax} watchers`, {
     hint: "try another node",
   });

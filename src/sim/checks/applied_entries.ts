@@ -3,7 +3,7 @@ import type { Entry, Index, Term } from "../../raft/mod.ts";
 import { check } from "../run/violation.ts";
 
 /** The entry that every node must apply at one index, and the resulting state. */
-interface Applied {
+interface AppliedEntry {
   readonly term: Term;
   readonly checksum: number;
   readonly stateHash: string;
@@ -11,7 +11,7 @@ interface Applied {
 
 export class AppliedEntries {
   /** `applied[i]` is entry i + 1. */
-  private readonly applied: Applied[] = [];
+  private readonly applied: AppliedEntry[] = [];
 
   /** `commitIndex` returns the highest index that any node ever knew to be committed. */
   constructor(private readonly commitIndex: () => Index) {}

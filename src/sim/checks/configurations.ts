@@ -14,16 +14,16 @@ import {
   type Term,
 } from "../../raft/mod.ts";
 import { membershipCodec } from "../../wire/mod.ts";
-import { quorumsMeet } from "./quorums.ts";
+import { quorumsIntersect } from "./quorums.ts";
 import { check } from "../run/violation.ts";
 
 /** A configuration and the entry that introduced it; index 0 for the initial configuration. */
-export interface Configured extends EntryId {
+export interface ConfigurationEntry extends EntryId {
   readonly membership: Membership;
 }
 
 /** The combined knowledge of all logs. */
-export interface LogBook {
+export interface LogHistory {
   /** The term of the entry preceding `id`. `id` must have been submitted to a disk at some time. */
   readonly termBefore: (id: EntryId) => Term;
   readonly isCommitted: (id: EntryId) => boolean;
@@ -31,25 +31,25 @@ export interface LogBook {
 
 export class Configurations {
   /** Every configuration ever submitted to a disk that changed the members, by entry. */
-  private readonly known = new Map<string, Configured>();
+  private readonly known = new Map<string, ConfigurationEntry>();
   /** Every configuration ever submitted to a disk, including those that only bind members to data directories. */
   private readonly written = new Map<string, Membership>();
   /** By member, the committed entry that binds it to its directory. */
   private readonly bindings = new Map<NodeId, EntryId>();
   /** Invariant: indexes increase, and only the last configuration is current. */
-  private readonly committed: Configured[];
+  private readonly committed: ConfigurationEntry[];
   /** Configurations that follow the committed one in some log. Each may still be committed. */
-  private pending: Configured[] = [];
+  private pending: ConfigurationEntry[] = [];
 
   constructor(
     founders: Membership,
-    private readonly logs: LogBook,
+    private readonly logs: LogHistory,
   ) {
     this.committed = [{ index: 0, term: 0, membership: founders }];
   }
 
   /** The latest committed configuration. */
-  get current(): Configured {
+  get current(): ConfigurationEntry {
     const current = this.committed.at(-1);
     assert(current !== undefined, "a cluster is founded with a configuration");
     return current;
@@ -61,15 +61,15 @@ export class Configurations {
   }
 
   /** Every configuration under which an entry may still be committed or a leader elected. */
-  get inForce(): readonly Membership[] {
+  get inEffect(): readonly Membership[] {
     return [this.current, ...this.pending].map(({ membership }) => membership);
   }
 
   /** The configuration that governs entry `index`, which must be committed. */
   at(index: Index): Membership {
-    const configured = this.committed.findLast((one) => one.index <= index);
-    assert(configured !== undefined, "a cluster is founded with a configuration");
-    return configured.membership;
+    const entry = this.committed.findLast((one) => one.index <= index);
+    assert(entry !== undefined, "a cluster is founded with a configuration");
+    return entry.membership;
   }
 
   /** Whether a configuration with exactly these members was ever committed. */
@@ -85,23 +85,23 @@ export class Configurations {
    */
   onWritten(id: EntryId, payload: Uint8Array, lastTerm: Term): void {
     const membership = membershipCodec.decode(payload);
-    const configured = { index: id.index, term: id.term, membership };
+    const entry = { index: id.index, term: id.term, membership };
     this.written.set(nameOf(id), membership);
     const before = this.before({ index: id.index - 1, term: lastTerm });
     if (membersText(membership) === membersText(before.membership)) return; // only binds directories; no quorum changes
     check(this.committed.includes(before), "I11", () => {
       return `${nameOf(id)} changes the members, and so does ${nameOf(before)}, which is not committed (I11)`;
     });
-    const back = membersOf(membership).filter((member) => before.membership.retired.includes(member));
-    check(back.length === 0, "P13", () => `${nameOf(id)} takes n${back.join(", n")} back (P13)`);
-    this.known.set(nameOf(id), configured);
+    const readded = membersOf(membership).filter((member) => before.membership.retired.includes(member));
+    check(readded.length === 0, "P13", () => `${nameOf(id)} takes n${readded.join(", n")} back (P13)`);
+    this.known.set(nameOf(id), entry);
     if (before !== this.current) return; // written by a long-deposed leader, which no node will follow
     for (const other of [this.current, ...this.pending]) {
-      check(quorumsMeet(membership, other.membership), "I11", () => {
+      check(quorumsIntersect(membership, other.membership), "I11", () => {
         return `${nameOf(id)} and ${nameOf(other)} can be active together, and their quorums do not intersect (I11)`;
       });
     }
-    this.pending.push(configured);
+    this.pending.push(entry);
   }
 
   /** The committed entry that binds `id` to its directory, if there is one (rule P13). */
@@ -112,33 +112,33 @@ export class Configurations {
   onCommitted(id: EntryId): void {
     for (const bound of this.written.get(nameOf(id))?.directories ?? [])
       if (!this.bindings.has(bound.id)) this.bindings.set(bound.id, id);
-    const configured = this.known.get(nameOf(id));
-    if (configured === undefined) return;
-    this.committed.push(configured);
+    const entry = this.known.get(nameOf(id));
+    if (entry === undefined) return;
+    this.committed.push(entry);
     this.pending = [];
   }
 
   /** Rules M1 and M12: a node uses the newest configuration in its log, committed or not, or else its snapshot's. */
-  checkActing({ id, membership, log }: Readonly<RaftState>): void {
-    const configured = this.before(log.last);
+  checkActiveMembership({ id, membership, log }: Readonly<RaftState>): void {
+    const entry = this.before(log.last);
     // A joining node knows no members until its log has a configuration, because the initial one is in no entry.
-    if (configured.index === 0 && membership.voters.length === 0) return;
-    check(membersText(membership) === membersText(configured.membership), "M1", () => {
-      return `n${id} uses other members than ${nameOf(configured)}, the last configuration before ${nameOf(log.last)} in its log (M1)`;
+    if (entry.index === 0 && membership.voters.length === 0) return;
+    check(membersText(membership) === membersText(entry.membership), "M1", () => {
+      return `n${id} uses other members than ${nameOf(entry)}, the last configuration before ${nameOf(log.last)} in its log (M1)`;
     });
   }
 
   /** The last configuration at or before `id`, in a log that contains `id`. */
-  private before(id: EntryId): Configured {
+  private before(id: EntryId): ConfigurationEntry {
     let at = id;
     while (at.index > 0 && !this.logs.isCommitted(at)) {
-      const configured = this.known.get(nameOf(at));
-      if (configured !== undefined) return configured;
+      const entry = this.known.get(nameOf(at));
+      if (entry !== undefined) return entry;
       at = { index: at.index - 1, term: this.logs.termBefore(at) };
     }
-    const configured = this.committed.findLast((one) => one.index <= at.index);
-    assert(configured !== undefined, "a cluster is founded with a configuration");
-    return configured;
+    const entry = this.committed.findLast((one) => one.index <= at.index);
+    assert(entry !== undefined, "a cluster is founded with a configuration");
+    return entry;
   }
 }
 

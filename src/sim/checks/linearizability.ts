@@ -23,13 +23,13 @@ export interface Model<State extends string | number, Input> {
 export type Verdict = "linearizable" | "violation" | "undecided";
 
 /** A call or a return, in a list of both ordered by time. */
-interface Point {
+interface HistoryNode {
   readonly operation: number;
   /** Null for a return. */
-  readonly returnPoint: Point | null;
+  readonly returnPoint: HistoryNode | null;
   readonly isCall: boolean;
-  previous: Point | null;
-  next: Point | null;
+  previous: HistoryNode | null;
+  next: HistoryNode | null;
 }
 
 /** Takes at most `stepsMax` steps of the model. */
@@ -41,7 +41,7 @@ export function checkLinearizability<State extends string | number, Input>(
   const head = listOf(operations);
   const done = new Uint32Array(Math.ceil(operations.length / 32));
   const seen = new Set<string>();
-  const chosen: { readonly point: Point; readonly before: State }[] = [];
+  const chosen: { readonly point: HistoryNode; readonly before: State }[] = [];
   let returnsLeft = operations.filter((operation) => operation.returned !== Infinity).length;
   let state = model.initial;
   let point = head.next;
@@ -63,7 +63,7 @@ export function checkLinearizability<State extends string | number, Input>(
     const after = model.step(state, operation.input);
     if (after !== null) {
       flip(done, point.operation);
-      const name = nameOf(after, done);
+      const name = cacheKeyOf(after, done);
       if (!seen.has(name)) {
         seen.add(name);
         chosen.push({ point, before: state });
@@ -84,7 +84,7 @@ export function checkLinearizability<State extends string | number, Input>(
  * The memoization key: the state and the set of linearized operations. That set is mostly a prefix, so a few words
  * encode it.
  */
-function nameOf(state: string | number, done: Uint32Array): string {
+function cacheKeyOf(state: string | number, done: Uint32Array): string {
   let first = 0;
   while (first < done.length && done[first] === 0xffff_ffff) first++;
   let end = done.length;
@@ -95,17 +95,17 @@ function nameOf(state: string | number, done: Uint32Array): string {
 }
 
 /** Links all calls and returns in time order, after a sentinel head. */
-function listOf(operations: readonly Operation<unknown>[]): Point {
-  const points: { readonly moment: number; readonly point: Point }[] = [];
+function listOf(operations: readonly Operation<unknown>[]): HistoryNode {
+  const points: { readonly moment: number; readonly point: HistoryNode }[] = [];
   operations.forEach(({ call, returned }, operation) => {
     assert(returned > call, "a call returns after it was made");
-    const end: Point | null =
+    const end: HistoryNode | null =
       returned === Infinity ? null : { operation, returnPoint: null, isCall: false, previous: null, next: null };
     points.push({ moment: call, point: { operation, returnPoint: end, isCall: true, previous: null, next: null } });
     if (end !== null) points.push({ moment: returned, point: end });
   });
   points.sort((a, b) => a.moment - b.moment);
-  const head: Point = { operation: -1, returnPoint: null, isCall: false, previous: null, next: null };
+  const head: HistoryNode = { operation: -1, returnPoint: null, isCall: false, previous: null, next: null };
   let last = head;
   for (const { point } of points) {
     last.next = point;
@@ -116,23 +116,23 @@ function listOf(operations: readonly Operation<unknown>[]): Point {
 }
 
 /** Takes a call and its return out of the list. */
-function remove(call: Point): void {
+function remove(call: HistoryNode): void {
   unlink(call);
   if (call.returnPoint !== null) unlink(call.returnPoint);
 }
 
 /** Puts back what {@link remove} took out last. */
-function restore(call: Point): void {
+function restore(call: HistoryNode): void {
   if (call.returnPoint !== null) relink(call.returnPoint);
   relink(call);
 }
 
-function unlink(point: Point): void {
+function unlink(point: HistoryNode): void {
   if (point.previous !== null) point.previous.next = point.next;
   if (point.next !== null) point.next.previous = point.previous;
 }
 
-function relink(point: Point): void {
+function relink(point: HistoryNode): void {
   if (point.previous !== null) point.previous.next = point;
   if (point.next !== null) point.next.previous = point;
 }

@@ -12,16 +12,16 @@ export function isMajority(voters: readonly NodeId[], agrees: (id: NodeId) => bo
 }
 
 /** Whether the nodes for which `agrees` holds form a quorum of `membership`. */
-export function decides(membership: Membership, agrees: (id: NodeId) => boolean): boolean {
+export function isQuorum(membership: Membership, agrees: (id: NodeId) => boolean): boolean {
   return halvesOf(membership).every((half) => isMajority(half, agrees));
 }
 
 /** Whether every quorum of `one` intersects every quorum of `other`. Exponential in the number of voters. */
-export function quorumsMeet(one: Membership, other: Membership): boolean {
+export function quorumsIntersect(one: Membership, other: Membership): boolean {
   const ids = [...new Set([...halvesOf(one), ...halvesOf(other)].flat())];
   for (let set = 0; set < 2 ** ids.length; set++) {
     const isIn = (id: NodeId): boolean => ((set >> ids.indexOf(id)) & 1) === 1;
-    if (decides(one, isIn) && decides(other, (id) => !isIn(id))) return false;
+    if (isQuorum(one, isIn) && isQuorum(other, (id) => !isIn(id))) return false;
   }
   return true;
 }

@@ -2,9 +2,9 @@
  * Models each key as a separate register for the linearizability check, with the writes to it and the reads from it.
  */
 import { unreachable } from "../../lib/assert.ts";
-import type { CommandAnswer } from "../workload/answers.ts";
+import type { CommandResponse } from "../workload/responses.ts";
 import { valuesOf } from "../workload/commands.ts";
-import type { History, Moment, ReadRecord, WriteRecord } from "./history.ts";
+import type { History, LogicalTime, ReadRecord, WriteRecord } from "./history.ts";
 import type { Model, Operation } from "./linearizability.ts";
 import { isQuery, type SimpleCommand } from "../workload/operations.ts";
 import type { Reference } from "../model/reference.ts";
@@ -30,7 +30,7 @@ export type KeyInput =
 /** The value of a key that does not exist. */
 const absent: ValueId = 0;
 /** A value that no key ever had. */
-const nowhere: ValueId = -1;
+const unknownValue: ValueId = -1;
 
 /** A key holds one value at a time. */
 export const keyModel: Model<ValueId, KeyInput> = {
@@ -60,10 +60,10 @@ export function operationsByKey(
   const operations = new Map(keys.map((key) => [key, new Array<Operation<KeyInput>>()]));
   const known = { values: valuesByRevision(history), reference };
   for (const record of history.writes) {
-    if (record.refused || (record.answers === null && !reference.mayHaveApplied(record.commands))) continue;
+    if (record.refused || (record.responses === null && !reference.mayHaveApplied(record.commands))) continue;
     addWrite(operations, record, known);
   }
-  addEndsOfLeases(operations, history, reference);
+  addLeaseExpirations(operations, history, reference);
   for (const record of history.reads) addRead(operations, record, history.keysOf(record.query));
   return operations;
 }
@@ -72,15 +72,15 @@ export function operationsByKey(
 type Revisions = ReadonlyMap<string, ValueId>;
 
 /** A key may disappear at any time after it was attached to a lease, as long as it still has that put's value. */
-function addEndsOfLeases(
+function addLeaseExpirations(
   operations: ReadonlyMap<string, Operation<KeyInput>[]>,
   history: History,
   reference: Reference,
 ): void {
-  const calls = new Map<ValueId, Moment>();
+  const calls = new Map<ValueId, LogicalTime>();
   for (const { commands, call } of history.writes)
     for (const value of commands.flatMap(valuesOf)) calls.set(value, call);
-  for (const { key, value } of reference.lostWithLease) {
+  for (const { key, value } of reference.deletedWithLease) {
     const input = {
       kind: "write",
       ifValue: value,
@@ -94,7 +94,7 @@ function addEndsOfLeases(
 }
 
 /** What is known about a run beyond one client's responses. */
-interface Known {
+interface RunContext {
   readonly values: Revisions;
   readonly reference: Reference;
 }
@@ -102,26 +102,30 @@ interface Known {
 /**
  * A write of several commands becomes that many concurrent operations. The model need not know that they are atomic.
  */
-function addWrite(operations: ReadonlyMap<string, Operation<KeyInput>[]>, record: WriteRecord, known: Known): void {
+function addWrite(
+  operations: ReadonlyMap<string, Operation<KeyInput>[]>,
+  record: WriteRecord,
+  known: RunContext,
+): void {
   for (const [key, list] of operations) {
     const inputs = record.commands.flatMap((command, position) => {
-      const answer = record.answers?.[position] ?? null;
+      const response = record.responses?.[position] ?? null;
       if (command.kind === "set" || command.kind === "lease") return [];
-      if (answer?.status === "leaseNotFound") return []; // no effect, whatever the state
-      if (command.kind === "txn") return inputsOfTxn(key, { command, answer }, known);
-      return touches(command, key) ? [inputOf(command, answer, known.values)] : [];
+      if (response?.status === "leaseNotFound") return []; // no effect, whatever the state
+      if (command.kind === "txn") return inputsOfTxn(key, { command, response }, known);
+      return touches(command, key) ? [inputOf(command, response, known.values)] : [];
     });
     inputs.forEach((input, position) => {
-      list.push({ ...spread(record, position / inputs.length), input });
+      list.push({ ...offsetTimes(record, position / inputs.length), input });
     });
   }
 }
 
 /** Moments must be distinct, so commands of one write to one key are offset slightly. They remain concurrent. */
-function spread(
-  { call, returned }: { readonly call: Moment; readonly returned: Moment },
+function offsetTimes(
+  { call, returned }: { readonly call: LogicalTime; readonly returned: LogicalTime },
   fraction: number,
-): { readonly call: Moment; readonly returned: Moment } {
+): { readonly call: LogicalTime; readonly returned: LogicalTime } {
   return { call: call + fraction / 2, returned: returned + fraction / 2 };
 }
 
@@ -146,15 +150,15 @@ function touches(command: SimpleCommand, key: string): boolean {
   return command.kind === "deleteRange" ? key >= command.start && key < command.end : command.key === key;
 }
 
-function inputOf(command: SimpleCommand, answer: CommandAnswer | null, values: Revisions): KeyInput {
-  const outcome = answer === null ? "unknown" : answer.status === "ok" ? "ok" : "failed";
+function inputOf(command: SimpleCommand, response: CommandResponse | null, values: Revisions): KeyInput {
+  const outcome = response === null ? "unknown" : response.status === "ok" ? "ok" : "failed";
   const shared = { kind: "write", outcome, next: command.kind === "put" ? command.value : absent } as const;
   if (command.kind === "deleteRange") return { ...shared, ifValue: null, existed: null, seen: null };
   const { ifRevision } = command;
   const ifValue = ifRevision === null ? null : valueOf(values, command.key, ifRevision);
-  const existed = command.kind === "delete" && outcome === "ok" ? answer?.changed === 1 : null;
-  const seen = answer !== null && outcome === "failed" ? valueOf(values, command.key, answer.modRevision) : null;
-  return { ...shared, ifValue, existed, seen: seen === nowhere ? null : seen };
+  const existed = command.kind === "delete" && outcome === "ok" ? response?.changed === 1 : null;
+  const seen = response !== null && outcome === "failed" ? valueOf(values, command.key, response.modRevision) : null;
+  return { ...shared, ifValue, existed, seen: seen === unknownValue ? null : seen };
 }
 
 /**
@@ -162,28 +166,32 @@ function inputOf(command: SimpleCommand, answer: CommandAnswer | null, values: R
  */
 function inputsOfTxn(
   key: string,
-  { command, answer }: { readonly command: Transaction; readonly answer: CommandAnswer | null },
-  { values, reference }: Known,
+  { command, response }: { readonly command: Transaction; readonly response: CommandResponse | null },
+  { values, reference }: RunContext,
 ): readonly KeyInput[] {
-  if (answer === null) return branchThatRan(command, reference).flatMap((one) => unknownInputs(key, one));
-  const { txn } = answer;
+  if (response === null) return executedBranch(command, reference).flatMap((one) => unknownInputs(key, one));
+  const { txn } = response;
   const inputs: KeyInput[] = [];
   for (const condition of txn?.succeeded === true ? command.conditions : []) {
     const { target, relation, operand } = condition;
     if (condition.key !== key || relation !== "=") continue;
     if (condition.end !== undefined) continue; // a condition on a range can hold although its first key is absent
     const value =
-      typeof operand !== "number" ? operand.value : target === "mod_revision" ? valueOf(values, key, operand) : nowhere;
-    if (value !== nowhere) inputs.push({ kind: "read", value });
+      typeof operand !== "number"
+        ? operand.value
+        : target === "mod_revision"
+          ? valueOf(values, key, operand)
+          : unknownValue;
+    if (value !== unknownValue) inputs.push({ kind: "read", value });
   }
   const branch = txn?.succeeded === true ? command.then : command.else;
   branch.forEach((operation, position) => {
-    const told = txn?.operations[position];
+    const result = txn?.operations[position];
     if (isQuery(operation)) {
       const isIn = operation.kind === "get" ? operation.key === key : key >= operation.start && key < operation.end;
-      if (isIn && told?.kind === "query") inputs.push({ kind: "read", value: valueIn(told.found, key) });
+      if (isIn && result?.kind === "query") inputs.push({ kind: "read", value: valueIn(result.found, key) });
     } else if (touches(operation, key)) {
-      const existed = operation.kind === "delete" && told?.kind === "delete" ? told.deleted === 1 : null;
+      const existed = operation.kind === "delete" && result?.kind === "delete" ? result.deleted === 1 : null;
       inputs.push({ ...unconditional(operation, "ok"), existed });
     }
   });
@@ -191,7 +199,7 @@ function inputsOfTxn(
 }
 
 /** The writes of a transaction whose outcome is unknown. The branch that ran is identified by its values, if any. */
-function branchThatRan(txn: Transaction, reference: Reference): readonly SimpleCommand[] {
+function executedBranch(txn: Transaction, reference: Reference): readonly SimpleCommand[] {
   const branches = [txn.then, txn.else].map((branch) => branch.filter((operation) => !isQuery(operation)));
   const ran = branches.find((branch) => branch.some((one) => one.kind === "put" && reference.hasWritten(one.value)));
   return ran ?? branches.filter((branch) => branch.every(({ kind }) => kind !== "put")).flat();
@@ -208,7 +216,7 @@ function unconditional(command: SimpleCommand, outcome: "ok" | "unknown"): KeyIn
 
 /** The value written to `key` at `revision`, if a client observed it. Conditions use only observed revisions. */
 function valueOf(values: Revisions, key: string, revision: number): ValueId {
-  return revision === 0 ? absent : (values.get(`${key}@${revision}`) ?? nowhere);
+  return revision === 0 ? absent : (values.get(`${key}@${revision}`) ?? unknownValue);
 }
 
 /** Collects the value of each revision of each key from all responses. */
@@ -227,17 +235,17 @@ function valuesByRevision(history: History): Revisions {
   const learnFound = (found: readonly FoundKey[]): void => {
     for (const { key, version } of found) learn(key, version.modRevision, version.value);
   };
-  for (const { commands, answers } of history.writes) {
+  for (const { commands, responses } of history.writes) {
     commands.forEach((command, position) => {
-      const answer = answers?.[position];
-      if (command.kind === "put" && answer?.status === "ok") learn(command.key, answer.modRevision, command.value);
+      const response = responses?.[position];
+      if (command.kind === "put" && response?.status === "ok") learn(command.key, response.modRevision, command.value);
       if (command.kind !== "txn") return;
-      const branch = answer?.txn?.succeeded === true ? command.then : command.else;
-      answer?.txn?.operations.forEach((told, at) => {
+      const branch = response?.txn?.succeeded === true ? command.then : command.else;
+      response?.txn?.operations.forEach((result, at) => {
         const operation = branch[at];
-        if (told.kind === "query") learnFound(told.found);
-        else if (told.kind === "put" && operation?.kind === "put")
-          learn(operation.key, told.modRevision, operation.value);
+        if (result.kind === "query") learnFound(result.found);
+        else if (result.kind === "put" && operation?.kind === "put")
+          learn(operation.key, result.modRevision, operation.value);
       });
     });
   }

@@ -17,12 +17,12 @@ import type {
 } from "../../raft/mod.ts";
 import { AppliedEntries } from "./applied_entries.ts";
 import { Configurations } from "./configurations.ts";
-import type { Durable } from "../world/disk.ts";
-import { decides, halvesOf } from "./quorums.ts";
+import type { DurableState } from "../world/disk.ts";
+import { isQuorum, halvesOf } from "./quorums.ts";
 import { check } from "../run/violation.ts";
 
 /** A committed entry's term, and the term of the leader that first committed it. */
-interface Committed {
+interface CommittedEntry {
   readonly term: Term;
   readonly byTerm: Term;
 }
@@ -36,9 +36,9 @@ interface Leadership {
 /** What is currently durable on the machines' disks. */
 export interface Disks {
   /** The durable state of the disk that the machine is using. */
-  readonly durableOf: (id: NodeId) => Durable;
+  readonly durableOf: (id: NodeId) => DurableState;
   /** Includes lost disks, because no other node can know of the loss until the machine sends again. */
-  readonly everHeld: (id: NodeId, entry: EntryId) => boolean;
+  readonly everStored: (id: NodeId, entry: EntryId) => boolean;
 }
 
 export class Safety {
@@ -49,7 +49,7 @@ export class Safety {
   private readonly votes = new Map<string, NodeId>();
   readonly applied = new AppliedEntries(() => this.commitIndex);
   /** `committed[i]` is entry i + 1. */
-  private readonly committed: Committed[] = [];
+  private readonly committed: CommittedEntry[] = [];
 
   /** `founders` is the initial configuration. */
   constructor(
@@ -57,7 +57,7 @@ export class Safety {
     private readonly disks: Disks,
   ) {
     this.configurations = new Configurations(founders, {
-      termBefore: (id) => this.entries.get(nameOf(id))?.lastTerm ?? 0,
+      termBefore: (id) => this.entries.get(keyOf(id))?.lastTerm ?? 0,
       isCommitted: ({ index, term }) => this.committed[index - 1]?.term === term,
     });
   }
@@ -95,8 +95,12 @@ export class Safety {
    * writer's.
    */
   onWrite(state: Readonly<RaftState>, write: Persist, lastTerm: Term): void {
-    const cutsOwn = state.role.kind === "leader" && write.truncateFrom !== null;
-    check(!cutsOwn, "I2", () => `the leader of term ${state.term} cut its log from ${write.truncateFrom} on (I2)`);
+    const truncatesOwnLog = state.role.kind === "leader" && write.truncateFrom !== null;
+    check(
+      !truncatesOwnLog,
+      "I2",
+      () => `the leader of term ${state.term} cut its log from ${write.truncateFrom} on (I2)`,
+    );
     let previous = lastTerm;
     for (const entry of write.entries) {
       this.onEntry(entry, previous);
@@ -106,9 +110,9 @@ export class Safety {
 
   private onEntry(entry: Entry, lastTerm: Term): void {
     const { index, term, kind, checksum, payload } = entry;
-    const known = this.entries.get(nameOf(entry));
+    const known = this.entries.get(keyOf(entry));
     if (known === undefined) {
-      this.entries.set(nameOf(entry), { lastTerm, checksum });
+      this.entries.set(keyOf(entry), { lastTerm, checksum });
       if (kind === "membership") this.configurations.onWritten(entry, payload, lastTerm);
       return;
     }
@@ -125,7 +129,7 @@ export class Safety {
     check(role.kind !== "leader" || byTerm === ownTerm, "L2", () => {
       return `n${id} leads term ${ownTerm} and committed ${log.commitIndex}@${byTerm} by counting (L2)`;
     });
-    const isNews = log.commitIndex > this.committed.length;
+    const isNewCommit = log.commitIndex > this.committed.length;
     for (let index = Math.max(seen + 1, log.firstIndex); index <= log.commitIndex; index++) {
       const known = this.committed[index - 1];
       const term = log.termAt(index);
@@ -138,7 +142,7 @@ export class Safety {
       this.committed.push({ term, byTerm });
       this.configurations.onCommitted({ index, term });
     }
-    if (isNews) this.assertDurable({ index: log.commitIndex, term: byTerm });
+    if (isNewCommit) this.assertDurable({ index: log.commitIndex, term: byTerm });
   }
 
   /** An early check of I7: an entry that a leader counts as stored by a peer is on that disk (rules P2 and L11). */
@@ -149,7 +153,7 @@ export class Safety {
       // A later leader may have truncated what this one counted, and compacted entries are committed anyway.
       if (hardState.term > term || matchIndex < log.firstIndex) continue;
       const counted = { index: matchIndex, term: log.termAt(matchIndex) };
-      check(this.disks.everHeld(to, counted), "I7", () => {
+      check(this.disks.everStored(to, counted), "I7", () => {
         return `n${id} counts ${matchIndex}@${counted.term} on n${to}, which does not have it (I7)`;
       });
     }
@@ -157,9 +161,9 @@ export class Safety {
 
   /** Requires a quorum of the configuration that governs this entry; both halves if it is joint (rules L15 and M4). */
   private assertDurable({ index, term }: EntryId): void {
-    const holds = (id: NodeId): boolean => this.disks.everHeld(id, { index, term });
+    const holds = (id: NodeId): boolean => this.disks.everStored(id, { index, term });
     const membership = this.configurations.at(index);
-    check(decides(membership, holds), "I7", () => {
+    check(isQuorum(membership, holds), "I7", () => {
       const counts = halvesOf(membership).map((half) => `${half.filter(holds).length} of ${half.length} disks`);
       return `${index}@${term} is committed and on ${counts.join(" and ")} (I7)`;
     });
@@ -187,7 +191,7 @@ export class Safety {
   onDurable(
     { id, directory }: { readonly id: NodeId; readonly directory: DirectoryNumber },
     before: HardState,
-    { hardState, terms }: Durable,
+    { hardState, terms }: DurableState,
   ): void {
     const { term, vote } = hardState;
     check(term >= before.term, "I6", () => `the durable term of n${id} fell from ${before.term} to ${term} (I6)`);
@@ -231,12 +235,12 @@ export class Safety {
   }
 
   /** I8: the state that a message vouches for is durable when it is sent. `commitIndex` is the sender's. */
-  onLeaving(message: Message, commitIndex: Index): void {
+  onSend(message: Message, commitIndex: Index): void {
     const durable = this.disks.durableOf(message.from);
     const { term, vote } = durable.hardState;
-    const promise = (kept: boolean, what: string): void => {
+    const checkDurable = (isDurable: boolean, what: string): void => {
       check(
-        kept,
+        isDurable,
         "I8",
         () => `n${message.from} sent ${message.kind} in term ${message.term} before ${what} was durable (I8)`,
       );
@@ -246,26 +250,26 @@ export class Safety {
         this.checkCandidate(message.from, commitIndex);
         return;
       case "RequestPreVoteResponse":
-        promise(message.granted || term >= message.term, "the term");
+        checkDurable(message.granted || term >= message.term, "the term");
         return;
       case "RequestVoteResponse":
-        promise(term >= message.term, "the term");
-        promise(!message.granted || term > message.term || vote === message.to, "the vote");
+        checkDurable(term >= message.term, "the term");
+        checkDurable(!message.granted || term > message.term || vote === message.to, "the vote");
         return;
       case "HeartbeatResponse":
-        promise(term >= message.term, "the term");
+        checkDurable(term >= message.term, "the term");
         return;
       case "AppendEntriesResponse":
-        promise(term >= message.term, "the term");
+        checkDurable(term >= message.term, "the term");
         if (message.outcome.kind !== "rejected")
-          promise(this.holds(durable, message.term, message.outcome.matchIndex), `${message.outcome.matchIndex}`);
+          checkDurable(this.holds(durable, message.term, message.outcome.matchIndex), `${message.outcome.matchIndex}`);
         return;
       case "RequestVote":
       case "AppendEntries":
       case "Heartbeat":
       case "ReadIndexResponse":
       case "TimeoutNow":
-        promise(term > message.term || (term === message.term && vote === message.from), "its own vote");
+        checkDurable(term > message.term || (term === message.term && vote === message.from), "its own vote");
         return;
       default: // other messages need no durable state
     }
@@ -275,13 +279,13 @@ export class Safety {
    * Whether entry `index` on this disk matches the log of the leader of `term`: its log at election, followed by its
    * own entries.
    */
-  private holds({ terms }: Durable, term: Term, index: Index): boolean {
+  private holds({ terms }: DurableState, term: Term, index: Index): boolean {
     const leadership = this.leaderships.get(term);
     return index === 0 || (leadership !== undefined && terms[index - 1] === (leadership.terms[index - 1] ?? term));
   }
 }
 
 /** Term and index in one number. */
-function nameOf({ index, term }: EntryId): number {
+function keyOf({ index, term }: EntryId): number {
   return term * 2 ** 24 + index;
 }

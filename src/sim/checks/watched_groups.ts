@@ -17,7 +17,7 @@ export interface WatchedGroup {
 export class WatchedGroups {
   private readonly groups = new Map<GroupId, WatchedGroup>();
   /** Called when a group other than the first is bootstrapped by its first node. */
-  onFounded: (watched: WatchedGroup) => void = () => undefined;
+  onBootstrapped: (watched: WatchedGroup) => void = () => undefined;
 
   constructor(private readonly make: (group: GroupId, founders: Membership) => WatchedGroup) {}
 
@@ -32,12 +32,12 @@ export class WatchedGroups {
   }
 
   /** Returns the group, and bootstraps it with `founders` if no node has done so yet. */
-  found(group: GroupId, founders: () => Membership): WatchedGroup {
+  getOrBootstrap(group: GroupId, founders: () => Membership): WatchedGroup {
     const known = this.groups.get(group);
     if (known !== undefined) return known;
     const watched = this.make(group, founders());
     this.groups.set(group, watched);
-    if (group !== 0) this.onFounded(watched);
+    if (group !== 0) this.onBootstrapped(watched);
     return watched;
   }
 }

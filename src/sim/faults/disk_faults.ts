@@ -1,21 +1,21 @@
 /** Disk faults on running machines. */
 import { between } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
-import { type Faults, meanGapMs } from "./fault.ts";
+import { type Faults, meanIntervalMs } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 
 export const diskFaults = {
-  "slow-disk": (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  "slow-disk": (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { disk } = cluster.victim(random);
-      disk.slowness = between(random, 5, 100);
-      undoAfter(between(random, 0, 4 * timeoutMs), () => (disk.slowness = 1));
+      disk.latencyFactor = between(random, 5, 100);
+      undoAfter(between(random, 0, 4 * timeoutMs), () => (disk.latencyFactor = 1));
     });
   },
-  "hung-disk": (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  "hung-disk": (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { disk } = cluster.victim(random);
       disk.hang();
       undoAfter(between(random, 0, 4 * timeoutMs), () => disk.release());
@@ -28,19 +28,19 @@ export const diskFaults = {
     }
   },
   // Only as much as a majority survives, because a node that finds corruption stays down permanently.
-  "bit-rot": (trouble) => {
-    const { cluster, random, repeat } = trouble;
-    repeat(2 * meanGapMs(trouble), () => {
+  "bit-rot": (context) => {
+    const { cluster, random, repeat } = context;
+    repeat(2 * meanIntervalMs(context), () => {
       const victim = cluster.victim(random);
       if (cluster.survives((host) => host === victim || host.isLost)) victim.disk.rot(random);
     });
   },
   // A machine returns under its id with an empty disk. No quorum may count it any more, so none may depend on it.
-  wipes: (trouble) => {
-    const { cluster, random, repeat } = trouble;
-    repeat(2 * meanGapMs(trouble), () => {
+  wipes: (context) => {
+    const { cluster, random, repeat } = context;
+    repeat(2 * meanIntervalMs(context), () => {
       const victim = cluster.victim(random);
-      if (isNoticed(cluster, victim)) victim.wipe();
+      if (isWipeDetectable(cluster, victim)) victim.wipe();
     });
   },
 } satisfies Faults;
@@ -50,7 +50,7 @@ export const diskFaults = {
  * must know which directory it is bound to, and the wiped machines must be too few to bootstrap the cluster again.
  * docs/internals/correctness.md describes the remaining cases.
  */
-function isNoticed(cluster: Cluster, victim: Host): boolean {
+function isWipeDetectable(cluster: Cluster, victim: Host): boolean {
   const { configurations } = cluster.safety;
   const binding = configurations.bindingOf(victim.id);
   if (binding === null || victim.isLost) return false;
@@ -59,7 +59,7 @@ function isNoticed(cluster: Cluster, victim: Host): boolean {
   // A machine that joins and has received nothing yet knows no other voter.
   const isNew = (host: Host): boolean => !founders.includes(host) && host.disk.durable.terms.length === 0;
   return (
-    cluster.hosts.every((host) => lost(host) || isNew(host) || host.disks.everHeld(0, binding)) &&
+    cluster.hosts.every((host) => lost(host) || isNew(host) || host.disks.everStored(0, binding)) &&
     2 * founders.filter(lost).length <= founders.length &&
     cluster.survives(lost)
   );

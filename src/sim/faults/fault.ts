@@ -5,13 +5,13 @@ import type { Cluster } from "../world/cluster.ts";
 import type { FaultName } from "../run/plan.ts";
 
 /** Starts a fault, which continues until the run ends all faults. */
-export type Fault<World = Cluster> = (trouble: Trouble<World>) => void;
+export type Fault<World = Cluster> = (context: FaultContext<World>) => void;
 
 /** The faults of one kind. */
 export type Faults<World = Cluster> = Partial<Record<FaultName, Fault<World>>>;
 
 /** The context passed to a fault. */
-export interface Trouble<World = Cluster> {
+export interface FaultContext<World = Cluster> {
   readonly cluster: World;
   /** The fault's own random stream, unaffected by other faults. */
   readonly random: Random;
@@ -19,15 +19,15 @@ export interface Trouble<World = Cluster> {
   readonly strength: number;
   /** The election timeout, which is the time scale of all faults. */
   readonly timeoutMs: Millis;
-  /** Calls `strike` repeatedly until the faults end. */
-  readonly repeat: (meanMs: Millis, strike: () => void) => void;
+  /** Calls `inject` repeatedly until the faults end. */
+  readonly repeat: (meanMs: Millis, inject: () => void) => void;
   /** Schedules an action, which is skipped if the faults have ended. */
-  readonly after: (delayMs: Millis, act: () => void) => void;
+  readonly after: (delayMs: Millis, action: () => void) => void;
   /** Schedules `undo`, which runs early if the faults end first. */
   readonly undoAfter: (delayMs: Millis, undo: () => void) => void;
 }
 
 /** The mean interval between strikes of a fault, given its strength. */
-export function meanGapMs({ strength, timeoutMs }: Trouble<unknown>): Millis {
+export function meanIntervalMs({ strength, timeoutMs }: FaultContext<unknown>): Millis {
   return timeoutMs * (6 - 5 * strength);
 }

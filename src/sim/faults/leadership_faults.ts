@@ -1,47 +1,47 @@
 /** Faults around leadership: transfers at bad moments, and leaders that learn late that they were replaced. */
 import type { Millis, NodeId } from "../../raft/mod.ts";
 import { between, happens, pick } from "../run/random_draws.ts";
-import { type Faults, meanGapMs } from "./fault.ts";
+import { type Faults, meanIntervalMs } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { type Link, linksWhere } from "../world/links.ts";
 
 export const leadershipFaults = {
-  transfers: (trouble) => {
-    const { cluster, random, repeat } = trouble;
-    repeat(meanGapMs(trouble) / 2, () => {
+  transfers: (context) => {
+    const { cluster, random, repeat } = context;
+    repeat(meanIntervalMs(context) / 2, () => {
       const host = happens(random, 0.9) ? (cluster.leader ?? cluster.victim(random)) : cluster.victim(random);
       transferLeader(host, happens(random, 0.7) ? pick(random, cluster.ids) : null);
     });
   },
-  handovers: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  handovers: (context) => {
+    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { leader } = cluster;
       if (leader === null) return;
       transferLeader(leader, null);
       // The old leader receives nothing from its successor, which did not wait for an election timeout.
       const atOnce = happens(random, 0.5);
       after(atOnce ? 0 : between(random, 0, 0.1 * timeoutMs), () => {
-        const isHeard = atOnce || happens(random, 0.3);
-        const links = linksWhere(cluster.ids, ({ from, to }) => to === leader.id || (from === leader.id && !isHeard));
+        const canSend = atOnce || happens(random, 0.3);
+        const links = linksWhere(cluster.ids, ({ from, to }) => to === leader.id || (from === leader.id && !canSend));
         undoAfter(between(random, 0.2 * timeoutMs, 2 * timeoutMs), cluster.network.cuts.add(links));
       });
     });
   },
   // The responses to a leader's last messages arrive so late that it believes it leads after it was replaced.
-  "late-answers": (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  "late-answers": (context) => {
+    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { leader } = cluster;
       if (leader === null) return;
-      const cut = (isCut: (link: Link) => boolean, forMs: Millis): void => {
-        undoAfter(forMs, cluster.network.cuts.add(linksWhere(cluster.ids, isCut)));
+      const cut = (isCut: (link: Link) => boolean, durationMs: Millis): void => {
+        undoAfter(durationMs, cluster.network.cuts.add(linksWhere(cluster.ids, isCut)));
       };
-      const awayMs = between(random, 0.2, 1) * timeoutMs;
+      const pauseMs = between(random, 0.2, 1) * timeoutMs;
       leader.sleep();
-      undoAfter(awayMs, () => leader.wakeUp());
+      undoAfter(pauseMs, () => leader.wakeUp());
       cut(({ from }) => from === leader.id, between(random, 1.5, 3) * timeoutMs);
-      after(awayMs, () => cut(({ to }) => to === leader.id, between(random, 0.5, 2) * timeoutMs));
+      after(pauseMs, () => cut(({ to }) => to === leader.id, between(random, 0.5, 2) * timeoutMs));
     });
   },
 } satisfies Faults;
@@ -49,7 +49,7 @@ export const leadershipFaults = {
 /** Asks `host` to transfer leadership, to the most up-to-date voter or to a given node. */
 export function transferLeader(host: Host, to: NodeId | null): void {
   host.request(
-    (node, answered) => node.transferLeader(0, to, answered),
+    (node, onResponse) => node.transferLeader(0, to, onResponse),
     () => undefined,
   );
 }

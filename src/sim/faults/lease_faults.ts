@@ -3,16 +3,16 @@
  * a while.
  */
 import { between, happens, pick } from "../run/random_draws.ts";
-import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
+import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
 import type { Host } from "../world/host.ts";
 import { linksBetween } from "../world/links.ts";
 
 export const leaseFaults = {
   // The voters that confirmed the leader all restart at once, while a node that has long been cut off from the leader
   // campaigns (rule R6).
-  revivals: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  revivals: (context) => {
+    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { leader, network } = cluster;
       const others = cluster.hosts.filter((host) => host !== leader);
       if (leader === null || others.length < 2) return;
@@ -33,26 +33,26 @@ export const leaseFaults = {
     });
   },
   // A process ends and its peers notice the closed connections (rule E9).
-  kills: (trouble) => {
-    trouble.repeat(meanGapMs(trouble), () => {
-      const victim = trouble.cluster.victim(trouble.random);
+  kills: (context) => {
+    context.repeat(meanIntervalMs(context), () => {
+      const victim = context.cluster.victim(context.random);
       if (victim.isUp) victim.crash();
-      reportDown(trouble, victim);
+      reportDown(context, victim);
     });
   },
   // A firewall rejects the leader's peers. The leader looks dead to them, but it still serves lease reads.
-  resets: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  resets: (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       const { leader, network, ids } = cluster;
       if (leader === null) return;
       undoAfter(between(random, 0, 2 * timeoutMs), network.cuts.add(linksBetween([leader.id], ids)));
-      reportDown(trouble, leader);
+      reportDown(context, leader);
     });
   },
   // Nodes restart with different election timeouts, and leaders are cut off meanwhile.
-  timeouts: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
+  timeouts: (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
     const reconfigure = (host: Host, factor: number): void => {
       if (host.timeoutFactor === factor) return;
       host.timeoutFactor = factor;
@@ -61,7 +61,7 @@ export const leaseFaults = {
       cluster.restart(host);
     };
     for (const host of cluster.machines) undoAfter(Infinity, () => reconfigure(host, 1));
-    repeat(meanGapMs(trouble), () => {
+    repeat(meanIntervalMs(context), () => {
       const { leader, hosts, network, ids } = cluster;
       const factor = pick(random, [0.25, 0.5, 1, 4]);
       for (const host of hosts) if (host !== leader && happens(random, 0.8)) reconfigure(host, factor);
@@ -71,7 +71,7 @@ export const leaseFaults = {
   },
 } satisfies Faults;
 
-function reportDown({ cluster, random, timeoutMs, after }: Trouble, victim: Host): void {
+function reportDown({ cluster, random, timeoutMs, after }: FaultContext, victim: Host): void {
   for (const host of cluster.hosts) {
     if (host !== victim && happens(random, 0.9))
       after(between(random, 0, timeoutMs / 10), () => host.reportDown(victim.id));

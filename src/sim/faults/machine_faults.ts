@@ -1,37 +1,37 @@
 /** Machine faults: crashes, stops, pauses and clock errors. */
 import { between, happens } from "../run/random_draws.ts";
-import { type Faults, meanGapMs } from "./fault.ts";
+import { type Faults, meanIntervalMs } from "./fault.ts";
 import { driftMax } from "../run/plan.ts";
 
 export const machineFaults = {
-  crashes: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  crashes: (context) => {
+    const { cluster, random, timeoutMs, repeat, after } = context;
+    repeat(meanIntervalMs(context), () => {
       const victims = happens(random, 0.15) ? cluster.hosts : [cluster.victim(random)];
-      const crash = (again: number): void => {
+      const crash = (repeatsLeft: number): void => {
         for (const host of victims) if (host.isUp) host.crash();
         // A machine may crash again as soon as it has restarted.
-        if (again > 0) after(between(random, 0, timeoutMs), () => crash(again - 1));
+        if (repeatsLeft > 0) after(between(random, 0, timeoutMs), () => crash(repeatsLeft - 1));
       };
       crash(happens(random, 0.4) ? random.integer(1, 5) : 0);
     });
   },
   "sudden-crashes": ({ cluster, strength, undoAfter }) => {
     for (const host of cluster.machines) {
-      host.suddenDeath = 0.01 * strength;
-      undoAfter(Infinity, () => (host.suddenDeath = 0));
+      host.powerCutProbability = 0.01 * strength;
+      undoAfter(Infinity, () => (host.powerCutProbability = 0));
     }
   },
-  stops: (trouble) => {
-    const { cluster, random, repeat } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  stops: (context) => {
+    const { cluster, random, repeat } = context;
+    repeat(meanIntervalMs(context), () => {
       const host = cluster.victim(random);
       if (host.isUp && !host.isAsleep) host.stop();
     });
   },
-  pauses: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-    repeat(meanGapMs(trouble) / 2, () => {
+  pauses: (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+    repeat(meanIntervalMs(context) / 2, () => {
       const victims = happens(random, 0.3)
         ? cluster.hosts.filter(() => happens(random, 0.5))
         : [cluster.victim(random)];
@@ -45,8 +45,8 @@ export const machineFaults = {
   busy: ({ cluster, random, strength, timeoutMs, repeat, undoAfter }) => {
     const stallMs = 2 * strength * timeoutMs;
     for (const host of cluster.machines) {
-      host.disk.slowness = cluster.plan.writeMs === 0 ? 1 : (strength * timeoutMs) / cluster.plan.writeMs;
-      undoAfter(Infinity, () => (host.disk.slowness = 1));
+      host.disk.latencyFactor = cluster.plan.writeMs === 0 ? 1 : (strength * timeoutMs) / cluster.plan.writeMs;
+      undoAfter(Infinity, () => (host.disk.latencyFactor = 1));
       repeat(2 * stallMs, () => {
         if (!host.isUp) return;
         host.sleep();
@@ -61,16 +61,16 @@ export const machineFaults = {
     change();
     repeat(8 * timeoutMs, change);
   },
-  leaps: (trouble) => {
-    const { cluster, random, timeoutMs, repeat } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  leaps: (context) => {
+    const { cluster, random, timeoutMs, repeat } = context;
+    repeat(meanIntervalMs(context), () => {
       const victims = happens(random, 0.5)
         ? [cluster.victim(random)]
         : cluster.hosts.filter(() => happens(random, 0.5));
       for (const host of victims) {
         // A follower's clock jump breaks its promise to the leader. A leader's jump only shortens its own lease.
         const isLeader = host.isUp && host.state.role.kind === "leader";
-        if (isLeader || !cluster.plan.leasesHold) host.leapClock(between(random, 0, 3 * timeoutMs));
+        if (isLeader || !cluster.plan.leasesHold) host.jumpClock(between(random, 0, 3 * timeoutMs));
       }
     });
   },

@@ -4,51 +4,51 @@
  */
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
-import { checkNoSpaceStranded } from "../checks/spaces.ts";
+import { checkSpacesKeepQuorum } from "../checks/spaces.ts";
 import { between, happens, pick, sample } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { serverOf } from "../world/incarnation.ts";
-import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
+import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
 import { check } from "../run/violation.ts";
 
 export const memberFaults = {
-  members: (trouble) => {
-    const { cluster, random, timeoutMs, repeat } = trouble;
+  members: (context) => {
+    const { cluster, random, timeoutMs, repeat } = context;
     // Two concurrent changes could together leave only lost machines.
     const { faults } = cluster.plan;
     const operators = faults.has("bit-rot") || faults.has("wipes") ? 1 : random.integer(1, 3);
-    for (let number = 1; number <= operators; number++) startOperator(trouble, number);
+    for (let number = 1; number <= operators; number++) startOperator(context, number);
     // A removed node keeps running for a while, and must not disturb the others.
-    const runsOnMs = timeoutMs * between(random, 2, 20);
-    repeat(runsOnMs / 2, () => {
+    const lingerMs = timeoutMs * between(random, 2, 20);
+    repeat(lingerMs / 2, () => {
       const { retired } = cluster.safety.configurations.current.membership;
-      checkNoSpaceStranded(cluster);
-      const gone = cluster.hosts.filter(({ id }) => retired.includes(id) && happens(random, 0.5));
-      for (const host of gone) cluster.retire(host);
+      checkSpacesKeepQuorum(cluster);
+      const removed = cluster.hosts.filter(({ id }) => retired.includes(id) && happens(random, 0.5));
+      for (const host of removed) cluster.retire(host);
     });
   },
 } satisfies Faults;
 
 /** An operator that requests membership changes one at a time, waiting for each to finish. */
-function startOperator(trouble: Trouble, number: number): void {
-  const { cluster, random, timeoutMs, repeat, after } = trouble;
-  let waits = false;
-  repeat(meanGapMs(trouble) / 3, () => {
-    const request = waits ? null : drawRequest(trouble);
-    if (request === null || !isSurvived(cluster, request)) return;
+function startOperator(context: FaultContext, number: number): void {
+  const { cluster, random, timeoutMs, repeat, after } = context;
+  let isPending = false;
+  repeat(meanIntervalMs(context) / 3, () => {
+    const request = isPending ? null : drawRequest(context);
+    if (request === null || !keepsQuorum(cluster, request)) return;
     if (request.kind === "add") {
       // A machine may be started before it is a member, or only afterwards.
       const { id } = request.server;
       after(happens(random, 0.5) ? 0 : between(random, 0, 2 * timeoutMs), () => cluster.join(cluster.host(id)));
     }
-    waits = true;
-    ask(trouble, { number, request, plan: happens(random, 0.1) }, () => (waits = false));
+    isPending = true;
+    requestChange(context, { number, request, plan: happens(random, 0.1) }, () => (isPending = false));
   });
 }
 
 /** Whether a majority of healthy machines remains after the request. */
-function isSurvived(cluster: Cluster, request: MembershipRequest): boolean {
+function keepsQuorum(cluster: Cluster, request: MembershipRequest): boolean {
   if (!cluster.hosts.some((host) => host.isLost)) return true;
   cluster.requests.add(request);
   const survives = cluster.survives((host) => host.isLost);
@@ -57,14 +57,14 @@ function isSurvived(cluster: Cluster, request: MembershipRequest): boolean {
 }
 
 /** Draws a change: an addition while there is a machine to join, otherwise anything. */
-function drawRequest({ cluster, random }: Trouble): MembershipRequest | null {
+function drawRequest({ cluster, random }: FaultContext): MembershipRequest | null {
   const { voters, learners, retired } = (cluster.leader?.state ?? cluster.safety.configurations.current).membership;
   const members = [...voters, ...learners];
-  const strangers = cluster.machines.filter(({ id }) => !members.includes(id) && !retired.includes(id));
+  const nonMembers = cluster.machines.filter(({ id }) => !members.includes(id) && !retired.includes(id));
   // Any request would be rejected.
-  if (members.length < 2 && happens(random, 0.9) && strangers.length === 0) return null;
-  if (happens(random, 0.02) && retired.length > 0) return addition(pick(random, retired)); // must be rejected
-  if (strangers.length > 0 && happens(random, 0.5)) return addition(pick(random, strangers).id);
+  if (members.length < 2 && happens(random, 0.9) && nonMembers.length === 0) return null;
+  if (happens(random, 0.02) && retired.length > 0) return addRequest(pick(random, retired)); // must be rejected
+  if (nonMembers.length > 0 && happens(random, 0.5)) return addRequest(pick(random, nonMembers).id);
   if (learners.length > 0 && happens(random, 0.6)) return { kind: "promote", id: pick(random, learners) };
   if (happens(random, 0.5)) {
     const { leader } = cluster;
@@ -73,75 +73,82 @@ function drawRequest({ cluster, random }: Trouble): MembershipRequest | null {
   return { kind: "set", voters: sample(random, members, random.integer(1, members.length)) };
 }
 
-function addition(id: NodeId): MembershipRequest {
+function addRequest(id: NodeId): MembershipRequest {
   return { kind: "add", server: serverOf(id) };
 }
 
 /** Requests a change, usually from the leader. `onEnd` is called once no node is working on it any more. */
-function ask(
-  trouble: Trouble,
+function requestChange(
+  context: FaultContext,
   change: { readonly number: number; readonly request: MembershipRequest; readonly plan: boolean },
   onEnd: () => void,
 ): void {
-  const { cluster, random } = trouble;
+  const { cluster, random } = context;
   const { number, request, plan } = change;
   const { requests, trace, leader } = cluster;
   const host = leader !== null && happens(random, 0.8) ? leader : pick(random, cluster.hosts);
-  const end = (how: string): void => {
+  const end = (result: string): void => {
     requests.delete(request);
-    trace.note(number, () => `o${number} ${describeRequest(request)}: ${how}`);
+    trace.note(number, () => `o${number} ${describeRequest(request)}: ${result}`);
     onEnd();
   };
   requests.add(request);
   trace.note(number, () => `o${number} asks ${plan ? "whether to " : "to "}${describeRequest(request)} at n${host.id}`);
   const wasSent = host.request(
-    (node, answered) => {
+    (node, onResponse) => {
       const done = (outcome: GuardedOutcome): void => {
-        answered();
+        onResponse();
         checkOutcome(cluster, request, outcome);
         end("reason" in outcome ? `${outcome.kind}, ${outcome.reason}` : outcome.kind);
         // Like the service, continue until the demoted nodes are gone. A learner's removal affects no quorum.
         const isLearner = (id: NodeId): boolean => cluster.leader?.state.membership.learners.includes(id) === true;
         for (const id of "leaving" in outcome && !plan ? outcome.leaving : []) {
-          trouble.after(between(random, 0, trouble.timeoutMs), () => {
+          context.after(between(random, 0, context.timeoutMs), () => {
             const next = { kind: "remove", id } as const;
-            if (isLearner(id) && isSurvived(cluster, next))
-              ask(trouble, { number, request: next, plan }, () => undefined);
+            if (isLearner(id) && keepsQuorum(cluster, next))
+              requestChange(context, { number, request: next, plan }, () => undefined);
           });
         }
       };
       if (!cluster.plan.faults.has("spaces")) return node.changeMembership(0, request, { plan }, done);
-      node.changeClusterMembers({ request, plan, survey: (report) => survey(trouble, host, report) }, done);
+      node.changeClusterMembers(
+        { request, plan, collectVoters: (report) => collectSpaceVoters(context, host, report) },
+        done,
+      );
     },
     () => end("lost"),
   );
   if (!wasSent) end("not sent");
 }
 
-/** Asks every node for the voters of its spaces, and reports to `asker` whatever has arrived after a random delay. */
-function survey({ cluster, random, timeoutMs }: Trouble, asker: Host, report: (voters: SpaceVoters) => void): void {
+/** Asks every node for the voters of its spaces, and reports to `requester` whatever has arrived after a random delay. */
+function collectSpaceVoters(
+  { cluster, random, timeoutMs }: FaultContext,
+  requester: Host,
+  report: (voters: SpaceVoters) => void,
+): void {
   const confirmed = new Map<GroupId, readonly NodeId[]>();
   for (const host of cluster.hosts) {
     host.request(
-      (node, answered) => {
-        answered();
+      (node, onResponse) => {
+        onResponse();
         node.confirmSpaceVoters((voters) => voters.forEach((ids, group) => confirmed.set(group, ids)));
       },
       () => undefined,
     );
   }
-  const { node } = asker;
+  const { node } = requester;
   const { timeline, plan } = cluster;
   timeline.after(between(random, 0, timeoutMs), () => {
     // The liveness checks expect that no change begins after the faults have ended.
-    if (asker.node === node) asker.timer(() => report(timeline.now < plan.faultsMs ? confirmed : new Map()));
+    if (requester.node === node) requester.timer(() => report(timeline.now < plan.faultsMs ? confirmed : new Map()));
   });
 }
 
 /** Checks that a change reported as done is committed. */
 function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: GuardedOutcome): void {
   if (outcome.kind !== "changed") return;
-  checkNoSpaceStranded(cluster);
+  checkSpacesKeepQuorum(cluster);
   check(cluster.safety.configurations.wasCommitted(outcome.after), "M1", () => {
     return `${describeRequest(request)} was reported as done, but its configuration is not committed (M1)`;
   });

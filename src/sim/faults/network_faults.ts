@@ -3,12 +3,12 @@ import { assert } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { between, happens, pick, sample, shuffled } from "../run/random_draws.ts";
-import { type Faults, meanGapMs, type Trouble } from "./fault.ts";
+import { type Faults, meanIntervalMs, type FaultContext } from "./fault.ts";
 import { type Link, linksBetween, linksWhere } from "../world/links.ts";
 import type { NetworkConditions, SimNetwork } from "../world/network.ts";
 
 /** What network faults need of a simulated cluster. */
-interface Networked {
+interface NetworkedCluster {
   readonly network: SimNetwork;
   readonly ids: readonly NodeId[];
   readonly leader: { readonly id: NodeId } | null;
@@ -32,9 +32,9 @@ export const networkFaults = {
     changeNetwork(cluster, { stragglers: 0.2 * strength });
   },
   // The messages from the leader to one peer are repeatedly reordered for a while.
-  shuffles: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-    repeat(meanGapMs(trouble) / 2, () => {
+  shuffles: (context) => {
+    const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+    repeat(meanIntervalMs(context) / 2, () => {
       const { leader } = cluster;
       if (leader === null || cluster.ids.length < 2) return;
       const to = pick(
@@ -47,8 +47,8 @@ export const networkFaults = {
   corruption: ({ cluster, strength }) => {
     changeNetwork(cluster, { corruption: 0.1 * strength });
   },
-  partitions: (trouble) => {
-    repeatCut(trouble, ({ random, cluster }) => {
+  partitions: (context) => {
+    repeatCut(context, ({ random, cluster }) => {
       const left = sample(random, cluster.ids, random.integer(1, Math.max(1, Math.floor(cluster.ids.length / 2))));
       return linksBetween(
         left,
@@ -56,32 +56,32 @@ export const networkFaults = {
       );
     });
   },
-  "one-way": (trouble) => {
-    repeatCut(trouble, ({ random, cluster }) => {
+  "one-way": (context) => {
+    repeatCut(context, ({ random, cluster }) => {
       const victim = cluster.victim(random).id;
-      const deaf = happens(random, 0.5);
-      const isHit = happens(random, 0.5) ? () => true : () => happens(random, 0.5);
-      return linksWhere(cluster.ids, ({ from, to }) => (deaf ? to : from) === victim && isHit());
+      const isInbound = happens(random, 0.5);
+      const isAffected = happens(random, 0.5) ? () => true : () => happens(random, 0.5);
+      return linksWhere(cluster.ids, ({ from, to }) => (isInbound ? to : from) === victim && isAffected());
     });
   },
-  rings: (trouble) => {
-    repeatCut(trouble, ({ random, cluster }) => {
+  rings: (context) => {
+    repeatCut(context, ({ random, cluster }) => {
       // Every node still sees a majority, and no two see the same one.
       const ring = shuffled(random, cluster.ids);
       const reach = Math.ceil(Math.floor(ring.length / 2) / 2);
       return linksWhere(cluster.ids, (link) => ringDistance(ring, link) > reach);
     });
   },
-  bridges: (trouble) => {
-    repeatCut(trouble, ({ random, cluster }) => {
+  bridges: (context) => {
+    repeatCut(context, ({ random, cluster }) => {
       const [, ...others] = shuffled(random, cluster.ids); // the first node stays connected to both sides
       const middle = Math.ceil(others.length / 2);
       return linksBetween(others.slice(0, middle), others.slice(middle));
     });
   },
-  flapping: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
-    repeat(meanGapMs(trouble), () => {
+  flapping: (context) => {
+    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
+    repeat(meanIntervalMs(context), () => {
       if (cluster.ids.length < 2) return;
       const [left, right] = sample(random, cluster.ids, 2);
       assert(left !== undefined && right !== undefined, "two nodes make a link");
@@ -92,9 +92,9 @@ export const networkFaults = {
       flap(random.integer(2, 8));
     });
   },
-  swizzle: (trouble) => {
-    const { cluster, random, timeoutMs, repeat, after, undoAfter } = trouble;
-    repeat(meanGapMs(trouble) * 2, () => {
+  swizzle: (context) => {
+    const { cluster, random, timeoutMs, repeat, after, undoAfter } = context;
+    repeat(meanIntervalMs(context) * 2, () => {
       const victims = sample(random, cluster.ids, random.integer(1, cluster.ids.length));
       for (const victim of victims) {
         after(between(random, 0, 2 * timeoutMs), () => {
@@ -106,19 +106,22 @@ export const networkFaults = {
       }
     });
   },
-} satisfies Faults<Networked>;
+} satisfies Faults<NetworkedCluster>;
 
-function changeNetwork(cluster: Networked, change: Partial<NetworkConditions>): void {
+function changeNetwork(cluster: NetworkedCluster, change: Partial<NetworkConditions>): void {
   cluster.network.conditions = { ...cluster.network.conditions, ...change };
 }
 
 /** Repeatedly cuts the links that `choose` selects, and restores them after a while. */
-function repeatCut(trouble: Trouble<Networked>, choose: (trouble: Trouble<Networked>) => readonly Link[]): void {
-  const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-  repeat(meanGapMs(trouble), () => {
+function repeatCut(
+  context: FaultContext<NetworkedCluster>,
+  choose: (context: FaultContext<NetworkedCluster>) => readonly Link[],
+): void {
+  const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+  repeat(meanIntervalMs(context), () => {
     undoAfter(
       between(random, 0, (happens(random, 0.5) ? 1.5 : 5) * timeoutMs),
-      cluster.network.cuts.add(choose(trouble)),
+      cluster.network.cuts.add(choose(context)),
     );
   });
 }

@@ -1,42 +1,44 @@
 /** Creates, moves and removes spaces, on some or all machines, while clients use them. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { levelOf, type SpaceChange, writeLevel, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
+import { featureLevels, type SpaceChange, writeLevel, writeRecordChanges, writeSpaceChange } from "../../wire/mod.ts";
 import { happens, shuffled } from "../run/random_draws.ts";
-import { type Faults, meanGapMs } from "./fault.ts";
+import { type Faults, meanIntervalMs } from "./fault.ts";
 
 /** The most spaces at a time, besides `default`. */
 const spacesMax = 3;
 
 export const spaceFaults = {
-  spaces: (trouble) => {
-    const { cluster, random, repeat } = trouble;
-    let made = 0;
-    repeat(meanGapMs(trouble), () => {
+  spaces: (context) => {
+    const { cluster, random, repeat } = context;
+    let createdCount = 0;
+    repeat(meanIntervalMs(context), () => {
       const { leader } = cluster;
       const { voters } = leader?.state.membership ?? { voters: [] };
-      const isMade = happens(random, 0.6);
+      const shouldCreate = happens(random, 0.6);
       const founders = shuffled(random, voters)
         .slice(0, happens(random, 0.5) ? voters.length : random.integer(1, voters.length))
         .sort((a, b) => a - b);
       const draw = random.next();
       const pinned = happens(random, 0.4) ? founders : null;
-      const isMoved = happens(random, 0.6);
+      const shouldMove = happens(random, 0.6);
       leader?.request(
-        (node, answered) => {
+        (node, onResponse) => {
           const { list } = node.spaces;
           const old = list[Math.floor(draw * list.length)];
           const change: SpaceChange =
-            old === undefined || (isMade && list.length < spacesMax)
-              ? { kind: "create", name: `s${++made}`, founders, voters: pinned, quotaBytes: 0 }
-              : isMoved
+            old === undefined || (shouldCreate && list.length < spacesMax)
+              ? { kind: "create", name: `s${++createdCount}`, founders, voters: pinned, quotaBytes: 0 }
+              : shouldMove
                 ? { kind: "change", id: old.id, voters: pinned }
                 : { kind: "remove", id: old.id };
           const writer = new ByteWriter();
-          writeLevel(writer, levelOf.records);
+          writeLevel(writer, featureLevels.records);
           writeSpaceChange(writer, change);
           // Cluster records take the same path through logs and images; the state hash checks them.
-          writeRecordChanges(writer, [{ name: `sim/${list.length}`, value: isMade ? String(made) : null }]);
-          node.write(0, { commands: writer.take(), count: 3, stamp: node.rules(0).stamp }, answered);
+          writeRecordChanges(writer, [
+            { name: `sim/${list.length}`, value: shouldCreate ? String(createdCount) : null },
+          ]);
+          node.write(0, { commands: writer.take(), count: 3, stamp: node.rules(0).stamp }, onResponse);
         },
         () => undefined,
       );

@@ -3,7 +3,7 @@ import type { Millis } from "../../raft/mod.ts";
 import { streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { diskFaults } from "./disk_faults.ts";
-import { echoFaults } from "./echo_faults.ts";
+import { replayFaults } from "./replay_faults.ts";
 import type { Fault } from "./fault.ts";
 import { leaseFaults } from "./lease_faults.ts";
 import { ruleFaults } from "./rule_faults.ts";
@@ -20,7 +20,7 @@ const faults: Readonly<Record<FaultName, Fault>> = {
   ...diskFaults,
   ...leadershipFaults,
   ...memberFaults,
-  ...echoFaults,
+  ...replayFaults,
   ...leaseFaults,
   ...ruleFaults,
   ...spaceFaults,
@@ -49,16 +49,16 @@ export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(
   for (const { name, strength, fault } of plan.faults) {
     const random = streamOf(plan.seed, `fault ${name}`);
     const note = (): void => cluster.trace.note(name.length, () => `fault: ${name}`);
-    const after = (delayMs: Millis, act: () => void): void => {
+    const after = (delayMs: Millis, action: () => void): void => {
       cluster.timeline.after(delayMs, () => {
-        if (!isOver) act();
+        if (!isOver) action();
       });
     };
-    const repeat = (meanMs: Millis, strike: () => void): void => {
+    const repeat = (meanMs: Millis, inject: () => void): void => {
       after(waitMs(random, meanMs), () => {
         note();
-        strike();
-        repeat(meanMs, strike);
+        inject();
+        repeat(meanMs, inject);
       });
     };
     const undoAfter = (delayMs: Millis, undo: () => void): void => {

@@ -20,44 +20,44 @@ import {
   type Space,
   type SpaceChange,
 } from "../../wire/mod.ts";
-import { type CommandAnswer, describeAnswer } from "../workload/answers.ts";
+import { type CommandResponse, describeResponse } from "../workload/responses.ts";
 import { type Command, commandAt, describeCommand, sameCommand, valuesOf } from "../workload/commands.ts";
 import type { Query } from "../workload/operations.ts";
-import { describePast, type PastQuery } from "../workload/past_queries.ts";
+import { describeHistorical, type HistoricalQuery } from "../workload/historical_queries.ts";
 import { ReferenceLeases } from "./reference_leases.ts";
-import { pastText } from "./reference_past.ts";
+import { historicalText } from "./reference_history.ts";
 import { ReferenceStore } from "./reference_store.ts";
 import { describeFound, type FoundKey, type ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
 
-interface Stage {
+interface StoreCounters {
   readonly revision: number;
   readonly compactedRevision: number;
   /** The number of changes so far. */
   readonly changes: number;
 }
 
-interface Executed {
+interface ExecutedCommand {
   readonly command: Command;
-  readonly answer: CommandAnswer;
+  readonly response: CommandResponse;
 }
 
 export class Reference {
   private readonly leases: ReferenceLeases;
   private readonly store: ReferenceStore;
-  /** The store's counters after each entry. Invariant: `stages[i]` is after entry i. */
-  private readonly stages: Stage[] = [{ revision: 1, compactedRevision: 1, changes: 0 }];
+  /** The store's counters after each entry. Invariant: `countersByIndex[i]` is after entry i. */
+  private readonly countersByIndex: StoreCounters[] = [{ revision: 1, compactedRevision: 1, changes: 0 }];
   /** Invariant: `executed[i]` is what entry i did. */
-  private readonly executed: (readonly Executed[])[] = [[]];
+  private readonly executed: (readonly ExecutedCommand[])[] = [[]];
   private readonly rules = new ReferenceRules();
   readonly spaces = new ReferenceSpaces();
   private readonly indexOfId = new Map<string, Index>();
   private readonly indexOfValue = new Map<ValueId, Index>();
-  private readonly refused = new Set<ValueId>();
+  private readonly rejected = new Set<ValueId>();
 
-  /** With `clocksLeap`, the time at which a lease may end is unknown. */
-  constructor({ clocksLeap }: { readonly clocksLeap: boolean }) {
-    this.leases = new ReferenceLeases(clocksLeap);
+  /** With `clocksJump`, the time at which a lease may end is unknown. */
+  constructor({ clocksJump }: { readonly clocksJump: boolean }) {
+    this.leases = new ReferenceLeases(clocksJump);
     this.store = new ReferenceStore(this.leases);
   }
 
@@ -67,18 +67,18 @@ export class Reference {
   }
 
   /** The keys that were deleted with their leases, and their values at that time. */
-  get lostWithLease(): readonly { readonly key: string; readonly value: ValueId }[] {
-    return this.store.lostWithLease;
+  get deletedWithLease(): readonly { readonly key: string; readonly value: ValueId }[] {
+    return this.store.deletedWithLease;
   }
 
   /** The last entry that was applied anywhere. */
   get appliedIndex(): Index {
-    return this.stages.length - 1;
+    return this.countersByIndex.length - 1;
   }
 
   /** The revision of the store after entry `index`. */
   revisionAt(index: Index): number {
-    return this.stages[index]?.revision ?? 0;
+    return this.countersByIndex[index]?.revision ?? 0;
   }
 
   /** Whether the commands were applied on any node, judged by their values. Commands without values may have been. */
@@ -100,16 +100,16 @@ export class Reference {
   /** Applies the next entry. Called when the first node applies it. */
   apply(entry: Entry, now: Millis): void {
     this.leases.onApplied(now);
-    assert(entry.index === this.stages.length, "the reference sees every entry once, in order");
-    const done: Executed[] = [];
+    assert(entry.index === this.countersByIndex.length, "the reference sees every entry once, in order");
+    const done: ExecutedCommand[] = [];
     if (entry.kind === "commands") {
       for (const command of this.commandsOf(entry)) {
         this.onApplied(command, entry.index);
-        done.push({ command, answer: this.store.execute(command, entry.index) });
+        done.push({ command, response: this.store.execute(command, entry.index) });
       }
     }
     const { revision, compactedRevision, log } = this.store;
-    this.stages.push({ revision, compactedRevision, changes: log.length });
+    this.countersByIndex.push({ revision, compactedRevision, changes: log.length });
     this.executed.push(done);
   }
 
@@ -117,7 +117,7 @@ export class Reference {
   private *commandsOf(entry: Entry): Generator<Command> {
     const stamp = payloadStamp(entry.payload);
     for (const cursor = payloadCursor(entry.payload); cursor.next();) {
-      if (this.rules.isOutdated(stamp) && !isOfLeader(cursor)) continue;
+      if (this.rules.isOutdated(stamp) && !isLeaderCommand(cursor)) continue;
       if (cursor.kind === "rules") this.rules.change(decodeRules(cursor.body()));
       if (cursor.kind === "space") this.spaces.change(decodeSpaceChange(cursor.body()), entry.index);
       if (cursor.kind === "lease") this.onLease(decodeLease(cursor.body()), entry.index);
@@ -151,12 +151,12 @@ export class Reference {
   }
 
   /** A node rejected these commands, so they must never take effect, earlier or later (C2). */
-  onRefused(commands: readonly Command[]): void {
+  onRejected(commands: readonly Command[]): void {
     for (const command of commands) {
       for (const value of valuesOf(command)) {
         const isApplied = this.indexOfValue.has(value);
         check(!isApplied, "C2", () => `${describeCommand(command)} was refused and is applied (C2)`);
-        this.refused.add(value);
+        this.rejected.add(value);
       }
     }
   }
@@ -164,35 +164,35 @@ export class Reference {
   /** Checks a write's response: its commands are adjacent in entry `index`, with the results the client got (C3). */
   checkWrite(
     commands: readonly Command[],
-    told: { readonly index: Index; readonly answers: readonly CommandAnswer[] },
+    actual: { readonly index: Index; readonly responses: readonly CommandResponse[] },
   ): void {
-    const done = this.executed[told.index] ?? [];
-    const isHere = (start: number): boolean =>
+    const done = this.executed[actual.index] ?? [];
+    const matchesAt = (start: number): boolean =>
       commands.every((command, position) => {
-        const here = done[start + position];
-        const answer = told.answers[position];
+        const executed = done[start + position];
+        const response = actual.responses[position];
         return (
-          here !== undefined &&
-          answer !== undefined &&
-          sameCommand(here.command, command) &&
-          describeAnswer(here.answer) === describeAnswer(answer)
+          executed !== undefined &&
+          response !== undefined &&
+          sameCommand(executed.command, command) &&
+          describeResponse(executed.response) === describeResponse(response)
         );
       });
-    const found = done.some((_, start) => isHere(start));
+    const found = done.some((_, start) => matchesAt(start));
     check(found, "C3", () => {
-      const what = commands.map(describeCommand).join(", ");
-      const answers = told.answers.map(describeAnswer).join(", ");
-      const answersHere = done.map(({ answer }) => describeAnswer(answer)).join(", ");
-      return `${what} was answered by entry ${told.index} with ${answers}, which did ${answersHere} (C3)`;
+      const description = commands.map(describeCommand).join(", ");
+      const responses = actual.responses.map(describeResponse).join(", ");
+      const expectedResponses = done.map(({ response }) => describeResponse(response)).join(", ");
+      return `${description} was answered by entry ${actual.index} with ${responses}, which did ${expectedResponses} (C3)`;
     });
   }
 
   /** Checks a read's response: exactly what `query` selects at `index`. */
-  checkAnswer(
+  checkResponse(
     query: Query,
-    answer: { readonly index: Index; readonly revision: number; readonly found: readonly FoundKey[] },
+    response: { readonly index: Index; readonly revision: number; readonly found: readonly FoundKey[] },
   ): void {
-    const { index, revision, found } = answer;
+    const { index, revision, found } = response;
     check(index <= this.appliedIndex, "I5", () => `a read was answered at ${index}, which no node has applied (I5)`);
     const expectedRevision = this.revisionAt(index);
     check(
@@ -200,20 +200,20 @@ export class Reference {
       "C5",
       () => `revision ${revision} at ${index} should be ${expectedRevision} (C5)`,
     );
-    const [told, expected] = [describeFound(found), describeFound(this.store.foundAt(query, index))];
-    check(told === expected, "C5", () => `at ${index} a node reads ${told} instead of ${expected} (C5)`);
+    const [actual, expected] = [describeFound(found), describeFound(this.store.foundAt(query, index))];
+    check(actual === expected, "C5", () => `at ${index} a node reads ${actual} instead of ${expected} (C5)`);
   }
 
   /** Checks the response to a history query at `index`. */
-  checkPast(query: PastQuery, answer: { readonly index: Index; readonly text: string }): void {
-    const { index, text } = answer;
-    const stage = this.stages[index];
-    check(stage !== undefined, "I5", () => `a read was answered at ${index}, which no node has applied (I5)`);
-    const expected = pastText(query, { ...stage, changes: this.store.log.slice(0, stage.changes) });
+  checkHistorical(query: HistoricalQuery, response: { readonly index: Index; readonly text: string }): void {
+    const { index, text } = response;
+    const counters = this.countersByIndex[index];
+    check(counters !== undefined, "I5", () => `a read was answered at ${index}, which no node has applied (I5)`);
+    const expected = historicalText(query, { ...counters, changes: this.store.log.slice(0, counters.changes) });
     check(
       text === expected,
       "C5",
-      () => `at ${index} a node answers ${describePast(query)} with ${text} instead of ${expected} (C5)`,
+      () => `at ${index} a node answers ${describeHistorical(query)} with ${text} instead of ${expected} (C5)`,
     );
   }
 
@@ -226,7 +226,7 @@ export class Reference {
         () => `${describeCommand(command)} appears in entries ${before} and ${index} (C3)`,
       );
       check(
-        !this.refused.has(value),
+        !this.rejected.has(value),
         "C2",
         () => `${describeCommand(command)} was refused and is applied at ${index} (C2)`,
       );
@@ -236,7 +236,7 @@ export class Reference {
 }
 
 /** Commands that a leader generates itself apply regardless of the access rules. */
-function isOfLeader(cursor: CommandCursor): boolean {
+function isLeaderCommand(cursor: CommandCursor): boolean {
   if (cursor.kind !== "lease") return cursor.kind === "compact" || cursor.kind === "level";
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
 }
@@ -276,7 +276,7 @@ class ReferenceRules {
 /** The space directory according to the log: an independent model of src/store/spaces.ts. */
 class ReferenceSpaces {
   private readonly names = new Map<number, string>();
-  private made = 0;
+  private createdCount = 0;
   /** The directory from each index on, newest last. */
   private readonly directories: { readonly index: Index; readonly text: string }[] = [];
 
@@ -284,16 +284,16 @@ class ReferenceSpaces {
     const { names } = this;
     if (change.kind === "remove") names.delete(change.id);
     else if (change.kind === "create" && ![...names.values()].includes(change.name))
-      names.set(++this.made, change.name);
+      names.set(++this.createdCount, change.name);
     this.directories.push({ index, text: textOf(names) });
   }
 
   /** C5: checks the list of a node that has applied up to `index`. */
   checkList(index: Index, list: readonly Space[]): void {
-    if (list.length === 0 && this.made === 0) return;
+    if (list.length === 0 && this.createdCount === 0) return;
     const expected = this.directories.findLast((directory) => directory.index <= index)?.text ?? "";
-    const told = textOf(list.map(({ id, name }) => [id, name] as const));
-    check(told === expected, "C5", () => `the spaces at ${index} are "${told}", not "${expected}" (C5)`);
+    const actual = textOf(list.map(({ id, name }) => [id, name] as const));
+    check(actual === expected, "C5", () => `the spaces at ${index} are "${actual}", not "${expected}" (C5)`);
   }
 }
 

@@ -1,6 +1,6 @@
 /** The leases of the reference store: which exist, when they started in simulation time, and when they may end. */
 import type { Millis } from "../../raft/mod.ts";
-import type { LeaseAnswer } from "../workload/lease_commands.ts";
+import type { LeaseResponse } from "../workload/lease_commands.ts";
 import { driftMax } from "../run/plan.ts";
 import { check } from "../run/violation.ts";
 
@@ -12,19 +12,19 @@ interface Lease {
   /** The sequence number of its grant or latest renewal. */
   renewal: number;
   /** When the first node began to apply that grant or renewal. No client counts from a later time. */
-  begunAt: Millis;
+  startedAt: Millis;
 }
 
 export class ReferenceLeases {
   private readonly byId = new Map<number, Lease>();
   /** How many grants and renewals there were. */
-  private counted = 0;
+  private sequence = 0;
   /** When the first node began to apply the current entry, and when the first finished. */
-  private entry: { readonly begunAt: Millis; readonly endedAt: Millis } = { begunAt: 0, endedAt: 0 };
-  private nextBegunAt: Millis | null = null;
+  private entry: { readonly startedAt: Millis; readonly endedAt: Millis } = { startedAt: 0, endedAt: 0 };
+  private nextStartedAt: Millis | null = null;
 
-  /** With `clocksLeap`, clock error is unbounded, so the time at which a lease may end is unknown. */
-  constructor(private readonly clocksLeap: boolean) {}
+  /** With `clocksJump`, clock error is unbounded, so the time at which a lease may end is unknown. */
+  constructor(private readonly clocksJump: boolean) {}
 
   get size(): number {
     return this.byId.size;
@@ -32,13 +32,13 @@ export class ReferenceLeases {
 
   /** A node begins to apply the next entry. It counts a lease from the slice that grants or renews it. */
   onApplying(now: Millis): void {
-    this.nextBegunAt ??= now;
+    this.nextStartedAt ??= now;
   }
 
   /** The next entry becomes the current one. */
   onApplied(now: Millis): void {
-    this.entry = { begunAt: this.nextBegunAt ?? now, endedAt: now };
-    this.nextBegunAt = null;
+    this.entry = { startedAt: this.nextStartedAt ?? now, endedAt: now };
+    this.nextStartedAt = null;
   }
 
   has(id: number): boolean {
@@ -46,26 +46,26 @@ export class ReferenceLeases {
   }
 
   /** Returns null if a lease with this id exists. */
-  grant(id: number, ttlMs: number, bound: boolean): (LeaseAnswer & { readonly kind: "granted" }) | null {
+  grant(id: number, ttlMs: number, bound: boolean): (LeaseResponse & { readonly kind: "granted" }) | null {
     if (this.byId.has(id)) return null;
-    do this.counted++;
-    while (id === 0 && this.byId.has(this.counted));
+    do this.sequence++;
+    while (id === 0 && this.byId.has(this.sequence));
     const lease = {
-      id: id === 0 ? this.counted : id,
+      id: id === 0 ? this.sequence : id,
       ttlMs,
       bound,
-      renewal: this.counted,
-      begunAt: this.entry.begunAt,
+      renewal: this.sequence,
+      startedAt: this.entry.startedAt,
     };
     this.byId.set(lease.id, lease);
     return { kind: "granted", id: lease.id, ttlMs };
   }
 
-  renew(id: number): LeaseAnswer {
+  renew(id: number): LeaseResponse {
     const lease = this.byId.get(id);
     if (lease === undefined) return { kind: "missing", id };
-    lease.renewal = ++this.counted;
-    lease.begunAt = this.entry.begunAt;
+    lease.renewal = ++this.sequence;
+    lease.startedAt = this.entry.startedAt;
     return { kind: "granted", id, ttlMs: lease.ttlMs };
   }
 
@@ -73,11 +73,11 @@ export class ReferenceLeases {
   expires({ id, renewal }: { readonly id: number; readonly renewal: number }): boolean {
     const lease = this.byId.get(id);
     if (lease?.renewal !== renewal) return false;
-    const lasted = this.entry.endedAt - lease.begunAt;
+    const elapsedMs = this.entry.endedAt - lease.startedAt;
     check(
-      this.clocksLeap || lasted >= lease.ttlMs / (1 + driftMax) - 0.001,
+      this.clocksJump || elapsedMs >= lease.ttlMs / (1 + driftMax) - 0.001,
       "lease",
-      () => `lease ${id} of ${lease.ttlMs} ms ended after ${lasted} ms`,
+      () => `lease ${id} of ${lease.ttlMs} ms ended after ${elapsedMs} ms`,
     );
     return true;
   }
@@ -87,7 +87,7 @@ export class ReferenceLeases {
   }
 
   /** Ends bound leases that have no keys attached. */
-  endDeserted(hasKeys: (id: number) => boolean): void {
+  endUnused(hasKeys: (id: number) => boolean): void {
     for (const { id, bound } of [...this.byId.values()]) if (bound && !hasKeys(id)) this.byId.delete(id);
   }
 }

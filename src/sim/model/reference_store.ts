@@ -4,13 +4,13 @@
  */
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Index } from "../../raft/mod.ts";
-import { defaultSettings, type LeaseMoment } from "../../wire/mod.ts";
-import type { CommandAnswer, OperationAnswer } from "../workload/answers.ts";
+import { defaultSettings, type LeaseRenewalId } from "../../wire/mod.ts";
+import type { CommandResponse, OperationResponse } from "../workload/responses.ts";
 import type { Command, SetCommand } from "../workload/commands.ts";
 import type { LeaseRequestCommand } from "../workload/lease_commands.ts";
 import { isQuery, type Operation, type Query, type SimpleCommand } from "../workload/operations.ts";
 import type { ReferenceLeases } from "./reference_leases.ts";
-import type { Change } from "./reference_past.ts";
+import type { Change } from "./reference_history.ts";
 import type { Condition, Transaction } from "../workload/transactions.ts";
 import { check } from "../run/violation.ts";
 import { compareValues, type FoundKey, type KeyVersion, type ValueId } from "../workload/versions.ts";
@@ -26,33 +26,33 @@ export class ReferenceStore {
   /** The oldest readable revision. */
   compactedRevision = 1;
   /** The lowest revision retention ever configured; 0 once a byte limit applies as well. */
-  private keptMin = defaultSettings.history_revisions;
+  private retentionMin = defaultSettings.history_revisions;
   /** Every change of every key, in order. */
   readonly log: Change[] = [];
   /** Every value that was ever written to a key. */
   readonly written = new Set<ValueId>();
   /** The keys that were deleted with their leases, and their values at that time. */
-  readonly lostWithLease: { readonly key: string; readonly value: ValueId }[] = [];
+  readonly deletedWithLease: { readonly key: string; readonly value: ValueId }[] = [];
   /** The changes of each key, in index order. */
   private readonly changes = new Map<string, IndexedChange[]>();
 
   constructor(readonly leases: ReferenceLeases) {}
 
   /** Applies a command of entry `index`. Commands must be passed in log order. */
-  execute(command: Command, index: Index): CommandAnswer {
-    const answer = this.carryOut(command, index);
-    this.leases.endDeserted((id) => this.keysOn(id).length > 0);
-    return answer;
+  execute(command: Command, index: Index): CommandResponse {
+    const response = this.executeCommand(command, index);
+    this.leases.endUnused((id) => this.keysOn(id).length > 0);
+    return response;
   }
 
-  private carryOut(command: Command, index: Index): CommandAnswer {
+  private executeCommand(command: Command, index: Index): CommandResponse {
     if (command.kind === "txn") return this.executeTxn(command, index);
     if (command.kind === "set") return this.set(command);
     if (command.kind === "lease") return this.executeLease(command, index);
     const ifRevision = command.kind === "deleteRange" ? null : command.ifRevision;
     const modRevision = command.kind === "deleteRange" ? 0 : (this.latest(command.key)?.modRevision ?? 0);
     if (ifRevision !== null && ifRevision !== modRevision)
-      return { ...this.nothing, status: "preconditionFailed", modRevision };
+      return { ...this.emptyResponse, status: "preconditionFailed", modRevision };
     const missing = this.missingLease([command]);
     if (missing !== null) return missing;
     const ttlMs = command.kind === "put" ? command.ttlMs : 0;
@@ -60,49 +60,49 @@ export class ReferenceStore {
     const revision = this.revision + 1;
     const changed = this.change(command, { index, revision, lease: lease?.id ?? null });
     if (changed > 0) this.revision = revision;
-    return { ...this.nothing, modRevision: command.kind === "put" ? revision : 0, changed, lease };
+    return { ...this.emptyResponse, modRevision: command.kind === "put" ? revision : 0, changed, lease };
   }
 
   /** The result of a command that changed nothing. */
-  private get nothing(): CommandAnswer {
+  private get emptyResponse(): CommandResponse {
     return { status: "ok", revision: this.revision, modRevision: 0, changed: 0, txn: null, lease: null };
   }
 
   /** The result if one of `operations` attaches a key to a missing lease; otherwise null. */
-  private missingLease(operations: readonly Operation[]): CommandAnswer | null {
+  private missingLease(operations: readonly Operation[]): CommandResponse | null {
     const missing = operations.find((one) => one.kind === "put" && one.lease > 0 && !this.leases.has(one.lease));
     if (missing?.kind !== "put") return null;
-    return { ...this.nothing, status: "leaseNotFound", lease: { kind: "missing", id: missing.lease } };
+    return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id: missing.lease } };
   }
 
-  private executeLease({ request }: LeaseRequestCommand, index: Index): CommandAnswer {
+  private executeLease({ request }: LeaseRequestCommand, index: Index): CommandResponse {
     if (request.kind === "grant") {
       const lease = this.leases.grant(request.id, request.ttlMs, false);
-      return lease === null ? { ...this.nothing, status: "leaseExists" } : { ...this.nothing, lease };
+      return lease === null ? { ...this.emptyResponse, status: "leaseExists" } : { ...this.emptyResponse, lease };
     }
     if (!this.leases.has(request.id))
-      return { ...this.nothing, status: "leaseNotFound", lease: { kind: "missing", id: request.id } };
-    if (request.kind === "renew") return { ...this.nothing, lease: this.leases.renew(request.id) };
+      return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id: request.id } };
+    if (request.kind === "renew") return { ...this.emptyResponse, lease: this.leases.renew(request.id) };
     const changed = this.endLease(request.id, index);
-    return { ...this.nothing, changed };
+    return { ...this.emptyResponse, changed };
   }
 
   /** Applies a leader's expiry of a lease. */
-  expire(moment: LeaseMoment, index: Index): void {
-    if (this.leases.expires(moment)) this.endLease(moment.id, index);
+  expire(expiry: LeaseRenewalId, index: Index): void {
+    if (this.leases.expires(expiry)) this.endLease(expiry.id, index);
   }
 
   /** Deletes the keys of a lease in one revision, and returns how many. */
   private endLease(id: number, index: Index): number {
-    const doomed = this.keysOn(id);
-    if (doomed.length > 0) this.revision++;
-    for (const key of doomed) {
+    const keysToDelete = this.keysOn(id);
+    if (keysToDelete.length > 0) this.revision++;
+    for (const key of keysToDelete) {
       const version = this.latest(key);
-      if (version !== null) this.lostWithLease.push({ key, value: version.value });
+      if (version !== null) this.deletedWithLease.push({ key, value: version.value });
       this.add(key, null, { index, revision: this.revision });
     }
     this.leases.end(id);
-    return doomed.length;
+    return keysToDelete.length;
   }
 
   private keysOn(lease: number): readonly string[] {
@@ -117,38 +117,42 @@ export class ReferenceStore {
     });
   }
 
-  private set({ settings }: SetCommand): CommandAnswer {
+  private set({ settings }: SetCommand): CommandResponse {
     const { history_revisions, history_bytes } = settings;
-    this.keptMin = Math.min(this.keptMin, history_revisions ?? Infinity, history_bytes === undefined ? Infinity : 0);
-    return this.nothing;
+    this.retentionMin = Math.min(
+      this.retentionMin,
+      history_revisions ?? Infinity,
+      history_bytes === undefined ? Infinity : 0,
+    );
+    return this.emptyResponse;
   }
 
   /** Applies a leader's compaction, and checks that it retains at least what some setting required. */
   compact(revision: number): void {
     check(
-      revision <= this.revision - this.keptMin,
+      revision <= this.revision - this.retentionMin,
       "compaction",
-      () => `compacted to ${revision} of ${this.revision}, of which at least ${this.keptMin} are to be kept`,
+      () => `compacted to ${revision} of ${this.revision}, of which at least ${this.retentionMin} are to be kept`,
     );
     this.compactedRevision = Math.max(this.compactedRevision, revision);
   }
 
-  private executeTxn(txn: Transaction, index: Index): CommandAnswer {
+  private executeTxn(txn: Transaction, index: Index): CommandResponse {
     const succeeded = txn.conditions.every((condition) => this.holds(condition));
     const branch = succeeded ? txn.then : txn.else;
     const missing = this.missingLease(branch);
     if (missing !== null) return missing;
     const revision = this.revision + 1;
     let changed = 0;
-    const carryOut = (operation: Operation): OperationAnswer => {
+    const executeOperation = (operation: Operation): OperationResponse => {
       if (isQuery(operation)) return { kind: "query", revision: this.revision, found: this.foundAt(operation, index) };
       const count = this.change(operation, { index, revision, lease: null });
       changed += count;
       if (count > 0) this.revision = revision;
       return operation.kind === "put" ? { kind: "put", modRevision: revision } : { kind: "delete", deleted: count };
     };
-    const operations = branch.map(carryOut);
-    return { ...this.nothing, changed, txn: { succeeded, operations } };
+    const operations = branch.map(executeOperation);
+    return { ...this.emptyResponse, changed, txn: { succeeded, operations } };
   }
 
   private holds(condition: Condition): boolean {
@@ -187,8 +191,8 @@ export class ReferenceStore {
   ): number {
     const { revision } = at;
     if (command.kind !== "put") {
-      const doomed = command.kind === "delete" ? [command.key] : this.keysOf({ ...command, kind: "range" });
-      const present = doomed.filter((key) => this.latest(key) !== null);
+      const keysToDelete = command.kind === "delete" ? [command.key] : this.keysOf({ ...command, kind: "range" });
+      const present = keysToDelete.filter((key) => this.latest(key) !== null);
       for (const key of present) this.add(key, null, at);
       return present.length;
     }

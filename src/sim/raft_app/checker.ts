@@ -18,7 +18,7 @@ import { type FailureKind, type SimulateOptions, SimulationError, type Simulatio
 interface Observation {
   readonly outcome: { readonly result: unknown } | { readonly rejected: string };
   readonly state: unknown;
-  readonly answers: readonly unknown[];
+  readonly responses: readonly unknown[];
 }
 
 interface Step {
@@ -135,16 +135,17 @@ export class Checker {
       ["outcome", expected?.outcome, observed.outcome],
       ["state", expected?.state, observed.state],
       ...step.queries.map(
-        (query, at) => [`query(${show(query)})`, expected?.answers[at], observed.answers[at]] as const,
+        (query, at) => [`query(${show(query)})`, expected?.responses[at], observed.responses[at]] as const,
       ),
     ];
     const differing = pairs.find(([, left, right]) => !isDeepStrictEqual(left, right));
     if (differing !== undefined) {
-      const who = restoredAt === null ? "two replicas differ" : `a replica restored at command ${restoredAt} differs`;
+      const subject =
+        restoredAt === null ? "two replicas differ" : `a replica restored at command ${restoredAt} differs`;
       const calls = this.ambientCalls.size === 0 ? "" : `; apply called ${[...this.ambientCalls].join(", ")}`;
       this.fail(
         calls === "" ? kind : "nondeterministic",
-        `${who} after ${nameOf(step)} in ${difference(...differing)}${calls}`,
+        `${subject} after ${nameOf(step)} in ${difference(...differing)}${calls}`,
       );
     }
     this.checkInvariant(machine, step, restoredAt === null ? "invariant" : "snapshot");
@@ -164,11 +165,11 @@ export class Checker {
       }
     });
     const state = this.stateOf(machine);
-    return { outcome, state, answers: step.queries.map((query) => this.answer(machine, query)) };
+    return { outcome, state, responses: step.queries.map((query) => this.runQuery(machine, query)) };
   }
 
   /** A query may throw, but then it must throw on all replicas. */
-  private answer(machine: StateMachine, query: unknown): unknown {
+  private runQuery(machine: StateMachine, query: unknown): unknown {
     try {
       return this.copy(machine.query(query));
     } catch (error) {

@@ -1,7 +1,7 @@
 /** Runs an application's state machine on a simulated cluster with faults, one seed after another. */
 import { ProaError } from "../../lib/errors.ts";
 import { checkOptionNames, type StateMachine } from "../../raft_app/mod.ts";
-import { type Fault, meanGapMs } from "../faults/fault.ts";
+import { type Fault, meanIntervalMs } from "../faults/fault.ts";
 import { networkFaults } from "../faults/network_faults.ts";
 import { runFaults } from "../faults/start_faults.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
@@ -9,7 +9,7 @@ import { withSeededGlobals } from "./ambient.ts";
 import { Checker } from "./checker.ts";
 import type { SimulateOptions, SimulationRandom, SimulationReport } from "./types.ts";
 import { Workload } from "./workload.ts";
-import { calmNetwork, World } from "./world.ts";
+import { healthyNetwork, World } from "./world.ts";
 
 /** How long a healed cluster may take to finish. Virtual milliseconds. */
 const healMs = 600_000;
@@ -35,7 +35,7 @@ export function simulate<Machine extends StateMachine>(options: SimulateOptions<
       throw new ProaError("USAGE", `Cannot simulate: ${name} must be an integer from 1 to ${max}`);
   }
   const report = { seeds: 0, applied: 0, rejected: 0, invalid: 0, reads: 0, crashes: 0, restores: 0 };
-  let refusal = "";
+  let rejection = "";
   for (let next = seed ?? 1; next <= (seed ?? seeds); next++) {
     const { checker, world, workload } = runSeed(options, { seed: next, replicas, commands });
     const rejections = checker.expected.flatMap(({ outcome }) => ("rejected" in outcome ? [outcome.rejected] : []));
@@ -46,10 +46,10 @@ export function simulate<Machine extends StateMachine>(options: SimulateOptions<
     report.reads += workload.reads;
     report.crashes += world.crashes;
     report.restores += checker.restores;
-    refusal = workload.invalid[0] ?? rejections[0] ?? refusal;
+    rejection = workload.invalid[0] ?? rejections[0] ?? rejection;
   }
   if (report.applied === 0)
-    throw new ProaError("USAGE", `The simulation applied no command, so it tested nothing: ${refusal}`);
+    throw new ProaError("USAGE", `The simulation applied no command, so it tested nothing: ${rejection}`);
   return report;
 }
 
@@ -98,7 +98,7 @@ function runPhases(
   workload.add(commands - lastCommands);
   world.runUntil(() => workload.unsent === 0, Infinity);
   endFaults();
-  world.network.conditions = calmNetwork;
+  world.network.conditions = healthyNetwork;
   settle();
   for (const host of hosts) host.crash();
   for (const host of hosts) host.start();
@@ -107,17 +107,17 @@ function runPhases(
   workload.checkCounts();
 }
 
-const crashes: Fault<World> = (trouble) => {
-  const { cluster, random, timeoutMs, repeat, undoAfter } = trouble;
-  repeat(meanGapMs(trouble), () => {
+const crashes: Fault<World> = (context) => {
+  const { cluster, random, timeoutMs, repeat, undoAfter } = context;
+  repeat(meanIntervalMs(context), () => {
     const host = cluster.victim(random);
     host.crash();
     undoAfter(between(random, 0, 2 * timeoutMs), () => host.start());
   });
 };
 
-const transfers: Fault<World> = (trouble) => {
-  trouble.repeat(meanGapMs(trouble), () => trouble.cluster.leader?.node?.transferLeader(null, () => undefined));
+const transfers: Fault<World> = (context) => {
+  context.repeat(meanIntervalMs(context), () => context.cluster.leader?.node?.transferLeader(null, () => undefined));
 };
 
 function randomOf(seed: number, name: string): SimulationRandom {

@@ -58,11 +58,11 @@ export class Workload {
       );
   }
 
-  private onAnyNode(delayMs: number, act: (node: MachineNode) => void): void {
+  private onAnyNode(delayMs: number, action: (node: MachineNode) => void): void {
     this.world.timeline.after(delayMs, () => {
       const { node } = this.random.pick(this.world.hosts);
-      if (node === null) this.onAnyNode(pauseMs, act);
-      else act(node);
+      if (node === null) this.onAnyNode(pauseMs, action);
+      else action(node);
     });
   }
 

@@ -9,14 +9,14 @@ import { Trace } from "../run/trace.ts";
 import { SimClock } from "../world/clock.ts";
 import { SimDisk } from "../world/disk.ts";
 import { SimFrames } from "../world/frame_transport.ts";
-import { calm, SimNetwork } from "../world/network.ts";
+import { healthyConditions, SimNetwork } from "../world/network.ts";
 import { Timeline } from "../world/timeline.ts";
 import { epochMs } from "./ambient.ts";
 import type { Checker } from "./checker.ts";
 
 const clusterId = "70726f615f73696d756c61746f720001";
 const ignore = (): void => undefined;
-export const calmNetwork = calm(2);
+export const healthyNetwork = healthyConditions(2);
 
 export class World {
   readonly timeline = new Timeline();
@@ -44,12 +44,12 @@ export class World {
       clusterId: clusterIdBytes(clusterId),
       timeline,
       trace: this.trace,
-      conditions: calmNetwork,
+      conditions: healthyNetwork,
     });
     // Frequent snapshots and a short log, so that restarts and lagging replicas exercise `restore`.
     this.limits = {
       ...defaultReplicaLimits,
-      commitNewsMs: 0,
+      commitNotificationMs: 0,
       snapshotEntries: pick(this.random, [3, 8, 20]),
       trailingEntries: pick(this.random, [1, 5]),
       snapshotSliceBytes: pick(this.random, [200, 65_536]),
@@ -90,7 +90,7 @@ export class ReplicaHost {
       cuts: random,
       timeline,
       watcher,
-      wake: (tell) => tell(),
+      wake: (notify) => notify(),
       writeMs: pick(random, [0, 2, 10]),
     });
     network.attach(id, (packet) => this.running?.transport.receive(packet));
@@ -110,7 +110,7 @@ export class ReplicaHost {
     };
     const turn = (callback: () => void): void => void timeline.after(random.next(), () => timer(callback));
     const clock: SimClock = new SimClock(timeline, { timer, turn }, { offsetMs: 0 });
-    const transport = new SimFrames({ self: id, clusterId: clusterIdBytes(clusterId), network, onLeaving: ignore });
+    const transport = new SimFrames({ self: id, clusterId: clusterIdBytes(clusterId), network, onSend: ignore });
     const machine = checker.newMachine();
     const skewMs = random.integer(-1000, 1000);
     const node = new MachineNode(

@@ -94,7 +94,7 @@ export interface Plan {
   /** The mean pause of a client between two requests. */
   readonly pauseMs: Millis;
   /** The client's request timeout. */
-  readonly patienceMs: Millis;
+  readonly clientTimeoutMs: Millis;
   readonly valueBytesMax: number;
   /** The ratio of reads to writes. */
   readonly readWeight: number;
@@ -108,7 +108,7 @@ export interface Plan {
   /** The share of commands that are transactions. */
   readonly transactionShare: number;
   /** The share of puts that attach their key to a lease. */
-  readonly hangingShare: number;
+  readonly leasedPutShare: number;
   /** The number of clients that send historical queries. */
   readonly historyReaders: number;
 }
@@ -117,9 +117,9 @@ export interface Plan {
 export function describePlan(plan: Plan): string {
   const faults = [...plan.faults].map(([name, strength]) => `${name} ${strength.toFixed(2)}`);
   const { nodes, joiners, clients, keys, faultsMs, limits, datagrams } = plan;
-  const carrier = datagrams === null ? "" : `datagrams of ${datagrams.path.mtu} bytes, `;
+  const transportText = datagrams === null ? "" : `datagrams of ${datagrams.path.mtu} bytes, `;
   return (
-    `${nodes} nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${carrier} ${Math.round(faultsMs)} ms of ` +
+    `${nodes} nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText} ${Math.round(faultsMs)} ms of ` +
     `${faults.length === 0 ? "no faults" : faults.join(", ")}; election timeout ${limits.electionTimeoutMs} ms`
   );
 }

@@ -7,28 +7,28 @@ import type { FaultName, PlanOverrides } from "./plan.ts";
 import { type RunResult, runSeed } from "./simulation.ts";
 
 /** The dimensions that shrinking reduces. The power cut is left unchanged. */
-export type Size = Required<Omit<PlanOverrides, "powerCutAtWrite">> & Pick<PlanOverrides, "powerCutAtWrite">;
+export type RunSize = Required<Omit<PlanOverrides, "powerCutAtWrite">> & Pick<PlanOverrides, "powerCutAtWrite">;
 
-export interface Shrunk {
-  readonly overrides: Size;
+export interface ShrinkResult {
+  readonly overrides: RunSize;
   readonly result: RunResult;
   /** How many runs were tried. */
   readonly runs: number;
 }
 
 /** How many other seeds are tried for each smaller size. */
-const neighbours = 20;
+const extraSeeds = 20;
 /** The limit on runs in one search. */
 const runsMax = 3000;
 
 /** The smallest run that the search finds with the same failure as `failed`, which must have failed. */
-export function shrink(failed: RunResult): Shrunk {
-  let best: Shrunk = { overrides: overridesOf(failed), result: failed, runs: 0 };
+export function shrink(failed: RunResult): ShrinkResult {
+  let best: ShrinkResult = { overrides: overridesOf(failed), result: failed, runs: 0 };
   let runs = 0;
   for (let wasReduced = true; wasReduced;) {
     wasReduced = false;
     for (const overrides of smallerThan(best)) {
-      for (let offset = 0; offset <= neighbours && runs < runsMax; offset++) {
+      for (let offset = 0; offset <= extraSeeds && runs < runsMax; offset++) {
         runs++;
         const result = runSeed(best.result.plan.seed + offset, overrides);
         if (result.failure === null || result.failure.invariant !== failed.failure?.invariant) continue;
@@ -42,7 +42,7 @@ export function shrink(failed: RunResult): Shrunk {
   return { ...best, runs };
 }
 
-function overridesOf({ plan }: RunResult): Size {
+function overridesOf({ plan }: RunResult): RunSize {
   return {
     nodes: plan.nodes,
     clients: plan.clients,
@@ -53,7 +53,7 @@ function overridesOf({ plan }: RunResult): Size {
 }
 
 /** The candidates to try next, largest reductions first. */
-function* smallerThan({ overrides, result }: Shrunk): Iterable<Size> {
+function* smallerThan({ overrides, result }: ShrinkResult): Iterable<RunSize> {
   const { nodes, clients, faultsMs, faults } = overrides;
   const shorter = [Math.ceil(result.virtualMs), Math.ceil(faultsMs / 2), Math.ceil(faultsMs * 0.8)];
   for (const smaller of shorter)

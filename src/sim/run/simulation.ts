@@ -7,12 +7,12 @@ import type { Millis } from "../../raft/mod.ts";
 import { startClients } from "../workload/clients.ts";
 import type { RequestCounters } from "../workload/clients.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
-import { siteOf } from "../workload/site.ts";
+import { clusterViewOf } from "../workload/cluster_view.ts";
 import { Cluster } from "../world/cluster.ts";
 import { startFaults } from "../faults/start_faults.ts";
 import { startHistoryReaders } from "../workload/history_readers.ts";
 import { checkLinearizability } from "../checks/linearizability.ts";
-import { proveLiveness } from "../checks/liveness.ts";
+import { checkLiveness } from "../checks/liveness.ts";
 import { describePlan, type Plan, type PlanOverrides } from "./plan.ts";
 import { keyModel, operationsByKey } from "../checks/registers.ts";
 import { drawPlan } from "./swarm.ts";
@@ -21,7 +21,7 @@ import { check, type Failure, failureOf } from "./violation.ts";
 /** A run with more events than this is considered never to quiesce. */
 const eventsMax = 1_000_000;
 /** The number of clients for each space other than `default`. */
-const clientsOfSpace = 2;
+const clientsPerSpace = 2;
 /** The limit of the linearizability search for one key, in model steps. */
 const searchStepsMax = 200_000;
 
@@ -36,7 +36,7 @@ export interface RunResult {
   /** Terms that had a leader. */
   readonly elections: number;
   /** The number of machine crashes and stops. */
-  readonly falls: number;
+  readonly crashes: number;
   readonly entries: number;
   /** Committed configurations, not counting the initial one. */
   readonly changes: number;
@@ -63,7 +63,7 @@ export function runSeed(
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
-  const { timeline, trace, safety, falls } = cluster;
+  const { timeline, trace, safety, crashes } = cluster;
   return {
     plan,
     failure,
@@ -72,7 +72,7 @@ export function runSeed(
     traceHash: trace.hash >>> 0,
     ...run,
     elections: safety.elections,
-    falls,
+    crashes,
     entries: safety.commitIndex,
     changes: safety.configurations.changes,
   };
@@ -82,28 +82,28 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
   const { plan } = cluster;
   let isOver = false;
   run.requests = startClients(cluster, () => isOver);
-  cluster.groups.onFounded = ({ group }) => {
-    const isGone = (): boolean => cluster.leader?.node?.spaces.wasRemoved(group) === true;
-    startClients(siteOf(cluster, group), () => isOver || isGone(), clientsOfSpace);
+  cluster.groups.onBootstrapped = ({ group }) => {
+    const isRemoved = (): boolean => cluster.leader?.node?.spaces.wasRemoved(group) === true;
+    startClients(clusterViewOf(cluster, group), () => isOver || isRemoved(), clientsPerSpace);
   };
   startHistoryReaders(cluster, () => isOver);
   const endFaults = startFaults(cluster);
   runUntil(cluster, () => false, plan.faultsMs);
   isOver = true;
   endFaults();
-  proveLiveness(cluster, (condition, deadline) => runUntil(cluster, condition, deadline));
-  run.undecided = judgeHistory(cluster);
+  checkLiveness(cluster, (condition, deadline) => runUntil(cluster, condition, deadline));
+  run.undecided = checkHistories(cluster);
 }
 
 /** The interval at which a condition is polled. Milliseconds. */
-const lookMs = 5;
+const pollMs = 5;
 
 /** Advances time until `condition` holds. Returns false if `deadline` passes first. */
 function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis): boolean {
   const { timeline } = cluster;
   while (!condition()) {
     if (timeline.now >= deadline) return false;
-    const until = Math.min(deadline, timeline.now + lookMs);
+    const until = Math.min(deadline, timeline.now + pollMs);
     while (timeline.step(until))
       check(timeline.count < eventsMax, "storm", () => `the run did not end after ${eventsMax} events`);
   }
@@ -111,13 +111,13 @@ function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis):
 }
 
 /** A black-box check of I9: each key's history in each group is linearizable. Returns the number of undecided keys. */
-function judgeHistory({ groups, plan }: Cluster): number {
+function checkHistories({ groups, plan }: Cluster): number {
   let undecided = 0;
-  for (const watched of groups.all) undecided += judgeGroup(watched, plan);
+  for (const watched of groups.all) undecided += checkGroupHistory(watched, plan);
   return undecided;
 }
 
-function judgeGroup({ history, reference }: WatchedGroup, plan: Plan): number {
+function checkGroupHistory({ history, reference }: WatchedGroup, plan: Plan): number {
   let undecided = 0;
   for (const [key, operations] of operationsByKey(history, plan.keys, reference)) {
     const verdict = checkLinearizability(keyModel, operations, searchStepsMax);

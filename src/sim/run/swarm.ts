@@ -14,8 +14,8 @@ export function drawPlan(seed: number, overrides: PlanOverrides): Plan {
   const isLate = happens(streamOf(seed, "late"), lateShare);
   const drawnLimits = drawLimits(random, {
     snapshots: streamOf(seed, "snapshots"),
-    company: streamOf(seed, "company"),
-    news: streamOf(seed, "news"),
+    batching: streamOf(seed, "company"),
+    notifications: streamOf(seed, "news"),
     rounds: streamOf(seed, "rounds"),
     slices: streamOf(seed, "slices"),
   });
@@ -30,12 +30,12 @@ export function drawPlan(seed: number, overrides: PlanOverrides): Plan {
     writeMs: electionTimeoutMs * pick(random, [0, 0.003, 0.02, 0.06]),
     turnMs: electionTimeoutMs * pick(random, [0, 0, 0.005, 0.03]),
     pauseMs: electionTimeoutMs * pick(random, [0.05, 0.15, 0.3]),
-    patienceMs: electionTimeoutMs * pick(random, [1, 4, 10]),
+    clientTimeoutMs: electionTimeoutMs * pick(random, [1, 4, 10]),
     valueBytesMax: pick(random, [4, 40, 400]),
     readWeight: pick(random, [0.2, 1, 4]),
     leaseShare: pick(streamOf(seed, "leases"), [0, 0, 0.3, 0.8]),
     transactionShare: pick(streamOf(seed, "transactions"), [0, 0, 0.2, 0.5]),
-    hangingShare: pick(streamOf(seed, "leases of keys"), [0, 0, 0.2, 0.6]),
+    leasedPutShare: pick(streamOf(seed, "leases of keys"), [0, 0, 0.2, 0.6]),
     historyReaders: pick(streamOf(seed, "historians"), [0, 0, 1, 2]),
   };
   const faults = drawFaults(seed, overrides.faults ?? (isLate ? lateFaults : null));
@@ -113,8 +113,8 @@ function drawDatagrams(seed: number, electionTimeoutMs: number): DatagramPlan | 
   const times = {
     assemblyMs: 8,
     gapMs: 1.5,
-    bulkLifeMs: 4,
-    urgentLifeMs: 1.5,
+    bulkTtlMs: 4,
+    urgentTtlMs: 1.5,
     resendMinMs: 0.1,
     resendMaxMs: 1,
     ackDelayMs: 0.02,
@@ -143,30 +143,30 @@ function drawLimits(
   random: Random,
   {
     snapshots,
-    company,
-    news,
+    batching,
+    notifications,
     rounds,
     slices,
   }: {
     readonly snapshots: Random;
-    readonly company: Random;
-    readonly news: Random;
+    readonly batching: Random;
+    readonly notifications: Random;
     readonly rounds: Random;
     readonly slices: Random;
   },
 ): NodeLimits {
   const electionTimeoutMs = random.integer(80, 250);
   const chance = pick(random, [0, 0.3, 0.6, 1]);
-  const small = (least: number, most: number, usual: number): number =>
-    happens(random, chance) ? random.integer(least, most) : usual;
+  const small = (min: number, max: number, fallback: number): number =>
+    happens(random, chance) ? random.integer(min, max) : fallback;
   const payloadBytesMax = small(16, 300, defaultLimits.payloadBytesMax);
   return {
     electionTimeoutMs,
     heartbeatMs: electionTimeoutMs / between(random, 3, 8),
-    restAfterMs: electionTimeoutMs,
+    quiesceAfterMs: electionTimeoutMs,
     silenceTimeoutsMax: defaultLimits.silenceTimeoutsMax,
     campaignTimeoutsMax: defaultLimits.campaignTimeoutsMax,
-    commitNewsMs: pick(news, [0, 0, 2, 5, 20]),
+    commitNotificationMs: pick(notifications, [0, 0, 2, 5, 20]),
     readRoundMs: pick(rounds, [0, 2, 5, 20]),
     readsDelayedMin: pick(rounds, [1, 2, 8]),
     readDelayMs: pick(rounds, [0, 2, 10]),
@@ -175,7 +175,7 @@ function drawLimits(
     leaseIdleMs: electionTimeoutMs * pick(rounds, [0.2, 2, 100]),
     leaseMarginMs: 1,
     payloadBytesMax,
-    ...drawBatching(company),
+    ...drawBatching(batching),
     appendBytesMax: small(1, 500, defaultLimits.appendBytesMax),
     inflightMessagesMax: small(1, 4, defaultLimits.inflightMessagesMax),
     inflightBytesMax: small(1, 500, defaultLimits.inflightBytesMax),
@@ -191,7 +191,7 @@ function drawLimits(
     pageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     firstPageHoldMs: pick(slices, [0, 0, electionTimeoutMs]),
     applyKeysMax: pick(slices, [1, 1, 2, 3, defaultLimits.applyKeysMax]),
-    answerBytesMax: small(1, 500, defaultLimits.answerBytesMax),
+    responseBytesMax: small(1, 500, defaultLimits.responseBytesMax),
     ...drawSnapshots(snapshots),
   };
 }

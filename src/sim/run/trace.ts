@@ -10,10 +10,10 @@ export class Trace {
     private readonly write: ((line: string) => void) | null,
   ) {}
 
-  /** Records an event. `facts` distinguishes it from similar events in the hash, and `line` describes it. */
-  note(facts: number, line: () => string): void {
+  /** Records an event. `fingerprint` distinguishes it from similar events in the hash, and `line` describes it. */
+  note(fingerprint: number, line: () => string): void {
     const time = this.now();
-    this.hash = mix(mix(this.hash, (time * 1000) | 0), facts);
+    this.hash = mix(mix(this.hash, (time * 1000) | 0), fingerprint);
     if (this.write !== null) this.write(`${time.toFixed(3).padStart(10)} ${line()}`);
   }
 }

@@ -8,12 +8,18 @@ import { fingerprintOf, type RequestId } from "../../wire/mod.ts";
 import type { WriteRecord } from "../checks/history.ts";
 import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Host } from "../world/host.ts";
-import { answersTo, answerTo, type CommandAnswer, onceAnswersTo, type ReadAnswer } from "./answers.ts";
+import {
+  decodeResponses,
+  decodeReadResponse,
+  type CommandResponse,
+  decodeOnceResponses,
+  type ReadResponse,
+} from "./responses.ts";
 import { type Command, describeCommand, encodeCommands, encodeOnce } from "./commands.ts";
-import { Drafts } from "./drafts.ts";
+import { RequestGenerator } from "./request_generator.ts";
 import { describeQuery, encodeQuery, type Query } from "./operations.ts";
-import { askToRead, askToWrite, type Ending } from "./requests.ts";
-import type { Site } from "./site.ts";
+import { sendRead, sendWrite, type RequestOutcome } from "./requests.ts";
+import type { ClusterView } from "./cluster_view.ts";
 import type { ValueId } from "./versions.ts";
 
 /** How the requests of a run ended. */
@@ -26,17 +32,21 @@ export interface RequestCounters {
 }
 
 /** The most attempts for one request before the client moves on to the next. */
-const triesMax = 4;
+const attemptsMax = 4;
 
 /** Starts the clients of a run. They run until `isOver`. */
-export function startClients(cluster: Site, isOver: () => boolean, count = cluster.plan.clients): RequestCounters {
+export function startClients(
+  cluster: ClusterView,
+  isOver: () => boolean,
+  count = cluster.plan.clients,
+): RequestCounters {
   const counters: RequestCounters = { applied: 0, answered: 0, refused: 0, unknown: 0 };
   const values = { last: 0 };
   for (let number = 1; number <= count; number++) new Client(number, cluster, { counters, values, isOver }).pause();
   return counters;
 }
 
-interface Shared {
+interface SharedClientState {
   readonly counters: RequestCounters;
   /** The source of value ids, which are never reused. */
   readonly values: { last: ValueId };
@@ -48,30 +58,30 @@ class Client {
   /** The node to contact next, if a response named a leader. */
   private leader: Host | null = null;
   /** The node that this client is pinned to, if any. */
-  private readonly home: Host | null;
-  private readonly drafts: Drafts;
+  private readonly pinnedHost: Host | null;
+  private readonly generator: RequestGenerator;
   /** The sequence number of its latest write with an id. */
   private lastSeq = 0;
 
   constructor(
     private readonly number: number,
-    private readonly cluster: Site,
-    private readonly shared: Shared,
+    private readonly cluster: ClusterView,
+    private readonly shared: SharedClientState,
   ) {
     const { group } = cluster;
     this.random = streamOf(cluster.plan.seed, group === 0 ? `client ${number}` : `client ${number} of group ${group}`);
-    this.drafts = new Drafts(cluster.plan, this.random, number);
-    this.home = happens(this.random, 0.3) ? pick(this.random, cluster.hosts) : null;
+    this.generator = new RequestGenerator(cluster.plan, this.random, number);
+    this.pinnedHost = happens(this.random, 0.3) ? pick(this.random, cluster.hosts) : null;
   }
 
   /** Waits for a random time, then sends the next request. */
   pause(): void {
     this.cluster.timeline.after(waitMs(this.random, this.cluster.plan.pauseMs), () => {
-      if (!this.shared.isOver()) this.act();
+      if (!this.shared.isOver()) this.sendNext();
     });
   }
 
-  private act(): void {
+  private sendNext(): void {
     const { random } = this;
     const { readWeight } = this.cluster.plan;
     if (this.cluster.isQuiet || happens(random, readWeight / (1 + readWeight))) {
@@ -80,34 +90,35 @@ class Client {
         : happens(random, this.cluster.plan.leaseShare)
           ? "lease"
           : "linearizable";
-      this.tryRead(this.drafts.query(), consistency, triesMax);
+      this.tryRead(this.generator.query(), consistency, attemptsMax);
     } else {
       const batch = happens(random, 0.15) ? random.integer(2, 3) : 1;
-      const draft = Array.from({ length: batch }, () => this.drafts.command());
+      const draft = Array.from({ length: batch }, () => this.generator.command());
       if (happens(random, 0.25)) this.writeOnce(this.withFreshValues(draft));
-      else this.tryWrite(() => this.withFreshValues(draft), triesMax);
+      else this.tryWrite(() => this.withFreshValues(draft), attemptsMax);
     }
   }
 
   private withFreshValues(commands: readonly Command[]): readonly Command[] {
     const { values } = this.shared;
-    return commands.map((command) => this.drafts.withValues(command, () => ++values.last));
+    return commands.map((command) => this.generator.withValues(command, () => ++values.last));
   }
 
-  private tryWrite(draft: () => readonly Command[], tries: number): void {
+  private tryWrite(draft: () => readonly Command[], attempts: number): void {
     const { cluster } = this;
     const { history } = cluster;
     const commands = draft();
     const encoded = encodeCommands(commands);
     const record = history.beginWrite(commands);
-    askToWrite(cluster, {
+    sendWrite(cluster, {
       client: this.number,
       host: this.chooseHost(),
       name: () => describeCommands(commands),
       request: { commands: encoded, count: commands.length },
-      onApplied: ({ index, results }) => this.endWrite(record, { index, answers: answersTo(commands, results) }),
-      onRefused: () => history.refuseWrite(record),
-      onEnd: (ending) => this.after(ending, tries, (left) => this.tryWrite(draft, left)),
+      onApplied: ({ index, results }) =>
+        this.endWrite(record, { index, responses: decodeResponses(commands, results) }),
+      onRejected: () => history.rejectWrite(record),
+      onEnd: (requestOutcome) => this.after(requestOutcome, attempts, (left) => this.tryWrite(draft, left)),
     });
   }
 
@@ -121,88 +132,92 @@ class Client {
     const id = { born: 0, session: `c${this.number}`, seq, origin };
     const request = { commands: encodeOnce(id, encoded), count: 1 };
     const record = history.beginWrite(commands);
-    this.tryOnce({ request, record, id, mayHaveRun: false }, triesMax);
+    this.tryOnce({ request, record, id, mayHaveApplied: false }, attemptsMax);
   }
 
-  private tryOnce(write: OnceWrite, tries: number): void {
+  private tryOnce(write: OnceWrite, attempts: number): void {
     const { cluster } = this;
     const { history, reference } = cluster;
     const { request, record, id } = write;
-    askToWrite(cluster, {
+    sendWrite(cluster, {
       client: this.number,
       host: this.chooseHost(),
       name: () => `${id.session}.${id.seq}: ${describeCommands(record.commands)}`,
       request,
       onApplied: (outcome) => {
-        const answers = onceAnswersTo(record.commands, outcome.results);
-        const told = { index: reference.indexOfRequest(id), answers };
-        if (record.answers === null) this.endWrite(record, told);
-        else reference.checkWrite(record.commands, told);
+        const responses = decodeOnceResponses(record.commands, outcome.results);
+        const response = { index: reference.indexOfRequest(id), responses };
+        if (record.responses === null) this.endWrite(record, response);
+        else reference.checkWrite(record.commands, response);
       },
-      onRefused: () => {
-        if (!write.mayHaveRun) history.refuseWrite(record);
+      onRejected: () => {
+        if (!write.mayHaveApplied) history.rejectWrite(record);
       },
-      onEnd: (ending) => this.afterOnce(write, ending, tries),
+      onEnd: (requestOutcome) => this.afterOnce(write, requestOutcome, attempts),
     });
   }
 
-  private afterOnce(write: OnceWrite, ending: Ending, tries: number): void {
-    if (ending.kind === "refused") return this.after(ending, 1, () => undefined);
-    if (ending.kind === "done" && !happens(this.random, 0.2)) return this.pause();
-    if (ending.kind === "lost") this.shared.counters.unknown++;
-    if (tries <= 1 || this.shared.isOver()) return this.pause();
+  private afterOnce(write: OnceWrite, requestOutcome: RequestOutcome, attempts: number): void {
+    if (requestOutcome.kind === "refused") return this.after(requestOutcome, 1, () => undefined);
+    if (requestOutcome.kind === "done" && !happens(this.random, 0.2)) return this.pause();
+    if (requestOutcome.kind === "lost") this.shared.counters.unknown++;
+    if (attempts <= 1 || this.shared.isOver()) return this.pause();
     this.leader = null;
-    write.mayHaveRun = true; // set now: a late rejection of an earlier attempt may precede the next send
+    write.mayHaveApplied = true; // set now: a late rejection of an earlier attempt may precede the next send
     this.cluster.timeline.after(between(this.random, 0, this.cluster.plan.pauseMs), () => {
-      if (!this.shared.isOver()) this.tryOnce(write, tries - 1);
+      if (!this.shared.isOver()) this.tryOnce(write, attempts - 1);
     });
   }
 
   private endWrite(
     record: WriteRecord,
-    told: { readonly index: number; readonly answers: readonly CommandAnswer[] },
+    response: { readonly index: number; readonly responses: readonly CommandResponse[] },
   ): void {
-    this.cluster.history.endWrite(record, told);
+    this.cluster.history.endWrite(record, response);
     this.shared.counters.applied += record.commands.length;
-    record.commands.forEach((command, position) => this.drafts.learnFromWrite(command, told.answers[position]));
+    record.commands.forEach((command, position) =>
+      this.generator.learnFromWrite(command, response.responses[position]),
+    );
   }
 
-  private tryRead(query: Query, consistency: Consistency, tries: number): void {
+  private tryRead(query: Query, consistency: Consistency, attempts: number): void {
     const { cluster } = this;
     const { history, plan } = cluster;
-    const isTrusted = consistency === "linearizable" || (consistency === "lease" && plan.leasesHold);
-    const record = isTrusted ? history.beginRead(query) : null;
-    askToRead(cluster, {
+    const isLinearizable = consistency === "linearizable" || (consistency === "lease" && plan.leasesHold);
+    const record = isLinearizable ? history.beginRead(query) : null;
+    sendRead(cluster, {
       client: this.number,
       host: consistency === "lease" ? this.chooseLeader() : this.chooseHost(),
       name: () => `${consistency} ${describeQuery(query)}`,
       request: { queries: encodeQuery(query), count: 1, consistency },
-      onAnswered: (outcome) => {
-        const answer = answerTo(query, outcome);
-        if (record === null) return history.checkStale(query, answer);
-        history.endRead(record, answer);
-        this.learnFromRead(query, answer);
+      onResponse: (outcome) => {
+        const response = decodeReadResponse(query, outcome);
+        if (record === null) return history.checkStale(query, response);
+        history.endRead(record, response);
+        this.learnFromRead(query, response);
       },
-      onEnd: (ending) => this.after(ending, tries, (left) => this.tryRead(query, consistency, left)),
+      onEnd: (requestOutcome) => this.after(requestOutcome, attempts, (left) => this.tryRead(query, consistency, left)),
     });
   }
 
-  private after(ending: Ending, tries: number, again: (triesLeft: number) => void): void {
+  private after(requestOutcome: RequestOutcome, attempts: number, retry: (attemptsLeft: number) => void): void {
     const { counters, isOver } = this.shared;
-    if (ending.kind === "lost") counters.unknown++;
-    if (ending.kind === "refused") counters.refused++;
-    this.leader = ending.kind === "refused" ? ending.leader : ending.kind === "done" ? this.leader : null;
+    if (requestOutcome.kind === "lost") counters.unknown++;
+    if (requestOutcome.kind === "refused") counters.refused++;
+    this.leader =
+      requestOutcome.kind === "refused" ? requestOutcome.leader : requestOutcome.kind === "done" ? this.leader : null;
     // A client that does not know the outcome of a request may retry it.
-    const wantsMore = ending.kind === "refused" || (ending.kind === "lost" && happens(this.random, 0.5));
-    if (!wantsMore || tries <= 1) return this.pause();
+    const shouldRetry =
+      requestOutcome.kind === "refused" || (requestOutcome.kind === "lost" && happens(this.random, 0.5));
+    if (!shouldRetry || attempts <= 1) return this.pause();
     this.cluster.timeline.after(between(this.random, 0, this.cluster.plan.pauseMs), () => {
-      if (!isOver()) again(tries - 1);
+      if (!isOver()) retry(attempts - 1);
     });
   }
 
   private chooseHost(): Host {
-    const { cluster, random, leader, home } = this;
-    if (home !== null && cluster.hosts.includes(home)) return home;
+    const { cluster, random, leader, pinnedHost } = this;
+    if (pinnedHost !== null && cluster.hosts.includes(pinnedHost)) return pinnedHost;
     const { claimedLeaders } = cluster;
     if (claimedLeaders.length > 1 && happens(random, 0.5)) return pick(random, claimedLeaders);
     if (leader !== null && happens(random, 0.9)) return leader;
@@ -214,13 +229,13 @@ class Client {
   private chooseLeader(): Host {
     const { cluster, random } = this;
     const { leader } = cluster;
-    const replaced = cluster.claimedLeaders.filter((host) => host !== leader);
-    return replaced.length > 0 && happens(random, 0.8) ? pick(random, replaced) : this.chooseHost();
+    const deposed = cluster.claimedLeaders.filter((host) => host !== leader);
+    return deposed.length > 0 && happens(random, 0.8) ? pick(random, deposed) : this.chooseHost();
   }
 
-  private learnFromRead(query: Query, answer: ReadAnswer): void {
+  private learnFromRead(query: Query, response: ReadResponse): void {
     this.shared.counters.answered++;
-    this.drafts.learnFromRead(this.cluster.history.keysOf(query), answer.found);
+    this.generator.learnFromRead(this.cluster.history.keysOf(query), response.found);
   }
 }
 
@@ -230,7 +245,7 @@ interface OnceWrite {
   readonly record: WriteRecord;
   readonly id: RequestId;
   /** Whether it was sent before with an unknown outcome. */
-  mayHaveRun: boolean;
+  mayHaveApplied: boolean;
 }
 
 function describeCommands(commands: readonly Command[]): string {

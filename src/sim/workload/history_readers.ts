@@ -3,13 +3,19 @@
  * a watch does. They also cause the history to be compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
-import { answersTo } from "./answers.ts";
-import { askToRead, askToWrite } from "./requests.ts";
+import { decodeResponses } from "./responses.ts";
+import { sendRead, sendWrite } from "./requests.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { type Command, describeCommand, encodeCommands } from "./commands.ts";
 import type { Host } from "../world/host.ts";
-import { describePast, encodePast, pastAnswer, type PastQuery, type WatchQuery } from "./past_queries.ts";
+import {
+  describeHistorical,
+  encodeHistorical,
+  historicalResponse,
+  type HistoricalQuery,
+  type WatchQuery,
+} from "./historical_queries.ts";
 
 /** The first client number of history readers, above those of all other clients. */
 const firstNumber = 101;
@@ -46,41 +52,41 @@ class HistoryReader {
   /** Waits for a random time, then sends the next request. */
   pause(): void {
     this.cluster.timeline.after(waitMs(this.random, 4 * this.cluster.plan.pauseMs), () => {
-      if (!this.isOver()) this.act();
+      if (!this.isOver()) this.sendNext();
     });
   }
 
-  private act(): void {
+  private sendNext(): void {
     const { random, cluster } = this;
     if (!cluster.isQuiet && happens(random, 0.08)) this.set();
-    else if (happens(random, 0.5)) this.goOnWatching();
-    else this.ask(this.drawQuery(), happens(random, 0.5) ? "stale" : "linearizable");
+    else if (happens(random, 0.5)) this.resumeWatch();
+    else this.sendQuery(this.drawQuery(), happens(random, 0.5) ? "stale" : "linearizable");
   }
 
   /** Resumes from the current position. Only a response advances the position, and a late response is ignored. */
-  private goOnWatching(): void {
+  private resumeWatch(): void {
     const { watch } = this;
-    this.ask(watch, "stale", (next) => {
+    this.sendQuery(watch, "stale", (next) => {
       if (this.watch === watch) this.watch = { ...watch, from: next };
     });
   }
 
-  private ask(
-    query: PastQuery,
+  private sendQuery(
+    query: HistoricalQuery,
     consistency: "stale" | "linearizable",
     onNext: (next: WatchQuery["from"]) => void = () => undefined,
   ): void {
     const { cluster } = this;
     const { history, reference } = cluster;
     const { floor } = history;
-    askToRead(cluster, {
+    sendRead(cluster, {
       client: this.number,
       host: this.chooseHost(),
-      name: () => `${consistency} ${describePast(query)}`,
-      request: { queries: encodePast(query), count: 1, consistency },
-      onAnswered: ({ answers, appliedIndex }) => {
-        const { text, next } = pastAnswer(query, answers.slice());
-        reference.checkPast(query, { index: appliedIndex, text });
+      name: () => `${consistency} ${describeHistorical(query)}`,
+      request: { queries: encodeHistorical(query), count: 1, consistency },
+      onResponse: ({ responses, appliedIndex }) => {
+        const { text, next } = historicalResponse(query, responses.slice());
+        reference.checkHistorical(query, { index: appliedIndex, text });
         if (consistency === "linearizable") history.checkFloor(floor, appliedIndex);
         this.revision = Math.max(this.revision, reference.revisionAt(appliedIndex));
         if (next !== null) onNext(next);
@@ -98,18 +104,19 @@ class HistoryReader {
       : { history_revisions: pick(random, [1, 2, 5, 20, 100]) };
     const commands: readonly Command[] = [{ kind: "set", settings }];
     const record = history.beginWrite(commands);
-    askToWrite(cluster, {
+    sendWrite(cluster, {
       client: this.number,
       host: cluster.leader ?? this.chooseHost(),
       name: () => commands.map(describeCommand).join(),
       request: { commands: encodeCommands(commands), count: 1 },
-      onApplied: ({ index, results }) => history.endWrite(record, { index, answers: answersTo(commands, results) }),
-      onRefused: () => history.refuseWrite(record),
+      onApplied: ({ index, results }) =>
+        history.endWrite(record, { index, responses: decodeResponses(commands, results) }),
+      onRejected: () => history.rejectWrite(record),
       onEnd: () => this.pause(),
     });
   }
 
-  private drawQuery(): PastQuery {
+  private drawQuery(): HistoricalQuery {
     const { random } = this;
     const key = pick(random, this.cluster.plan.keys);
     const kind = pick(random, ["getAt", "rangeAt", "history", "changes"] as const);

@@ -5,7 +5,7 @@ import {
   type CommandResult,
   decodeLease,
   type GrantedLease,
-  readGranted,
+  readGrantedLease,
   writeBodyCommand,
   writeLease,
   type EtcdGrant,
@@ -24,7 +24,7 @@ export interface LeaseRequestCommand {
 }
 
 /** The part of a command's result that concerns a lease. */
-export type LeaseAnswer =
+export type LeaseResponse =
   | ({ readonly kind: "granted" } & GrantedLease)
   | { readonly kind: "missing"; readonly id: number };
 
@@ -49,11 +49,11 @@ export function leaseRequestOf(body: Uint8Array): LeaseRequestCommand | null {
 }
 
 /** The lease information in the result of a put or lease command; null if there is none. */
-export function leaseAnswer(result: CommandResult): LeaseAnswer | null {
+export function leaseResponse(result: CommandResult): LeaseResponse | null {
   const { status, body } = result;
   if (body === undefined) return null;
   if (status === "leaseNotFound") return { kind: "missing", id: new ByteReader(body).u53() };
-  return { kind: "granted", ...readGranted(result) };
+  return { kind: "granted", ...readGrantedLease(result) };
 }
 
 export function describeLeaseRequest({ request }: LeaseRequestCommand): string {

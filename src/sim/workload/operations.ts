@@ -13,15 +13,15 @@ import {
 import { namedValue, type NamedValue, valueBytes } from "./versions.ts";
 
 /** The lease to attach the key to, or the TTL of a new lease for this key alone; 0: none. */
-export interface Hanging {
+export interface LeaseOptions {
   readonly lease: number;
   readonly ttlMs: number;
 }
 
-export const notHanging: Hanging = { lease: 0, ttlMs: 0 };
+export const noLease: LeaseOptions = { lease: 0, ttlMs: 0 };
 
 export type SimpleCommand =
-  | ({ readonly kind: "put"; readonly key: string; readonly ifRevision: number | null } & NamedValue & Hanging)
+  | ({ readonly kind: "put"; readonly key: string; readonly ifRevision: number | null } & NamedValue & LeaseOptions)
   | { readonly kind: "delete"; readonly key: string; readonly ifRevision: number | null }
   /** All keys with `start` ≤ key < `end`. */
   | { readonly kind: "deleteRange"; readonly start: string; readonly end: string };
@@ -95,7 +95,7 @@ export function describeSimple(command: SimpleCommand): string {
   const condition = command.kind !== "deleteRange" && command.ifRevision !== null ? ` if ${command.ifRevision}` : "";
   switch (command.kind) {
     case "put":
-      return `put ${command.key}=${command.value}${condition}${describeHanging(command)}`;
+      return `put ${command.key}=${command.value}${condition}${describeLeaseOptions(command)}`;
     case "delete":
       return `del ${command.key}${condition}`;
     case "deleteRange":
@@ -105,7 +105,7 @@ export function describeSimple(command: SimpleCommand): string {
   }
 }
 
-function describeHanging({ lease, ttlMs }: Hanging): string {
+function describeLeaseOptions({ lease, ttlMs }: LeaseOptions): string {
   return lease > 0 ? ` on ${lease}` : ttlMs > 0 ? ` for ${ttlMs} ms` : "";
 }
 

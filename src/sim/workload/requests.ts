@@ -1,77 +1,77 @@
 /** One request from a client to one machine. It ends exactly once for the client, which ignores late responses. */
 import { unreachable } from "../../lib/assert.ts";
-import type { Node, ReadOutcome, Refusal, WriteOutcome } from "../../store/groups/mod.ts";
+import type { Node, ReadOutcome, Rejection, WriteOutcome } from "../../store/groups/mod.ts";
 import { areOutdated } from "../../wire/mod.ts";
 import type { Host } from "../world/host.ts";
-import type { Site } from "./site.ts";
+import type { ClusterView } from "./cluster_view.ts";
 
 /** The outcome of a request, as its client sees it. */
-export type Ending =
+export type RequestOutcome =
   | { readonly kind: "done" }
   | { readonly kind: "refused"; readonly leader: Host | null }
   | { readonly kind: "lost" };
 
 /** The fields common to all requests. */
-export interface Question {
+export interface ClientRequest {
   /** The number of its client. */
   readonly client: number;
   readonly host: Host;
   readonly name: () => string;
-  readonly onEnd: (ending: Ending) => void;
+  readonly onEnd: (result: RequestOutcome) => void;
 }
 
 /** Handlers for the outcome of a write. They are called even after the client has given up. */
-export interface WriteQuestion extends Question {
+export interface ClientWrite extends ClientRequest {
   readonly request: { readonly commands: Uint8Array; readonly count: number };
   readonly onApplied: (outcome: WriteOutcome & { readonly kind: "applied" }) => void;
   /** This attempt did not take effect. */
-  readonly onRefused: () => void;
+  readonly onRejected: () => void;
 }
 
-export interface ReadQuestion extends Question {
+export interface ClientRead extends ClientRequest {
   readonly request: Parameters<Node["read"]>[1];
-  readonly onAnswered: (outcome: ReadOutcome & { readonly kind: "answered" }) => void;
+  readonly onResponse: (outcome: ReadOutcome & { readonly kind: "answered" }) => void;
 }
 
-const notHosted: Refusal = { kind: "notApplied", reason: "noLeader", leader: null };
-const done: Ending = { kind: "done" };
-const lost: Ending = { kind: "lost" };
+const notHosted: Rejection = { kind: "notApplied", reason: "noLeader", leader: null };
+const done: RequestOutcome = { kind: "done" };
+const lost: RequestOutcome = { kind: "lost" };
 
-export function askToWrite(site: Site, question: WriteQuestion): void {
-  const judge = (outcome: WriteOutcome): Ending => {
+export function sendWrite(view: ClusterView, call: ClientWrite): void {
+  const classify = (outcome: WriteOutcome): RequestOutcome => {
     switch (outcome.kind) {
       case "applied":
         if (areOutdated(outcome.results)) {
-          question.onRefused(); // the rules changed first; a service port would authorize it again
+          call.onRejected(); // the rules changed first; a service port would authorize it again
           return { kind: "refused", leader: null };
         }
-        question.onApplied(outcome);
+        call.onApplied(outcome);
         return done;
       case "notApplied":
-        question.onRefused();
-        return refusal(site, outcome);
+        call.onRejected();
+        return rejection(view, outcome);
       case "unknown":
         return lost;
       default:
         return unreachable(outcome);
     }
   };
-  const wasSent = ask(site, question, (node, end) => {
-    const { group } = site;
-    if (!node.hasReplica(group)) return end(() => judge(notHosted));
-    node.write(group, { ...question.request, stamp: node.rules(group).stamp }, (outcome) => end(() => judge(outcome)));
+  const wasSent = sendRequest(view, call, (node, end) => {
+    const { group } = view;
+    if (!node.hasReplica(group)) return end(() => classify(notHosted));
+    node.write(group, { ...call.request, stamp: node.rules(group).stamp }, (outcome) => end(() => classify(outcome)));
   });
-  if (!wasSent) question.onRefused();
+  if (!wasSent) call.onRejected();
 }
 
-export function askToRead(site: Site, question: ReadQuestion): void {
-  ask(site, question, (node, end) => {
-    const { group } = site;
-    if (!node.hasReplica(group)) return end(() => refusal(site, notHosted));
-    node.read(group, question.request, (outcome) => {
+export function sendRead(view: ClusterView, call: ClientRead): void {
+  sendRequest(view, call, (node, end) => {
+    const { group } = view;
+    if (!node.hasReplica(group)) return end(() => rejection(view, notHosted));
+    node.read(group, call.request, (outcome) => {
       end(() => {
-        if (outcome.kind === "notApplied") return refusal(site, outcome);
-        question.onAnswered(outcome);
+        if (outcome.kind === "notApplied") return rejection(view, outcome);
+        call.onResponse(outcome);
         return done;
       });
     });
@@ -82,27 +82,27 @@ export function askToRead(site: Site, question: ReadQuestion): void {
  * Sends the request, which ends at the client's timeout at the latest. If the machine is down, ends the request and
  * returns false.
  */
-function ask(
-  { timeline, trace, plan, group }: Site,
-  { client, host, name, onEnd }: Question,
-  send: (node: Node, end: (judge: () => Ending) => void) => void,
+function sendRequest(
+  { timeline, trace, plan, group }: ClusterView,
+  { client, host, name, onEnd }: ClientRequest,
+  send: (node: Node, end: (classify: () => RequestOutcome) => void) => void,
 ): boolean {
-  const note = (what: string): void => trace.note(client, () => `c${client} ${what} ${name()} at n${host.id}`);
-  let waits = true;
-  const end = (ending: Ending): void => {
-    note(waits ? ending.kind : `${ending.kind} too late`);
-    if (!waits) return;
-    waits = false;
-    patience.callOff();
-    onEnd(ending);
+  const note = (action: string): void => trace.note(client, () => `c${client} ${action} ${name()} at n${host.id}`);
+  let isPending = true;
+  const end = (result: RequestOutcome): void => {
+    note(isPending ? result.kind : `${result.kind} too late`);
+    if (!isPending) return;
+    isPending = false;
+    timeout.cancel();
+    onEnd(result);
   };
   note("asks");
-  const patience = timeline.after(plan.patienceMs, () => end(lost));
+  const timeout = timeline.after(plan.clientTimeoutMs, () => end(lost));
   const wasSent = host.request(
-    (node, answered) => {
-      send(node, (judge) => {
-        answered();
-        end(judge());
+    (node, onResponse) => {
+      send(node, (classify) => {
+        onResponse();
+        end(classify());
       });
     },
     () => end(lost),
@@ -112,6 +112,6 @@ function ask(
   return wasSent;
 }
 
-function refusal(site: Site, { leader }: Refusal): Ending {
-  return { kind: "refused", leader: leader === null ? null : site.host(leader) };
+function rejection(view: ClusterView, { leader }: Rejection): RequestOutcome {
+  return { kind: "refused", leader: leader === null ? null : view.host(leader) };
 }

@@ -99,8 +99,8 @@ function queryOf(bytes: Uint8Array): Query {
 
 export function describeTransaction({ conditions, then, else: otherwise }: Transaction): string {
   const compared = conditions.map(({ key, end, target, relation, operand }) => {
-    const about = end === undefined ? key : `of every key from ${key} to ${end}`;
-    return `${target} ${about} ${relation} ${typeof operand === "number" ? operand : `${operand.value}(${operand.length})`}`;
+    const subject = end === undefined ? key : `of every key from ${key} to ${end}`;
+    return `${target} ${subject} ${relation} ${typeof operand === "number" ? operand : `${operand.value}(${operand.length})`}`;
   });
   return `txn if ${compared.join(" and ")} then ${describeBranch(then)} else ${describeBranch(otherwise)}`;
 }

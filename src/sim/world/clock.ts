@@ -4,7 +4,7 @@
  */
 import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../store/groups/mod.ts";
-import type { Planned, Timeline } from "./timeline.ts";
+import type { ScheduledEvent, Timeline } from "./timeline.ts";
 
 /** Runs the callbacks of a clock. */
 export interface ClockOwner {
@@ -16,7 +16,7 @@ export interface ClockOwner {
 interface Timer {
   readonly deadline: number;
   readonly callback: () => void;
-  planned: Planned | null;
+  scheduled: ScheduledEvent | null;
 }
 
 export class SimClock implements Clock {
@@ -40,11 +40,11 @@ export class SimClock implements Clock {
   }
 
   at(deadline: number, callback: () => void): () => void {
-    const timer: Timer = { deadline, callback, planned: null };
+    const timer: Timer = { deadline, callback, scheduled: null };
     this.timers.add(timer);
     this.arm(timer);
     return () => {
-      timer.planned?.callOff();
+      timer.scheduled?.cancel();
       this.timers.delete(timer);
     };
   }
@@ -56,40 +56,40 @@ export class SimClock implements Clock {
   /** From now on, this clock advances by `rate` seconds per second of simulation time. */
   setRate(rate: number): void {
     assert(rate > 0, "a clock never goes back");
-    this.settle(this.now());
+    this.rebase(this.now());
     this.rate = rate;
     this.rearm();
   }
 
-  leap(forwardMs: number): void {
+  jump(forwardMs: number): void {
     assert(forwardMs >= 0, "a clock never goes back");
-    this.settle(this.now() + forwardMs);
+    this.rebase(this.now() + forwardMs);
     this.rearm();
   }
 
   /** Cancels all timers, because the node that set them is gone. */
   clear(): void {
-    for (const timer of this.timers) timer.planned?.callOff();
+    for (const timer of this.timers) timer.scheduled?.cancel();
     this.timers.clear();
   }
 
-  private settle(localNow: number): void {
+  private rebase(localNow: number): void {
     this.realAt = this.timeline.now;
     this.localAt = localNow;
   }
 
   private rearm(): void {
     for (const timer of this.timers) {
-      timer.planned?.callOff();
+      timer.scheduled?.cancel();
       this.arm(timer);
     }
   }
 
   private arm(timer: Timer): void {
     const waitMs = Math.max(0, (timer.deadline - this.now()) / this.rate);
-    timer.planned = this.timeline.after(waitMs, () => {
+    timer.scheduled = this.timeline.after(waitMs, () => {
       // Rounding must not make a timer fire early.
-      if (this.now() < timer.deadline) this.settle(timer.deadline);
+      if (this.now() < timer.deadline) this.rebase(timer.deadline);
       // The timer stays in the set while the machine is paused, so that it can still be cancelled.
       this.owner.timer(() => {
         if (this.timers.delete(timer)) timer.callback();

@@ -8,9 +8,9 @@ import { clusterIdBytes } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { History } from "../checks/history.ts";
 import { Host } from "./host.ts";
-import { calm, SimNetwork } from "./network.ts";
+import { healthyConditions, SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
-import { decides, isMajority } from "../checks/quorums.ts";
+import { isQuorum, isMajority } from "../checks/quorums.ts";
 import { Reference } from "../model/reference.ts";
 import { Safety } from "../checks/safety.ts";
 import { type WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
@@ -41,7 +41,7 @@ export class Cluster {
   /** While set, clients only read. */
   isQuiet = false;
   /** The number of machine crashes and stops. */
-  falls = 0;
+  crashes = 0;
   private readonly restarts: Random;
   /** The number of writes submitted to disks. */
   private writes = 0;
@@ -57,15 +57,19 @@ export class Cluster {
     const ids = Array.from({ length: plan.nodes + plan.joiners }, (_, position) => position + 1);
     const founders = newMembership({ voters: ids.slice(0, plan.nodes) });
     this.groups = new WatchedGroups((group, membership) => this.watch(group, membership));
-    ({ safety: this.safety, reference: this.reference, history: this.history } = this.groups.found(0, () => founders));
+    ({
+      safety: this.safety,
+      reference: this.reference,
+      history: this.history,
+    } = this.groups.getOrBootstrap(0, () => founders));
     this.network = new SimNetwork({
       seed: plan.seed,
       clusterId: clusterIdBytes(clusterId),
       timeline,
       trace: this.trace,
-      conditions: calm(plan.delayMs),
+      conditions: healthyConditions(plan.delayMs),
     });
-    const around = {
+    const environment = {
       plan,
       founders,
       clusterId,
@@ -75,20 +79,20 @@ export class Cluster {
       network: this.network,
       groups: this.groups,
       onEvent,
-      onFall: (host: Host) => this.onFall(host),
+      onDown: (host: Host) => this.onDown(host),
       onWritten: (host: Host) => this.onWritten(host),
     };
-    this.machines = ids.map((id) => new Host(id, around));
+    this.machines = ids.map((id) => new Host(id, environment));
     this.hosts = this.machines.slice(0, plan.nodes);
     for (const host of this.hosts) host.boot();
   }
 
   private watch(group: GroupId, founders: Membership): WatchedGroup {
     const { plan } = this;
-    const reference = new Reference({ clocksLeap: plan.faults.has("leaps") });
+    const reference = new Reference({ clocksJump: plan.faults.has("leaps") });
     const safety = new Safety(founders, {
       durableOf: (id) => this.host(id).disk.durableOf(group),
-      everHeld: (id, entry) => this.host(id).disks.everHeld(group, entry),
+      everStored: (id, entry) => this.host(id).disks.everStored(group, entry),
     });
     return { group, safety, reference, history: new History(reference, plan.keys) };
   }
@@ -130,8 +134,8 @@ export class Cluster {
   }
 
   /** Switches a machine off permanently. */
-  lose(host: Host): void {
-    this.abandon(host);
+  failPermanently(host: Host): void {
+    this.disableRestart(host);
     if (host.isUp) host.crash();
   }
 
@@ -145,7 +149,7 @@ export class Cluster {
   /** Takes a removed machine out of service. Its id is never reused. */
   retire(host: Host): void {
     this.hosts = this.hosts.filter((other) => other !== host);
-    this.lose(host);
+    this.failPermanently(host);
   }
 
   /** Every configuration that may be in force now, or may come into force without another request. */
@@ -153,26 +157,26 @@ export class Cluster {
     const { configurations } = this.safety;
     const { current } = configurations;
     // Configurations that a leader has appended to its log but not yet submitted to its disk.
-    const begun = this.up.flatMap(({ state: { log, membership } }) => {
-      const isBehind = log.memberships.changedIndex > current.index;
-      const leadsHere = current.index < log.firstIndex || log.matches(current);
-      return isBehind && leadsHere ? [membership] : [];
+    const unwritten = this.up.flatMap(({ state: { log, membership } }) => {
+      const hasNewerChange = log.memberships.changedIndex > current.index;
+      const containsCurrent = current.index < log.firstIndex || log.matches(current);
+      return hasNewerChange && containsCurrent ? [membership] : [];
     });
-    return [...configurations.inForce, ...begun];
+    return [...configurations.inEffect, ...unwritten];
   }
 
   /** Whether a majority is left without `lost`, in each configuration now and after the requested changes. */
   survives(lost: (host: Host) => boolean): boolean {
-    const isWhole = (id: NodeId): boolean => !lost(this.host(id));
+    const isHealthy = (id: NodeId): boolean => !lost(this.host(id));
     return this.configurations.every(
       (membership) =>
-        decides(membership, isWhole) &&
-        [...this.requests].every((request) => isMajority(votersAfter(membership.voters, request), isWhole)),
+        isQuorum(membership, isHealthy) &&
+        [...this.requests].every((request) => isMajority(votersAfter(membership.voters, request), isHealthy)),
     );
   }
 
   /** From now on the machine is not restarted when it crashes. */
-  abandon(host: Host): void {
+  disableRestart(host: Host): void {
     this.lost.add(host.id);
   }
 
@@ -187,8 +191,8 @@ export class Cluster {
     if (!host.isUp && !this.lost.has(host.id)) host.boot();
   }
 
-  private onFall(host: Host): void {
-    this.falls++;
+  private onDown(host: Host): void {
+    this.crashes++;
     const { electionTimeoutMs } = this.plan.limits;
     const quick = happens(this.restarts, 0.5);
     this.timeline.after(between(this.restarts, 0, electionTimeoutMs * (quick ? 0.2 : 4)), () => {

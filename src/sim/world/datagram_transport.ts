@@ -7,7 +7,7 @@ import { silentLogger } from "../../lib/logger.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Clock } from "../../store/groups/mod.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
-import { checksumSeal, DatagramEndpoint, type Leave, newTransportCounters } from "../../transport/mod.ts";
+import { checksumSeal, DatagramEndpoint, type SendDatagrams, newTransportCounters } from "../../transport/mod.ts";
 import { describeMessage } from "./describe.ts";
 import type { Packet } from "./network.ts";
 import type { DatagramPlan } from "../run/plan.ts";
@@ -27,9 +27,9 @@ export class SimDatagrams implements SimTransport {
   onMessage: (message: Message) => void = () => undefined;
   readonly counters = newTransportCounters();
   private readonly endpoint: DatagramEndpoint;
-  private damaged = false;
+  private corrupted = false;
   private closed = false;
-  private callOff: () => void = () => undefined;
+  private cancel: () => void = () => undefined;
 
   constructor(private readonly options: SimDatagramsOptions) {
     const { self, clusterId, network, plan, clock, random } = options;
@@ -42,7 +42,7 @@ export class SimDatagrams implements SimTransport {
       logger: silentLogger,
       randomNumber: () => random.integer(1, 2 ** 50),
       onMessage: (message) => {
-        check(!this.damaged, "L14", () => "a damaged datagram brought a message (L14)");
+        check(!this.corrupted, "L14", () => "a damaged datagram brought a message (L14)");
         this.onMessage(message);
       },
     });
@@ -53,7 +53,7 @@ export class SimDatagrams implements SimTransport {
   send(messages: readonly Message[]): void {
     for (const message of messages) {
       assert(!this.closed, "a node that is gone sends nothing");
-      this.options.onLeaving(message);
+      this.options.onSend(message);
       this.options.trace.note(message.term, () => `${describeMessage(message)} (in datagrams)`);
     }
     this.endpoint.send(messages, this.options.clock.now(), this.leave);
@@ -67,27 +67,27 @@ export class SimDatagrams implements SimTransport {
   /** Closes without notifying the peers. */
   close(): void {
     this.closed = true;
-    this.callOff();
+    this.cancel();
   }
 
-  receive({ bytes, damaged }: Packet): void {
+  receive({ bytes, corrupted }: Packet): void {
     const before = { ...this.counters };
-    this.damaged = damaged;
+    this.corrupted = corrupted;
     this.endpoint.receive(bytes, this.options.clock.now());
-    this.damaged = false;
+    this.corrupted = false;
     const { framesCorrupt, framesForeign, datagramsRepeated, datagramsStale } = this.counters;
-    const isRefused = framesCorrupt + framesForeign > before.framesCorrupt + before.framesForeign;
+    const isRejected = framesCorrupt + framesForeign > before.framesCorrupt + before.framesForeign;
     // Repeated and stale datagrams are dropped before their seal is checked.
-    const isPassedOver = datagramsRepeated + datagramsStale > before.datagramsRepeated + before.datagramsStale;
-    check(damaged ? isRefused || isPassedOver : !isRefused, "L14", () => {
-      return `a datagram was ${damaged ? "damaged and taken" : "whole and refused"} (L14)`;
+    const isSkipped = datagramsRepeated + datagramsStale > before.datagramsRepeated + before.datagramsStale;
+    check(corrupted ? isRejected || isSkipped : !isRejected, "L14", () => {
+      return `a datagram was ${corrupted ? "damaged and taken" : "whole and refused"} (L14)`;
     });
     this.flush();
   }
 
-  private readonly leave: Leave = (to, datagrams) => {
+  private readonly leave: SendDatagrams = (to, datagrams) => {
     const { network, self } = this.options;
-    for (const bytes of datagrams) network.carry({ from: self, to }, bytes);
+    for (const bytes of datagrams) network.transmit({ from: self, to }, bytes);
   };
 
   /** Sends handshakes and queued data, and schedules the next flush. */
@@ -96,7 +96,7 @@ export class SimDatagrams implements SimTransport {
     if (this.closed) return;
     const now = clock.now();
     const deadline = this.endpoint.flush(now, this.leave);
-    this.callOff();
-    if (deadline < Infinity) this.callOff = clock.at(deadline, () => this.flush());
+    this.cancel();
+    if (deadline < Infinity) this.cancel = clock.at(deadline, () => this.flush());
   }
 }

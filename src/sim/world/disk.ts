@@ -24,7 +24,7 @@ import type { Timeline } from "./timeline.ts";
 import { check } from "../run/violation.ts";
 
 /** The state that is guaranteed to survive a power cut. */
-export interface Durable {
+export interface DurableState {
   readonly hardState: HardState;
   /** Invariant: `terms[i]` is the term of entry i + 1, even if only a snapshot still covers that entry. */
   readonly terms: readonly Term[];
@@ -37,7 +37,7 @@ export interface DiskWatcher {
   /** After a write was accepted. May throw to end the incarnation right there. */
   onWritten(): void;
   /** The durable state has just changed from `before` to `durable`. */
-  onDurable(group: GroupId, before: HardState, durable: Durable): void;
+  onDurable(group: GroupId, before: HardState, durable: DurableState): void;
   /** An entry was truncated from a disk whose durable term was `before`, and no snapshot there covers it. */
   onDropped(group: GroupId, entry: EntryId, before: Term): void;
   /** The term of a committed entry. A snapshot does not record the terms of the entries that it covers. */
@@ -51,7 +51,7 @@ export interface DiskOptions {
   readonly timeline: Timeline;
   readonly watcher: DiskWatcher;
   /** Runs a notification for the node once the machine is awake. */
-  readonly wake: (tell: () => void) => void;
+  readonly wake: (notify: () => void) => void;
   /** The mean time that a write takes; 0: it is durable when `persist` returns. Milliseconds. */
   readonly writeMs: number;
 }
@@ -60,15 +60,15 @@ export class SimDisk {
   /** The number given to a data directory when it is created. */
   readonly directoryNumber: DirectoryNumber;
   /** The current multiplier of write latency. */
-  slowness = 1;
+  latencyFactor = 1;
   /** The probability that a write fails, which stops the node. */
   failure = 0;
   /**
    * The durable state of each group. A dropped group keeps its last state, because its acknowledgements stay binding.
    */
-  private readonly durableState = new Map<GroupId, Positions>();
+  private readonly durableState = new Map<GroupId, LogState>();
   /** The durable state plus all writes in flight. */
-  private accepted = new Map<GroupId, Positions>();
+  private accepted = new Map<GroupId, LogState>();
   /** One item per call of `persist`; an empty item is a call of `drop`. */
   private readonly pending: (readonly Persist[])[] = [];
   private memory = new MemoryStorage();
@@ -77,8 +77,8 @@ export class SimDisk {
   private incarnation = 0;
   /** When the newest of the writes in flight will be done. */
   private doneAt = 0;
-  private hangs = false;
-  private rotten = false;
+  private isHung = false;
+  private bitFlipped = false;
   /** Writes that fell due while the disk hung. */
   private overdue = 0;
 
@@ -86,12 +86,12 @@ export class SimDisk {
     this.directoryNumber = options.random.integer(1, 2 ** 31);
   }
 
-  get durable(): Durable {
+  get durable(): DurableState {
     return this.durableOf(0);
   }
 
-  durableOf(group: GroupId): Durable {
-    return positionsOf(this.durableState, group);
+  durableOf(group: GroupId): DurableState {
+    return logStateOf(this.durableState, group);
   }
 
   /** Opens the disk for a new incarnation of the node. */
@@ -100,11 +100,11 @@ export class SimDisk {
     const storage: Storage = {
       onPersisted: () => undefined,
       storedGroups: () => memory.storedGroups(),
-      load: (group, bootstrap) => this.verified(group, memory.load(group, bootstrap)),
+      load: (group, bootstrap) => this.verifyRestored(group, memory.load(group, bootstrap)),
       loadAll: (groups) => groups.map(({ group, bootstrap }) => storage.load(group, bootstrap)),
       drop: (groups, at, done) => {
         memory.drop(groups, at, done);
-        this.takeIn([]);
+        this.scheduleSync([]);
       },
       deleteLeftovers: () => memory.deleteLeftovers(),
       reader: (group) => memory.reader(group),
@@ -149,14 +149,14 @@ export class SimDisk {
     const keepsNewest = !happens(random, 0.5);
     const noteLeft = (notes: readonly EntryId[]): EntryId | null =>
       keepsNewest ? (notes.at(-1) ?? null) : pick(cuts, [null, ...notes]);
-    this.memory = this.memory.crash({ unconfirmed, noteLeft });
+    this.memory = this.memory.crash({ unconfirmed, survivingNote: noteLeft });
     const losesRemovals = happens(cuts, 0.3); // usually the OS has already written them back
     this.snapshots = this.snapshots.crash(() => losesRemovals && happens(cuts, 0.5));
-    this.accepted = new Map([...this.durableState].map(([group, positions]) => [group, copyOf(positions)]));
+    this.accepted = new Map([...this.durableState].map(([group, logState]) => [group, copyOf(logState)]));
     this.incarnation++;
     this.doneAt = 0;
     this.overdue = 0;
-    this.hangs = false;
+    this.isHung = false;
   }
 
   /** Whether nothing is in flight. */
@@ -170,34 +170,34 @@ export class SimDisk {
   }
 
   /** Whether a stored bit was ever flipped. The node stops permanently once it reads the corrupt data. */
-  get isRotten(): boolean {
-    return this.rotten;
+  get hasBitRot(): boolean {
+    return this.bitFlipped;
   }
 
   /** Flips a bit of some entry that is durable, if there is one. */
   rot(random: Random): void {
     const { compacted, count } = this.memory.stored(0);
     if (count === 0) return;
-    this.rotten = true;
-    this.memory.damage(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
+    this.bitFlipped = true;
+    this.memory.corrupt(0, { index: compacted.index + random.integer(1, count), bit: random.integer(0, 31) });
   }
 
   /** From now on nothing becomes durable, until {@link release}. */
   hang(): void {
-    this.hangs = true;
+    this.isHung = true;
   }
 
   release(): void {
-    this.hangs = false;
+    this.isHung = false;
     const { overdue } = this;
     this.overdue = 0;
-    for (let count = 0; count < overdue; count++) this.tell();
+    for (let count = 0; count < overdue; count++) this.completeWhenAwake();
   }
 
   private persist(writes: readonly Persist[]): void {
     const { random, watcher } = this.options;
     for (const write of writes) {
-      const { terms } = positionsOf(this.accepted, write.group);
+      const { terms } = logStateOf(this.accepted, write.group);
       const lastIndex = (write.truncateFrom ?? terms.length + 1) - 1;
       const start = write.compaction?.compacted ?? { index: 0, term: 0 };
       watcher.onWrite(write, start.index > lastIndex ? start.term : (terms[lastIndex - 1] ?? 0));
@@ -206,32 +206,32 @@ export class SimDisk {
     // A full disk stores none of the write. After a failed sync, the write may have been stored anyway.
     if (fails && happens(random, 0.5)) throw new ProaError("DISK_FAILED", "Cannot write: no space left on the device");
     this.memory.persist(writes);
-    for (const write of writes) this.change(positionsOf(this.accepted, write.group), write);
+    for (const write of writes) this.change(logStateOf(this.accepted, write.group), write);
     if (fails) {
       this.pending.push(writes);
       throw new ProaError("DISK_FAILED", "Cannot write: input/output error");
     }
-    this.takeIn(writes, () => watcher.onWritten());
+    this.scheduleSync(writes, () => watcher.onWritten());
   }
 
   /** Schedules a write that the in-memory storage has accepted to become durable. */
-  private takeIn(writes: readonly Persist[], onTaken: () => void = () => undefined): void {
+  private scheduleSync(writes: readonly Persist[], onAccepted: () => void = () => undefined): void {
     const { random, writeMs, timeline } = this.options;
     this.pending.push(writes);
-    onTaken();
+    onAccepted();
     const { incarnation } = this;
-    const takesMs = writeMs * this.slowness;
-    if (takesMs === 0 && !this.hangs && this.pending.length === 1) return this.completeNext();
-    this.doneAt = Math.max(this.doneAt, timeline.now + (takesMs === 0 ? 0 : waitMs(random, takesMs)));
+    const latencyMs = writeMs * this.latencyFactor;
+    if (latencyMs === 0 && !this.isHung && this.pending.length === 1) return this.completeNext();
+    this.doneAt = Math.max(this.doneAt, timeline.now + (latencyMs === 0 ? 0 : waitMs(random, latencyMs)));
     timeline.at(this.doneAt, () => {
       if (this.incarnation !== incarnation) return;
-      if (this.hangs) this.overdue++;
-      else this.tell();
+      if (this.isHung) this.overdue++;
+      else this.completeWhenAwake();
     });
   }
 
   /** Completes the oldest write, as soon as the machine is awake. */
-  private tell(): void {
+  private completeWhenAwake(): void {
     const { incarnation } = this;
     this.options.wake(() => {
       if (this.incarnation === incarnation) this.completeNext();
@@ -250,11 +250,11 @@ export class SimDisk {
     for (const write of writes) {
       const { watcher } = this.options;
       const { group } = write;
-      const positions = positionsOf(this.durableState, group);
-      const { hardState, terms } = positions;
+      const logState = logStateOf(this.durableState, group);
+      const { hardState, terms } = logState;
       const cut = write.truncateFrom === null ? [] : terms.slice(write.truncateFrom - 1);
-      this.change(positions, write);
-      watcher.onDurable(group, hardState, positions);
+      this.change(logState, write);
+      watcher.onDurable(group, hardState, logState);
       cut.forEach((term, position) => {
         const index = (write.truncateFrom ?? 0) + position;
         if (terms[index - 1] !== term) watcher.onDropped(group, { index, term }, hardState.term);
@@ -262,9 +262,9 @@ export class SimDisk {
     }
   }
 
-  private change(positions: Positions, { group, hardState, truncateFrom, compaction, entries }: Persist): void {
-    const { terms } = positions;
-    positions.hardState = hardState ?? positions.hardState;
+  private change(logState: LogState, { group, hardState, truncateFrom, compaction, entries }: Persist): void {
+    const { terms } = logState;
+    logState.hardState = hardState ?? logState.hardState;
     if (truncateFrom !== null) terms.length = truncateFrom - 1;
     const start = compaction?.compacted.index ?? 0;
     while (terms.length < start) terms.push(this.options.watcher.termAt(group, terms.length + 1));
@@ -272,7 +272,7 @@ export class SimDisk {
   }
 
   /** Checks that the state loaded after a restart is the state that was durable before it. */
-  private verified(group: GroupId, restored: Restored): Restored {
+  private verifyRestored(group: GroupId, restored: Restored): Restored {
     const { hardState, terms } = this.durableOf(group);
     const same = restored.hardState.term === hardState.term && restored.hardState.vote === hardState.vote;
     check(same, "I6", () => `term ${hardState.term} became term ${restored.hardState.term} by a restart (I6)`);
@@ -285,19 +285,19 @@ export class SimDisk {
   }
 }
 
-interface Positions {
+interface LogState {
   hardState: HardState;
   terms: Term[];
 }
 
-function positionsOf(groups: Map<GroupId, Positions>, group: GroupId): Positions {
+function logStateOf(groups: Map<GroupId, LogState>, group: GroupId): LogState {
   const known = groups.get(group);
   if (known !== undefined) return known;
-  const positions: Positions = { hardState: { term: 0, vote: null }, terms: [] };
-  groups.set(group, positions);
-  return positions;
+  const logState: LogState = { hardState: { term: 0, vote: null }, terms: [] };
+  groups.set(group, logState);
+  return logState;
 }
 
-function copyOf({ hardState, terms }: Positions): Positions {
+function copyOf({ hardState, terms }: LogState): LogState {
   return { hardState, terms: [...terms] };
 }

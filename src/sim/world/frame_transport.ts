@@ -12,7 +12,7 @@ export interface SimTransportOptions {
   readonly clusterId: Uint8Array;
   readonly network: SimNetwork;
   /** Called before each message is sent; may throw to end the incarnation at that point. */
-  readonly onLeaving: (message: Message) => void;
+  readonly onSend: (message: Message) => void;
 }
 
 /** The transport of one incarnation, with an entry point for incoming packets. */
@@ -37,7 +37,7 @@ export class SimFrames implements SimTransport {
     for (const message of messages) {
       assert(!this.closed, "a node that is gone sends nothing");
       assert(message.from === this.options.self, "a node sends in its own name only");
-      this.options.onLeaving(message);
+      this.options.onSend(message);
       this.counters.messagesSent++;
       this.options.network.post(message);
     }
@@ -54,9 +54,9 @@ export class SimFrames implements SimTransport {
   /** Receives a frame. A corrupted frame must be dropped, or the run fails. */
   receive(packet: Packet): void {
     const message = this.decode(packet);
-    check(message === null || !packet.damaged, "L14", () => "a corrupt frame was accepted (L14)");
+    check(message === null || !packet.corrupted, "L14", () => "a corrupt frame was accepted (L14)");
     if (message === null) {
-      check(packet.damaged, "L14", () => "an intact frame was rejected as corrupt (L14)");
+      check(packet.corrupted, "L14", () => "an intact frame was rejected as corrupt (L14)");
       this.counters.framesCorrupt++;
       return;
     }

@@ -13,13 +13,13 @@ import { parseSnapshotName } from "../../storage/mod.ts";
 import { SimDisk } from "./disk.ts";
 import { Incarnation } from "./incarnation.ts";
 import type { Packet } from "./network.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { SimEnvironment } from "./environment.ts";
 import { check } from "../run/violation.ts";
 
 /** The dependencies of a machine. */
-export interface HostSurroundings extends Surroundings {
+export interface HostEnvironment extends SimEnvironment {
   /** The node of `host` is gone: the power was cut, the disk failed, or it was stopped. */
-  readonly onFall: (host: Host) => void;
+  readonly onDown: (host: Host) => void;
   /** A write was submitted to the disk of `host`. Returns whether its power fails right now. */
   readonly onWritten: (host: Host) => boolean;
 }
@@ -31,8 +31,8 @@ interface Connection {
 }
 
 /** The kinds of held events, in the order of delivery on wake-up: sockets and disk before timers (rule X2). */
-const arrivals = ["input", "timer", "turn"] as const;
-type Arrival = (typeof arrivals)[number];
+const eventKinds = ["input", "timer", "turn"] as const;
+type HostEventKind = (typeof eventKinds)[number];
 
 /** Aborts an incarnation in the middle of an operation. */
 class PowerCutError extends Error {
@@ -44,21 +44,21 @@ export class Host {
   /** How fast the clock of this machine runs. */
   clockRate = 1;
   /** The probability of a power cut at each disk or network call. */
-  suddenDeath = 0;
+  powerCutProbability = 0;
   /** Multiplies the election timeout from the next start on. */
   timeoutFactor = 1;
   private incarnation: Incarnation | null = null;
   private incarnations = 0;
   private asleep = false;
-  private readonly held: Record<Arrival, (() => void)[]> = { input: [], timer: [], turn: [] };
+  private readonly held: Record<HostEventKind, (() => void)[]> = { input: [], timer: [], turn: [] };
   private readonly connections = new Set<Connection>();
   private readonly random: Random;
 
   constructor(
     readonly id: NodeId,
-    private readonly around: HostSurroundings,
+    private readonly environment: HostEnvironment,
   ) {
-    const { plan, timeline, groups, trace, network } = around;
+    const { plan, timeline, groups, trace, network } = environment;
     this.random = streamOf(plan.seed, `machine ${id}`);
     this.disks = new MachineDisks((number) => {
       const name = number === 1 ? `disk ${id}` : `disk ${id}, ${number}`;
@@ -67,7 +67,7 @@ export class Host {
         cuts: streamOf(plan.seed, `power cuts of ${name}`),
         timeline,
         writeMs: plan.writeMs,
-        wake: (tell) => this.arrive("input", tell),
+        wake: (notify) => this.deliver("input", notify),
         watcher: {
           onWrite: (write, lastTerm) => {
             this.incarnation?.observe();
@@ -75,8 +75,8 @@ export class Host {
             groups.of(write.group).safety.onWrite(this.running.node.inspect(write.group), write, lastTerm);
           },
           onWritten: () => {
-            if (around.onWritten(this)) throw new PowerCutError("the power failed");
-            this.maybeDie();
+            if (environment.onWritten(this)) throw new PowerCutError("the power failed");
+            this.maybeCutPower();
           },
           onDurable: (group, before, durable) =>
             groups.of(group).safety.onDurable({ id, directory: disk.directoryNumber }, before, durable),
@@ -96,12 +96,12 @@ export class Host {
 
   /** Whether its data directory was lost, after which its votes and acknowledgements no longer count. */
   get isWiped(): boolean {
-    return this.disks.lostOne;
+    return this.disks.wasReplaced;
   }
 
   /** Whether the machine is permanently unusable. */
   get isLost(): boolean {
-    return this.isWiped || this.disk.isRotten;
+    return this.isWiped || this.disk.hasBitRot;
   }
 
   /** The node that runs here now; null while the machine is down. */
@@ -118,7 +118,7 @@ export class Host {
   }
 
   /** Whether the node has responded to all requests for these groups. */
-  hasAnswered(groups: readonly GroupId[]): boolean {
+  hasResponded(groups: readonly GroupId[]): boolean {
     return [...this.connections].every(({ group }) => !groups.includes(group));
   }
 
@@ -140,11 +140,11 @@ export class Host {
           `n${this.id} keeps ${snapshotNames.join(", ")} when it starts, and a log begins after one of its own (P10)`,
       );
       const { node } = this.running;
-      for (const { group, safety } of this.around.groups.all)
+      for (const { group, safety } of this.environment.groups.all)
         if (node.hasReplica(group)) safety.onBoot(node.inspect(group));
     } catch (error) {
-      if (!this.isDamage(error)) throw error;
-      this.around.trace.note(this.id, () => `n${this.id} does not start: ${error.message}`);
+      if (!this.isCorruption(error)) throw error;
+      this.environment.trace.note(this.id, () => `n${this.id} does not start: ${error.message}`);
       this.disk.crash();
     }
   }
@@ -160,25 +160,25 @@ export class Host {
         timeoutFactor: this.timeoutFactor,
         owner: this,
         clock: { offsetMs: between(this.random, 0, 1e6), rate: this.clockRate },
-        onLeaving: () => this.maybeDie(),
+        onSend: () => this.maybeCutPower(),
       },
-      this.around,
+      this.environment,
     );
   }
 
   /** Whether the node stopped correctly, because it read data corrupted by bit rot. */
-  private isDamage(error: unknown): error is CorruptError {
-    return error instanceof CorruptError && this.disk.isRotten;
+  private isCorruption(error: unknown): error is CorruptError {
+    return error instanceof CorruptError && this.disk.hasBitRot;
   }
 
   /** Cuts the power. */
   crash(): void {
-    this.fall("loses its power");
+    this.goDown("loses its power");
   }
 
   /** Cuts the power and replaces the data directory with an empty one. */
   wipe(): void {
-    if (this.isUp) this.fall("loses its power, and its data directory");
+    if (this.isUp) this.goDown("loses its power, and its data directory");
     this.disks.replace();
   }
 
@@ -191,24 +191,24 @@ export class Host {
       "C2",
       () => `n${this.id} stopped with ${this.connections.size} requests unanswered (C2)`,
     );
-    this.fall("is stopped");
+    this.goDown("is stopped");
   }
 
   /** Nothing reaches the node and none of its timers fires until {@link wakeUp}. */
   sleep(): void {
     if (this.asleep) return;
     this.asleep = true;
-    this.around.trace.note(this.id, () => `n${this.id} falls asleep`);
+    this.environment.trace.note(this.id, () => `n${this.id} falls asleep`);
   }
 
   wakeUp(): void {
     if (!this.asleep) return;
     this.asleep = false;
-    this.around.trace.note(this.id, () => `n${this.id} wakes up`);
+    this.environment.trace.note(this.id, () => `n${this.id} wakes up`);
     const { incarnations } = this;
-    for (const kind of arrivals) {
+    for (const kind of eventKinds) {
       for (const callback of this.held[kind].splice(0)) {
-        if (this.runs(incarnations)) this.enter(kind, callback);
+        if (this.isCurrentIncarnation(incarnations)) this.dispatch(kind, callback);
       }
     }
   }
@@ -221,23 +221,23 @@ export class Host {
 
   /** Reports to the node that `peer` refuses connections. */
   reportDown(peer: NodeId): void {
-    this.arrive("input", () => this.running.transport.onPeerDown?.(peer));
+    this.deliver("input", () => this.running.transport.onPeerDown?.(peer));
   }
 
-  leapClock(forwardMs: number): void {
-    this.incarnation?.clock.leap(forwardMs);
+  jumpClock(forwardMs: number): void {
+    this.incarnation?.clock.jump(forwardMs);
   }
 
   /**
    * Passes a request to the node. Call `answered` when the node responds. `onLost` is called instead if the node goes
    * down first. Returns false, and sends nothing, if the machine is down.
    */
-  request(ask: (node: Node, answered: () => void) => void, onLost: () => void, group: GroupId = 0): boolean {
+  request(send: (node: Node, onResponse: () => void) => void, onLost: () => void, group: GroupId = 0): boolean {
     if (this.incarnation === null) return false;
     const connection = { group, onLost };
     this.connections.add(connection);
-    this.arrive("input", () => {
-      ask(this.running.node, () => {
+    this.deliver("input", () => {
+      send(this.running.node, () => {
         check(this.connections.delete(connection), "C2", () => `n${this.id} answered a request twice (C2)`);
       });
     });
@@ -245,20 +245,20 @@ export class Host {
   }
 
   timer(callback: () => void): void {
-    this.arrive("timer", callback);
+    this.deliver("timer", callback);
   }
 
   turn(callback: () => void): void {
     const { incarnations } = this;
-    const { timeline, plan } = this.around;
+    const { timeline, plan } = this.environment;
     const lateMs = plan.turnMs === 0 ? 0 : between(this.random, 0, plan.turnMs);
     timeline.after(lateMs, () => {
-      if (this.runs(incarnations)) this.arrive("turn", callback);
+      if (this.isCurrentIncarnation(incarnations)) this.deliver("turn", callback);
     });
   }
 
   /** Whether the node has not been restarted since `incarnations`. */
-  private runs(incarnations: number): boolean {
+  private isCurrentIncarnation(incarnations: number): boolean {
     return this.incarnation !== null && this.incarnations === incarnations;
   }
 
@@ -270,46 +270,46 @@ export class Host {
   private receive(packet: Packet): void {
     const { incarnation } = this;
     if (incarnation === null) return;
-    this.arrive("input", () => incarnation.transport.receive(packet));
+    this.deliver("input", () => incarnation.transport.receive(packet));
   }
 
   /** Delivers an event to the node, immediately or when the machine wakes up. */
-  private arrive(kind: Arrival, callback: () => void): void {
+  private deliver(kind: HostEventKind, callback: () => void): void {
     if (this.incarnation === null) return;
     if (this.asleep) this.held[kind].push(callback);
-    else this.enter(kind, callback);
+    else this.dispatch(kind, callback);
   }
 
-  private enter(kind: Arrival, callback: () => void): void {
+  private dispatch(kind: HostEventKind, callback: () => void): void {
     try {
       callback();
       if (kind === "turn") this.running.afterTurn();
     } catch (error) {
-      if (error instanceof PowerCutError) this.fall("loses its power in the middle of a call");
-      else if (error instanceof ProaError && error.code === "DISK_FAILED") this.fall(`stops: ${error.message}`);
+      if (error instanceof PowerCutError) this.goDown("loses its power in the middle of a call");
+      else if (error instanceof ProaError && error.code === "DISK_FAILED") this.goDown(`stops: ${error.message}`);
       else if (error instanceof ProaError && error.code === "DATA_FOREIGN" && this.isWiped)
-        this.fall(`stops: ${error.message}`);
-      else if (this.isDamage(error)) this.fall(`stops: ${error.message}`);
+        this.goDown(`stops: ${error.message}`);
+      else if (this.isCorruption(error)) this.goDown(`stops: ${error.message}`);
       else throw error;
     }
   }
 
-  private fall(how: string): void {
+  private goDown(reason: string): void {
     this.running.observe();
-    this.around.trace.note(this.id, () => `n${this.id} ${how}`);
+    this.environment.trace.note(this.id, () => `n${this.id} ${reason}`);
     this.running.end();
     this.incarnation = null;
     this.asleep = false;
-    for (const kind of arrivals) this.held[kind] = [];
+    for (const kind of eventKinds) this.held[kind] = [];
     this.disk.crash();
     const lost = [...this.connections];
     this.connections.clear();
     for (const { onLost } of lost) onLost();
-    this.around.onFall(this);
+    this.environment.onDown(this);
   }
 
-  private maybeDie(): void {
-    if (happens(this.random, this.suddenDeath)) throw new PowerCutError("the power failed");
+  private maybeCutPower(): void {
+    if (happens(this.random, this.powerCutProbability)) throw new PowerCutError("the power failed");
   }
 }
 
@@ -329,7 +329,7 @@ class MachineDisks {
     return disk;
   }
 
-  get lostOne(): boolean {
+  get wasReplaced(): boolean {
     return this.disks.length > 1;
   }
 
@@ -342,7 +342,7 @@ class MachineDisks {
    * Whether `entry` is durable on any of the disks, lost or not. An acknowledgement counts until another node can know
    * of the loss.
    */
-  everHeld(group: GroupId, { index, term }: EntryId): boolean {
+  everStored(group: GroupId, { index, term }: EntryId): boolean {
     return this.disks.some((disk) => disk.durableOf(group).terms[index - 1] === term);
   }
 }

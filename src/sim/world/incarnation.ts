@@ -17,8 +17,8 @@ import {
   checkStep,
   type EntryId,
   type Membership,
-  type Snapshot,
-  snapshotOf,
+  type StateSummary,
+  summarizeState,
 } from "../../raft/mod.ts";
 import type { SnapshotStore, Storage } from "../../storage/mod.ts";
 import { streamOf } from "../run/random_draws.ts";
@@ -27,7 +27,7 @@ import { ObservedStore } from "./observed_store.ts";
 import { SimDatagrams } from "./datagram_transport.ts";
 import { SimFrames, type SimTransport } from "./frame_transport.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
-import type { Surroundings } from "./surroundings.ts";
+import type { SimEnvironment } from "./environment.ts";
 import type { Safety } from "../checks/safety.ts";
 
 export interface IncarnationOptions {
@@ -45,34 +45,34 @@ export interface IncarnationOptions {
   /** The clock's initial value and rate. */
   readonly clock: { readonly offsetMs: number; readonly rate: number };
   /** Called before each message is sent; may throw to end the incarnation at that point. */
-  readonly onLeaving: () => void;
+  readonly onSend: () => void;
 }
 
 export class Incarnation {
   readonly node: Node;
   readonly clock: SimClock;
   readonly transport: SimTransport;
-  private readonly watches = new Map<GroupId, GroupWatch>();
+  private readonly checkers = new Map<GroupId, GroupChecker>();
 
   constructor(
     private readonly options: IncarnationOptions,
-    private readonly around: Surroundings,
+    private readonly environment: SimEnvironment,
   ) {
     const { id, number } = options;
-    const { plan, clusterId, clusterIdBytes, network, founders, trace, timeline } = around;
+    const { plan, clusterId, clusterIdBytes, network, founders, trace, timeline } = environment;
     this.clock = new SimClock(timeline, options.owner, { offsetMs: options.clock.offsetMs });
     this.clock.setRate(options.clock.rate);
-    const carriage = {
+    const transportOptions = {
       self: id,
       clusterId: clusterIdBytes,
       network,
-      onLeaving: (message: Message): void => this.onLeaving(message),
+      onSend: (message: Message): void => this.onSend(message),
     };
-    if (plan.datagrams === null) this.transport = new SimFrames(carriage);
+    if (plan.datagrams === null) this.transport = new SimFrames(transportOptions);
     else {
-      const chance = streamOf(plan.seed, `datagrams ${id} life ${number}`);
-      const datagrams = { plan: plan.datagrams, clock: this.clock, random: chance, trace };
-      this.transport = new SimDatagrams({ ...carriage, ...datagrams });
+      const datagramRandom = streamOf(plan.seed, `datagrams ${id} life ${number}`);
+      const datagrams = { plan: plan.datagrams, clock: this.clock, random: datagramRandom, trace };
+      this.transport = new SimDatagrams({ ...transportOptions, ...datagrams });
     }
     const random: Random = streamOf(plan.seed, `node ${id} life ${number}`);
     this.node = new Node(
@@ -105,7 +105,7 @@ export class Incarnation {
     trace.note(id, () => `n${id} starts, boot ${this.node.boot}`);
     this.node.events.onEvent((event) => {
       trace.note(event.number, () => `n${id} ${textOf(event)}`);
-      around.onEvent(event);
+      environment.onEvent(event);
     });
   }
 
@@ -116,19 +116,20 @@ export class Incarnation {
 
   /** Checks the invariants of each of the node's groups after a turn. */
   afterTurn(): void {
-    for (const [group, watch] of this.watches)
-      if (this.node.hasReplica(group)) watch.afterTurn(this.node.inspect(group));
+    for (const [group, checker] of this.checkers)
+      if (this.node.hasReplica(group)) checker.afterTurn(this.node.inspect(group));
     const { state } = this;
-    this.around.trace.note(
+    this.environment.trace.note(
       state.log.lastIndex,
       () =>
         `n${this.options.id} ${state.role.kind} in term ${state.term}: log to ${state.log.lastIndex}, commit ${state.log.commitIndex}`,
     );
   }
 
-  /** Checks each group against the run's records: see {@link GroupWatch.observe}. */
+  /** Checks each group against the run's records: see {@link GroupChecker.observe}. */
   observe(): void {
-    for (const [group, watch] of this.watches) if (this.node.hasReplica(group)) watch.observe(this.node.inspect(group));
+    for (const [group, checker] of this.checkers)
+      if (this.node.hasReplica(group)) checker.observe(this.node.inspect(group));
   }
 
   /** Ends the node: its timers no longer fire, and it sends nothing more. */
@@ -138,24 +139,24 @@ export class Incarnation {
   }
 
   private newMachine(group: GroupId): ObservedStore {
-    const { groups, founders } = this.around;
-    const watched = groups.found(group, () =>
+    const { groups, founders } = this.environment;
+    const watched = groups.getOrBootstrap(group, () =>
       group === 0 ? founders : newMembership({ voters: this.node.spaces.byId(group)?.founders ?? [] }),
     );
-    this.watches.set(group, new GroupWatch(watched.safety));
+    this.checkers.set(group, new GroupChecker(watched.safety));
     return new ObservedStore({
-      onApplying: (entry) => watched.reference.onApplying(entry, this.around.timeline.now),
+      onApplying: (entry) => watched.reference.onApplying(entry, this.environment.timeline.now),
       onApplied: (entry, stateHash, spaces) => this.onApplied(watched, { entry, stateHash, spaces }),
       onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),
     });
   }
 
-  private onLeaving(message: Message): void {
-    this.options.onLeaving();
+  private onSend(message: Message): void {
+    this.options.onSend();
     const { group } = message;
     if (!this.node.hasReplica(group) || message.kind === "Pulse") return;
     this.observe();
-    this.around.groups.of(group).safety.onLeaving(message, this.node.inspect(group).log.commitIndex);
+    this.environment.groups.of(group).safety.onSend(message, this.node.inspect(group).log.commitIndex);
   }
 
   private onApplied(
@@ -163,7 +164,7 @@ export class Incarnation {
     { entry, stateHash, spaces }: { readonly entry: Entry; readonly stateHash: string; readonly spaces: Spaces },
   ): void {
     this.observe();
-    if (entry.index > reference.appliedIndex) reference.apply(entry, this.around.timeline.now);
+    if (entry.index > reference.appliedIndex) reference.apply(entry, this.environment.timeline.now);
     safety.applied.onApplied(entry, stateHash);
     reference.spaces.checkList(entry.index, spaces.list);
   }
@@ -183,19 +184,20 @@ export function serverOf(id: NodeId): Server {
 }
 
 /** Checks the invariants of one group of one incarnation after each turn, locally and against the other nodes. */
-class GroupWatch {
+class GroupChecker {
   /** The state at the end of the last turn, if there was one. */
-  private before: Snapshot | null = null;
+  private before: StateSummary | null = null;
   private commitSeen = 0;
   /** The configuration and the bounds of the log at the last check. */
-  private looked: { readonly membership: Membership; readonly first: number; readonly last: EntryId } | null = null;
+  private lastChecked: { readonly membership: Membership; readonly first: number; readonly last: EntryId } | null =
+    null;
 
   constructor(private readonly safety: Safety) {}
 
   afterTurn(state: Readonly<RaftState>): void {
     checkState(state);
     if (this.before !== null) checkStep(this.before, state);
-    this.before = snapshotOf(state);
+    this.before = summarizeState(state);
     this.observe(state);
     this.safety.onLeading(state);
     this.checkConfiguration(state);
@@ -204,15 +206,15 @@ class GroupWatch {
   /** Checks only if the configuration, the log's first index or its last term has changed, or the log has shrunk. */
   private checkConfiguration(state: Readonly<RaftState>): void {
     const { membership, log } = state;
-    const { looked } = this;
+    const { lastChecked } = this;
     const { last, firstIndex: first } = log;
-    this.looked = { membership, first, last };
+    this.lastChecked = { membership, first, last };
     const isSame =
-      looked?.membership === membership &&
-      looked.first === first &&
-      looked.last.term === last.term &&
-      looked.last.index <= last.index;
-    if (!isSame) this.safety.configurations.checkActing(state);
+      lastChecked?.membership === membership &&
+      lastChecked.first === first &&
+      lastChecked.last.term === last.term &&
+      lastChecked.last.index <= last.index;
+    if (!isSame) this.safety.configurations.checkActiveMembership(state);
   }
 
   /**

@@ -26,9 +26,9 @@ export class LinkSet {
     };
   }
 
-  private change(link: Link, by: 1 | -1): void {
+  private change(link: Link, delta: 1 | -1): void {
     const name = nameOf(link);
-    const count = (this.counts.get(name) ?? 0) + by;
+    const count = (this.counts.get(name) ?? 0) + delta;
     if (count === 0) this.counts.delete(name);
     else this.counts.set(name, count);
   }

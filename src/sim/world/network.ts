@@ -30,7 +30,7 @@ export interface NetworkConditions {
 }
 
 /** A network with latency but no faults. */
-export function calm(delayMs: number): NetworkConditions {
+export function healthyConditions(delayMs: number): NetworkConditions {
   return { delayMs, spreadMs: 0, loss: 0, duplicates: 0, replays: 0, stragglers: 0, corruption: 0 };
 }
 
@@ -41,12 +41,12 @@ const shuffleMsMax = 200;
 /** The maximum delay of a replay. */
 const replayMsMax = 4000;
 /** How many frames are kept for each machine. */
-const keptMax = 100;
+const samplesMax = 100;
 
-/** A packet that arrives at a machine. A `damaged` frame differs from what was sent, and must never be accepted. */
+/** A packet that arrives at a machine. A `corrupted` frame differs from what was sent, and must never be accepted. */
 export interface Packet {
   readonly bytes: Uint8Array;
-  readonly damaged: boolean;
+  readonly corrupted: boolean;
 }
 
 export interface NetworkOptions {
@@ -72,19 +72,19 @@ export class SimNetwork {
   conditions: NetworkConditions;
   private readonly receivers = new Map<NodeId, (packet: Packet) => void>();
   /** Frames sent in an earlier era never arrive. */
-  private era = 0;
+  private epoch = 0;
   /** The arrival time of the newest frame on each link, which keeps frames in order unless they are reordered. */
   private readonly arrivals = new Map<number, number>();
   private writer = new ByteWriter(sharedBytes);
   private readonly delays: Random;
   private readonly losses: Random;
   private readonly repeats: Random;
-  private readonly damages: Random;
+  private readonly corruptions: Random;
   private readonly stragglers: Random;
-  private readonly disorder: Random;
+  private readonly reordering: Random;
   /** A sample of the frames ever sent to each receiver; null if none are kept. */
-  private kept: Map<NodeId, Packet[]> | null = null;
-  private readonly echoes: Random;
+  private samples: Map<NodeId, Packet[]> | null = null;
+  private readonly sampling: Random;
 
   constructor(private readonly options: NetworkOptions) {
     const { seed } = options;
@@ -92,10 +92,10 @@ export class SimNetwork {
     this.delays = streamOf(seed, "network delays");
     this.losses = streamOf(seed, "network losses");
     this.repeats = streamOf(seed, "network repeats");
-    this.damages = streamOf(seed, "network damages");
+    this.corruptions = streamOf(seed, "network damages");
     this.stragglers = streamOf(seed, "network stragglers");
-    this.disorder = streamOf(seed, "network disorder");
-    this.echoes = streamOf(seed, "network echoes");
+    this.reordering = streamOf(seed, "network disorder");
+    this.sampling = streamOf(seed, "network echoes");
   }
 
   /** The ids of all machines. */
@@ -109,11 +109,11 @@ export class SimNetwork {
 
   /** Sends `message` as a frame, unless the link is cut. */
   post(message: Message): void {
-    this.carry(message, this.encode(message), () => describeMessage(message));
+    this.transmit(message, this.encode(message), () => describeMessage(message));
   }
 
   /** Sends bytes, which must not be written to afterwards. */
-  carry(link: Link, bytes: Uint8Array, describe = (): string => describeDatagram(link, bytes)): void {
+  transmit(link: Link, bytes: Uint8Array, describe = (): string => describeDatagram(link, bytes)): void {
     const { conditions } = this;
     const cut = this.cuts.has(link);
     const lost = cut || happens(this.losses, conditions.loss);
@@ -121,8 +121,8 @@ export class SimNetwork {
       return `${describe()}${cut ? " (cut)" : lost ? " (lost)" : ""}`;
     });
     if (lost) return;
-    const packet = this.damage({ bytes, damaged: false });
-    this.keep(link.to, packet);
+    const packet = this.maybeCorrupt({ bytes, corrupted: false });
+    this.sample(link.to, packet);
     if (this.shuffles.has(link)) {
       this.shuffle(link, packet);
       return;
@@ -136,34 +136,34 @@ export class SimNetwork {
     }
   }
 
-  /** Starts keeping a sample of the sent frames for replay: see {@link pastOf}. */
-  keepSome(): void {
-    this.kept = new Map();
+  /** Starts keeping a sample of the sent frames for replay: see {@link captureReplay}. */
+  startSampling(): void {
+    this.samples = new Map();
   }
 
-  private keep(to: NodeId, packet: Packet): void {
-    if (this.kept === null || !happens(this.echoes, 0.5)) return;
-    const packets = this.kept.get(to) ?? [];
-    this.kept.set(to, packets);
-    if (packets.length < keptMax) packets.push(packet);
-    else packets[this.echoes.integer(0, keptMax - 1)] = packet;
+  private sample(to: NodeId, packet: Packet): void {
+    if (this.samples === null || !happens(this.sampling, 0.5)) return;
+    const packets = this.samples.get(to) ?? [];
+    this.samples.set(to, packets);
+    if (packets.length < samplesMax) packets.push(packet);
+    else packets[this.sampling.integer(0, samplesMax - 1)] = packet;
   }
 
   /**
    * Captures the kept frames sent to `to` so far. Each call of the returned function delivers them again, in any order
    * within `withinMs`.
    */
-  pastOf(to: NodeId): (withinMs: number) => void {
-    const packets = [...(this.kept?.get(to) ?? [])];
+  captureReplay(to: NodeId): (withinMs: number) => void {
+    const packets = [...(this.samples?.get(to) ?? [])];
     return (withinMs) => {
       for (const packet of packets)
-        this.deliver({ to }, packet, this.options.timeline.now + between(this.echoes, 0, withinMs));
+        this.deliver({ to }, packet, this.options.timeline.now + between(this.sampling, 0, withinMs));
     };
   }
 
   /** Drops all frames in flight. */
-  loseAll(): void {
-    this.era++;
+  dropAll(): void {
+    this.epoch++;
   }
 
   private encode(message: Message): Uint8Array {
@@ -185,30 +185,30 @@ export class SimNetwork {
   }
 
   private shuffle(link: Link, packet: Packet): void {
-    const arrives = (): void => {
-      this.deliver(link, packet, this.options.timeline.now + between(this.disorder, 0, shuffleMsMax));
+    const deliverOnce = (): void => {
+      this.deliver(link, packet, this.options.timeline.now + between(this.reordering, 0, shuffleMsMax));
     };
-    arrives();
-    if (happens(this.disorder, 0.5)) arrives();
+    deliverOnce();
+    if (happens(this.reordering, 0.5)) deliverOnce();
   }
 
   private deliver({ to }: Pick<Link, "to">, packet: Packet, time: number): void {
-    const { era } = this;
+    const { epoch } = this;
     const receive = this.receivers.get(to);
     assert(receive !== undefined, "a message to a machine that does not exist");
     this.options.timeline.at(time, () => {
-      if (this.era === era) receive(packet);
+      if (this.epoch === epoch) receive(packet);
     });
   }
 
-  private damage(packet: Packet): Packet {
-    const { damages } = this;
-    if (!happens(damages, this.conditions.corruption)) return packet;
-    if (happens(damages, 0.2))
-      return { bytes: packet.bytes.subarray(0, damages.integer(0, packet.bytes.length - 1)), damaged: true };
+  private maybeCorrupt(packet: Packet): Packet {
+    const { corruptions } = this;
+    if (!happens(corruptions, this.conditions.corruption)) return packet;
+    if (happens(corruptions, 0.2))
+      return { bytes: packet.bytes.subarray(0, corruptions.integer(0, packet.bytes.length - 1)), corrupted: true };
     const bytes = packet.bytes.slice();
-    const position = damages.integer(0, bytes.length - 1);
-    bytes[position] = (bytes[position] ?? 0) ^ (1 << damages.integer(0, 7));
-    return { bytes, damaged: true };
+    const position = corruptions.integer(0, bytes.length - 1);
+    bytes[position] = (bytes[position] ?? 0) ^ (1 << corruptions.integer(0, 7));
+    return { bytes, corrupted: true };
   }
 }

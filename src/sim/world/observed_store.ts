@@ -12,13 +12,13 @@ export interface StoreObserver {
 }
 
 /** All keys with their values. */
-const everything = ((): Uint8Array => {
+const fullRangeQuery = ((): Uint8Array => {
   const writer = new ByteWriter();
   writeRange(writer, { start: new Uint8Array(0), end: null, limit: null, keysOnly: false });
   return writer.take();
 })();
 
-const answers = new ByteWriter();
+const responses = new ByteWriter();
 
 export class ObservedStore extends Store {
   /** The visible contents before the entry that is partly applied. */
@@ -30,24 +30,24 @@ export class ObservedStore extends Store {
 
   override applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
     if (!this.isApplying) {
-      this.before = this.shown();
+      this.before = this.visibleContents();
       this.observer.onApplying(entry);
     }
     if (super.applySlice(entry, results, keysMax)) {
       this.observer.onApplied(entry, this.stateHash(), this.spaces);
       return true;
     }
-    const shown = this.shown();
-    const isSame = shown === null || this.before === null || Buffer.compare(shown, this.before) === 0;
+    const visible = this.visibleContents();
+    const isSame = visible === null || this.before === null || Buffer.compare(visible, this.before) === 0;
     check(isSame, "P14", () => `a part of entry ${entry.index} is visible before the rest is applied (P14)`);
     return false;
   }
 
   /** The visible contents; null if they cannot be read until the entry is applied. */
-  private shown(): Uint8Array | null {
-    answers.reset();
-    return this.read(everything, answers, { clock: null, answersBytesMax: Infinity }) === "answered"
-      ? answers.copied()
+  private visibleContents(): Uint8Array | null {
+    responses.reset();
+    return this.read(fullRangeQuery, responses, { clock: null, responsesBytesMax: Infinity }) === "answered"
+      ? responses.copied()
       : null;
   }
 

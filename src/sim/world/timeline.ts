@@ -2,7 +2,7 @@
 import { assert } from "../../lib/assert.ts";
 
 /** A scheduled event. */
-export class Planned {
+export class ScheduledEvent {
   /** `run` is null once the event is cancelled. */
   constructor(
     readonly time: number,
@@ -10,7 +10,7 @@ export class Planned {
     public run: (() => void) | null,
   ) {}
 
-  callOff(): void {
+  cancel(): void {
     this.run = null;
   }
 }
@@ -21,18 +21,18 @@ export class Timeline {
   /** The number of events that have run. */
   count = 0;
   /** A binary heap with the next event first. */
-  private readonly heap: Planned[] = [];
-  private planned = 0;
+  private readonly heap: ScheduledEvent[] = [];
+  private scheduledCount = 0;
 
   /** Schedules `run` for `time`, or for now if that has passed. */
-  at(time: number, run: () => void): Planned {
+  at(time: number, run: () => void): ScheduledEvent {
     assert(!Number.isNaN(time), "a time must be a number");
-    const planned = new Planned(Math.max(time, this.now), this.planned++, run);
-    this.insert(planned);
-    return planned;
+    const event = new ScheduledEvent(Math.max(time, this.now), this.scheduledCount++, run);
+    this.insert(event);
+    return event;
   }
 
-  after(delayMs: number, run: () => void): Planned {
+  after(delayMs: number, run: () => void): ScheduledEvent {
     return this.at(this.now + delayMs, run);
   }
 
@@ -50,18 +50,18 @@ export class Timeline {
     return false;
   }
 
-  private insert(planned: Planned): void {
+  private insert(event: ScheduledEvent): void {
     const { heap } = this;
     let position = heap.length;
-    heap.push(planned);
+    heap.push(event);
     while (position > 0) {
       const parent = (position - 1) >> 1;
-      const above = heap[parent];
-      if (above === undefined || isBefore(above, planned)) break;
-      heap[position] = above;
+      const parentEvent = heap[parent];
+      if (parentEvent === undefined || isBefore(parentEvent, event)) break;
+      heap[position] = parentEvent;
       position = parent;
     }
-    heap[position] = planned;
+    heap[position] = event;
   }
 
   private removeFirst(): void {
@@ -82,6 +82,6 @@ export class Timeline {
   }
 }
 
-function isBefore(a: Planned, b: Planned): boolean {
+function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.time < b.time || (a.time === b.time && a.order < b.order);
 }

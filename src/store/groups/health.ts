@@ -17,7 +17,7 @@ export interface NodeHealth {
 }
 
 /** For a node that runs without a monitor, as in the simulator. */
-export const unmonitored: NodeHealth = {
+export const noopHealth: NodeHealth = {
   outOfService: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),

@@ -31,7 +31,7 @@ import { StoreMachine } from "./store_machine.ts";
 export const groupZero: GroupId = 0;
 
 /** How many events of each category are kept per space other than `default`. There may be thousands of spaces. */
-const eventsOfSpaceMax = 128;
+const eventsPerSpaceMax = 128;
 
 /**
  * The delay between the creation of a group and its first election: long enough for the other nodes to learn of the
@@ -62,10 +62,10 @@ export class HostedGroups {
   /** The index in the directory's log at which this node last dropped a group. */
   private droppedAt: Index;
   private cancelDeletion: () => void = () => undefined;
-  /** The directory that {@link follow} last processed. */
-  private followed: Spaces | null = null;
+  /** The directory that {@link reconcile} last processed. */
+  private reconciledDirectory: Spaces | null = null;
   /** The spaces with lower ids need no founding. Ids only increase. */
-  private nextToFound: GroupId = 1;
+  private nextToBootstrap: GroupId = 1;
   /** The number of removed spaces when this node last had none of their groups. */
   private removedCount = 0;
 
@@ -83,7 +83,7 @@ export class HostedGroups {
     this.zero = this.make(groupZero, storage.load(groupZero, config.bootstrap), ports.clock.now());
     this.groups.set(groupZero, this.zero);
     this.open(others.map((group) => ({ group, bootstrap: noMembership })));
-    for (const group of others) this.of(group).group.raft.campaignInTurn();
+    for (const group of others) this.of(group).group.raft.staggerCampaign();
     this.deleteLeftovers(); // a crash may have interrupted the deletion
   }
 
@@ -118,42 +118,43 @@ export class HostedGroups {
     const { group } = message;
     const hosted = group === groupZero ? this.zero : this.groups.get(group);
     if (hosted !== undefined) return hosted;
-    if (!this.mayFollow || this.directory.byId(group) === null || !isFromLeader(message)) return null;
-    if (this.directory !== this.followed) return null; // this node may yet found the group; the leader retries
+    if (!this.mayReconcile || this.directory.byId(group) === null || !isFromLeader(message)) return null;
+    if (this.directory !== this.reconciledDirectory) return null; // this node may yet found the group; the leader retries
     this.open([{ group, bootstrap: noMembership }], now);
     return this.of(group);
   }
 
   /** Creates and drops groups to match the directory. Call it after applying entries. */
-  follow(): void {
+  reconcile(): void {
     const { directory } = this;
-    if (directory === this.followed || !this.mayFollow) return;
+    if (directory === this.reconciledDirectory || !this.mayReconcile) return;
     // A space that raced with the removal of this node must not accept writes on it (rule G5).
-    if (this.dropRemoved(directory) && (this.isLeaving || this.foundNew(directory))) this.followed = directory;
+    if (this.dropRemoved(directory) && (this.isLeaving || this.bootstrapNew(directory)))
+      this.reconciledDirectory = directory;
     else this.ports.wake(this.zero);
   }
 
   /** Returns false if groups are left for the next turn. */
   private dropRemoved(directory: Spaces): boolean {
     if (directory.removedCount === this.removedCount) return true;
-    const gone = [...this.groups.keys()].filter((group) => directory.wasRemoved(group));
-    if (gone.length > 0) this.drop(gone.slice(0, groupsPerTurnMax));
-    if (gone.length > groupsPerTurnMax) return false;
+    const removed = [...this.groups.keys()].filter((group) => directory.wasRemoved(group));
+    if (removed.length > 0) this.drop(removed.slice(0, groupsPerTurnMax));
+    if (removed.length > groupsPerTurnMax) return false;
     this.removedCount = directory.removedCount;
     return true;
   }
 
   /** Returns false if groups are left for the next turn. */
-  private foundNew(directory: Spaces): boolean {
-    const founded: Space[] = [];
-    for (; this.nextToFound < directory.nextId && founded.length < groupsPerTurnMax; this.nextToFound++) {
-      const space = directory.byId(this.nextToFound);
-      if (space !== null && !this.has(space.id) && space.founders.includes(this.config.id)) founded.push(space);
+  private bootstrapNew(directory: Spaces): boolean {
+    const toBootstrap: Space[] = [];
+    for (; this.nextToBootstrap < directory.nextId && toBootstrap.length < groupsPerTurnMax; this.nextToBootstrap++) {
+      const space = directory.byId(this.nextToBootstrap);
+      if (space !== null && !this.has(space.id) && space.founders.includes(this.config.id)) toBootstrap.push(space);
     }
-    this.open(founded.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
-    for (const { id, founders } of founded)
+    this.open(toBootstrap.map(({ id, founders }) => ({ group: id, bootstrap: newMembership({ voters: founders }) })));
+    for (const { id, founders } of toBootstrap)
       if (founders[id % founders.length] === this.config.id) this.of(id).group.raft.campaignFirst(firstElectionMs);
-    return this.nextToFound >= directory.nextId;
+    return this.nextToBootstrap >= directory.nextId;
   }
 
   stop(): void {
@@ -173,7 +174,7 @@ export class HostedGroups {
   }
 
   /** Whether the applied directory includes the removal of every group that this node has dropped (rule G1). */
-  private get mayFollow(): boolean {
+  private get mayReconcile(): boolean {
     return this.zero.group.machine.appliedIndex >= this.droppedAt;
   }
 
@@ -182,9 +183,9 @@ export class HostedGroups {
     if (groups.length === 0) return;
     const restored = this.ports.storage.loadAll(groups);
     for (const [at, { group }] of groups.entries()) {
-      const known = restored[at];
-      assert(known !== undefined, "a group was not loaded");
-      const hosted = this.make(group, known, now);
+      const state = restored[at];
+      assert(state !== undefined, "a group was not loaded");
+      const hosted = this.make(group, state, now);
       this.groups.set(group, hosted);
       this.ports.onOpened(hosted);
       this.ports.onChange(group);
@@ -227,7 +228,7 @@ export class HostedGroups {
     const events = isZero
       ? new EventLog({ node, boot, space: "default", timeOfDay })
       : new EventLog({
-          ...{ node, boot, timeOfDay, max: eventsOfSpaceMax },
+          ...{ node, boot, timeOfDay, max: eventsPerSpaceMax },
           get space() {
             return nameOf();
           },

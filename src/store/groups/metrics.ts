@@ -1,6 +1,6 @@
 /** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */
 import type { StateMachine, StoreMemory } from "../mod.ts";
-import type { Durations } from "../../lib/duration_histogram.ts";
+import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
 import { type GroupMetrics, type PeerLoad, peerLoads } from "../../driver/mod.ts";
@@ -8,7 +8,7 @@ import { type GroupMetrics, type PeerLoad, peerLoads } from "../../driver/mod.ts
 export interface NodeMetrics {
   readonly counted: Pick<GroupMetrics, "leaderChanges" | "failedWrites" | "reads" | "commits" | "applies">;
   /** How long the disk took to sync each transaction, for all groups. */
-  readonly syncs: Durations;
+  readonly syncs: DurationHistogram;
   readonly load: GroupLoad;
   /** Bytes. */
   readonly memory: StoreMemory & { readonly log: number };
@@ -26,7 +26,7 @@ export interface GroupLoad {
 /** Collects the metrics without side effects. */
 export function nodeMetrics(node: {
   readonly counted: GroupMetrics;
-  readonly syncs: Durations;
+  readonly syncs: DurationHistogram;
   readonly load: GroupLoad;
   readonly machine: StateMachine;
   readonly raft: Readonly<RaftState>;

@@ -6,8 +6,8 @@
  * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
  * | the interface for the service layer | `service.ts`, `status.ts`, `metrics.ts` |
  * | the store as the driver's state machine | `store_machine.ts` |
- * | compaction and lease expiry | `store_machine.ts`, `page_holds.ts`, `lease_keeper.ts` |
- * | one group per space | `hosted_groups.ts`, `space_keeper.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
+ * | compaction and lease expiry | `store_machine.ts`, `page_holds.ts`, `lease_expiry.ts` |
+ * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
 export { targetOf } from "../../driver/mod.ts";
@@ -19,15 +19,15 @@ export type {
   MembershipRequest,
   PeerStatus,
   ReadOutcome,
-  Refusal,
-  RefusalReason,
+  Rejection,
+  RejectionReason,
   ReplicaStatus,
   TransferOutcome,
   WriteCheck,
   WriteOutcome,
 } from "../../driver/mod.ts";
 export type { NodeConfig } from "./config.ts";
-export { type NodeHealth, unmonitored } from "./health.ts";
+export { type NodeHealth, noopHealth } from "./health.ts";
 export type { NodeMetrics } from "./metrics.ts";
 export { Node } from "./node.ts";
 export { defaultLimits, type NodeLimits, smallMemoryLimits } from "./options.ts";

@@ -4,9 +4,9 @@
  */
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog } from "../../events/mod.ts";
-import { type Happened } from "../../events/mod.ts";
+import { type EventData } from "../../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../mod.ts";
-import { Durations } from "../../lib/duration_histogram.ts";
+import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { GroupId, Membership, NodeId, RaftState, Server } from "../../raft/mod.ts";
 import type { CatchUpState } from "../../driver/mod.ts";
@@ -27,14 +27,14 @@ import {
 } from "../../driver/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
-import { type NodeHealth, unmonitored } from "./health.ts";
+import { type NodeHealth, noopHealth } from "./health.ts";
 import { groupZero, HostedGroups } from "./hosted_groups.ts";
 import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
-import { Pulses } from "./node_heartbeats.ts";
+import { NodeHeartbeats } from "./node_heartbeats.ts";
 import type { NodePorts } from "./ports.ts";
-import { type GuardedChange, type GuardedOutcome, Removals } from "./removals.ts";
+import { type GuardedChange, type GuardedOutcome, NodeRemover } from "./removals.ts";
 import type { GroupView, NodeService, OpenImage } from "./service.ts";
-import { SpaceKeeper } from "./space_keeper.ts";
+import { LeaderBalancer } from "./leader_balancer.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
@@ -43,28 +43,28 @@ export class Node implements NodeService {
   readonly id: NodeId;
   readonly pid: number;
   readonly boot: number;
-  health: NodeHealth = unmonitored;
+  health: NodeHealth = noopHealth;
   private readonly options: NodeConfig;
   private readonly transport: Transport;
   private readonly clock: Clock;
   private readonly startedAt: number;
   private readonly groups: HostedGroups;
   private readonly turns: Turns;
-  private readonly pulses: Pulses;
-  private readonly keeper: SpaceKeeper;
+  private readonly heartbeats: NodeHeartbeats;
+  private readonly balancer: LeaderBalancer;
   private readonly reconciler: SpaceReconciler;
-  private readonly removals: Removals;
+  private readonly remover: NodeRemover;
   /** Whether the node hosts or has hosted a group other than `default`. */
   private hasSpaces = false;
   /** Caches the servers of the most recent configuration, because every node heartbeat needs them. */
   private addresses: {
     readonly membership: Membership | null;
     /** The servers from the options. Their addresses can change at run time. */
-    readonly given: readonly Server[];
+    readonly configured: readonly Server[];
     readonly servers: readonly Server[];
-  } = { membership: null, given: [], servers: [] };
+  } = { membership: null, configured: [], servers: [] };
   private readonly listeners = new Set<(group: GroupId) => void>();
-  private readonly syncs = new Durations();
+  private readonly syncs = new DurationHistogram();
   private readonly relocated = new Map<NodeId, Server>();
   /** The cluster-wide state that listeners were last notified of. */
   private announced: { readonly rules: Rules; readonly records: Records; readonly level: number } | null = null;
@@ -83,16 +83,16 @@ export class Node implements NodeService {
     this.turns = new Turns({
       ...{ self: options.id, storage, transport, clock },
       groupFor: (message, now) => this.groups.for(message, now),
-      joining: (messages, now) => this.pulses.joining(messages, now),
-      onTurned: (groups) => {
-        this.groups.follow();
+      piggyback: (messages, now) => this.heartbeats.piggyback(messages, now),
+      afterTurn: (groups) => {
+        this.groups.reconcile();
         this.announceClusterState();
         if (!this.hasSpaces) return;
         for (const hosted of groups) this.wakeIfLeaderLost(hosted);
-        this.keeper.onTurned(groups);
-        this.reconciler.onTurned(groups);
-        this.pulses.start();
-        this.keeper.start();
+        this.balancer.afterTurn(groups);
+        this.reconciler.afterTurn(groups);
+        this.heartbeats.start();
+        this.balancer.start();
       },
     });
     this.groups = new HostedGroups(options, {
@@ -117,28 +117,28 @@ export class Node implements NodeService {
     storage.onSynced = (elapsedMs) => {
       this.syncs.record(elapsedMs);
     };
-    this.pulses = new Pulses({
+    this.heartbeats = new NodeHeartbeats({
       ...{ self: this.id, boot: this.boot, directory: options.directoryNumber, clock },
       intervalMs: options.limits.electionTimeoutMs / 4,
       silenceMs: () => this.groups.zero.group.raft.view.silenceMs,
       peers: () => this.servers.map(({ id }) => id),
       send: (messages) => transport.send(messages),
       onLost: (peer) => this.onPeerLost(peer),
-      onBack: (peer) => this.onPeerBack(peer),
+      onReturned: (peer) => this.onPeerReturned(peer),
     });
-    this.keeper = new SpaceKeeper({
+    this.balancer = new LeaderBalancer({
       ...{ self: this.id, clock, random: ports.random, groups: this.groups },
       wake: (hosted) => this.turns.wake(hosted),
-      isThere: (id) => this.pulses.isThere(id),
+      isAlive: (id) => this.heartbeats.isAlive(id),
     });
     this.reconciler = new SpaceReconciler({ clock, groups: this.groups, wake: (hosted) => this.turns.wake(hosted) });
-    this.removals = new Removals({
+    this.remover = new NodeRemover({
       clock,
       zero: this.groups.zero,
       change: (request, plan, done) => this.changeMembership(groupZero, request, { plan }, done),
     });
     transport.onMessage = (message) => {
-      if (message.kind === "Pulse") this.pulses.receive(message);
+      if (message.kind === "Pulse") this.heartbeats.receive(message);
       else this.turns.receive(message);
     };
     transport.onPeerDown = (peer) => this.turns.onPeerDown(peer, this.groups.all);
@@ -149,12 +149,12 @@ export class Node implements NodeService {
   get servers(): readonly Server[] {
     const { membership } = this.groups.zero.group.raft.view;
     const { servers } = this.options;
-    const { given } = this.addresses;
-    const isSame = servers.length === given.length && servers.every((server, at) => server === given[at]);
+    const { configured } = this.addresses;
+    const isSame = servers.length === configured.length && servers.every((server, at) => server === configured[at]);
     if (membership !== this.addresses.membership || !isSame)
       this.addresses = {
         membership,
-        given: [...servers],
+        configured: [...servers],
         servers: addressBook(membership, [...servers, ...this.relocated.values()]),
       };
     return this.addresses.servers;
@@ -205,7 +205,7 @@ export class Node implements NodeService {
     return this.groups.has(group);
   }
 
-  whereIs(group: GroupId): readonly NodeId[] {
+  locate(group: GroupId): readonly NodeId[] {
     const space = this.spaces.byId(group);
     if (space === null) return [];
     const { membership } = this.groups.zero.group.raft.view;
@@ -237,8 +237,8 @@ export class Node implements NodeService {
   }
 
   /** Whether the node heartbeats of a peer arrive. Only clusters with spaces send them. */
-  hears(peer: NodeId): boolean {
-    return this.pulses.isThere(peer);
+  isPeerAlive(peer: NodeId): boolean {
+    return this.heartbeats.isAlive(peer);
   }
 
   /** Starts to replace the applied log of a group by a snapshot. Returns false if there is nothing to replace. */
@@ -309,7 +309,7 @@ export class Node implements NodeService {
   }
 
   write(group: GroupId, request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
-    if (group === groupZero) this.removals.onWrite(request.commands);
+    if (group === groupZero) this.remover.onWrite(request.commands);
     this.groupOf(group).write(request, done);
     this.turns.wake(this.groups.of(group));
   }
@@ -340,7 +340,7 @@ export class Node implements NodeService {
   }
 
   changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void {
-    this.removals.step(change, done);
+    this.remover.step(change, done);
   }
 
   confirmSpaceVoters(done: (voters: SpaceVoters) => void): void {
@@ -381,8 +381,8 @@ export class Node implements NodeService {
   }
 
   /** Records an event that originates outside the node. */
-  tell(happened: Happened): void {
-    this.groups.zero.group.tell(happened);
+  emit(event: EventData): void {
+    this.groups.zero.group.emit(event);
   }
 
   /** Completes all pending requests and stops participating. The caller then closes the storage and the transport. */
@@ -390,22 +390,22 @@ export class Node implements NodeService {
     if (this.stopped) return;
     this.stopped = true;
     this.turns.stop();
-    this.pulses.stop();
-    this.keeper.stop();
+    this.heartbeats.stop();
+    this.balancer.stop();
     this.reconciler.stop();
     this.groups.stop();
-    this.removals.stop();
+    this.remover.stop();
     this.notify(groupZero);
   }
 
   /** Quiescent groups that the peer led elect a new leader. Those that this node leads check their quorum. */
   private onPeerLost(peer: NodeId): void {
-    this.keeper.onPeers();
+    this.balancer.onPeersChanged();
     for (const hosted of this.groups.all) {
       const { raft } = hosted.group;
-      const { rests, leader, role } = raft.view;
-      if (rests && leader === peer) raft.missLeader(this.clock.now());
-      else if (rests && role.kind === "leader" && role.progress.has(peer)) raft.wake(this.clock.now());
+      const { quiescent, leader, role } = raft.view;
+      if (quiescent && leader === peer) raft.suspectLeader(this.clock.now());
+      else if (quiescent && role.kind === "leader" && role.progress.has(peer)) raft.wake(this.clock.now());
       else continue;
       this.turns.wake(hosted);
     }
@@ -414,19 +414,19 @@ export class Node implements NodeService {
   /** A delayed heartbeat can quiesce a group after its leader was reported as lost, and no second report would follow. */
   private wakeIfLeaderLost(hosted: HostedGroup): void {
     const { raft } = hosted.group;
-    const { rests, leader } = raft.view;
-    if (!rests || leader === null || !this.pulses.isLost(leader)) return;
-    raft.missLeader(this.clock.now());
+    const { quiescent, leader } = raft.view;
+    if (!quiescent || leader === null || !this.heartbeats.isLost(leader)) return;
+    raft.suspectLeader(this.clock.now());
     this.turns.wake(hosted);
   }
 
   /** The peer may be missing entries of quiescent groups that this node leads. */
-  private onPeerBack(peer: NodeId): void {
-    this.keeper.onPeers();
+  private onPeerReturned(peer: NodeId): void {
+    this.balancer.onPeersChanged();
     for (const hosted of this.groups.all) {
       const { raft } = hosted.group;
-      const { role, rests } = raft.view;
-      if (!rests || role.kind !== "leader" || !role.progress.has(peer)) continue;
+      const { role, quiescent } = raft.view;
+      if (!quiescent || role.kind !== "leader" || !role.progress.has(peer)) continue;
       raft.wake(this.clock.now());
       this.turns.wake(hosted);
     }

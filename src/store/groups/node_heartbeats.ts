@@ -5,7 +5,7 @@
 import type { DirectoryNumber, Message, Millis, NodeId, Pulse } from "../../raft/mod.ts";
 import type { Clock } from "../../driver/mod.ts";
 
-export interface PulsesPorts {
+export interface NodeHeartbeatsPorts {
   readonly self: NodeId;
   readonly boot: number;
   readonly directory: DirectoryNumber;
@@ -20,40 +20,40 @@ export interface PulsesPorts {
   /** A peer has fallen silent or restarted, so it no longer leads any of its groups. */
   readonly onLost: (peer: NodeId) => void;
   /** A peer has appeared or has a new incarnation, so it may be missing entries. */
-  readonly onBack: (peer: NodeId) => void;
+  readonly onReturned: (peer: NodeId) => void;
 }
 
 interface Peer {
   /** 0 before the first heartbeat. */
   boot: number;
-  heardAt: Millis;
+  lastHeartbeatAt: Millis;
   isLost: boolean;
 }
 
-export class Pulses {
-  private readonly heard = new Map<NodeId, Peer>();
+export class NodeHeartbeats {
+  private readonly peerStates = new Map<NodeId, Peer>();
   private cancelTimer: () => void = () => undefined;
   /** The time of the next check, regardless of messages sent until then; Infinity before {@link start}. */
   private deadline: Millis = Infinity;
   /** From this time on, heartbeats are piggybacked on the next outgoing messages. */
   private dueFrom: Millis = Infinity;
 
-  constructor(private readonly ports: PulsesPorts) {}
+  constructor(private readonly ports: NodeHeartbeatsPorts) {}
 
   /** Starts sending and expecting heartbeats. Idempotent. */
   start(): void {
-    if (this.deadline === Infinity) this.look();
+    if (this.deadline === Infinity) this.tick();
   }
 
   /** Whether a heartbeat from the node arrived recently. */
-  isThere(id: NodeId): boolean {
-    const peer = this.heard.get(id);
+  isAlive(id: NodeId): boolean {
+    const peer = this.peerStates.get(id);
     return peer !== undefined && peer.boot > 0 && !peer.isLost;
   }
 
   /** Whether a node has been reported as silent and has not been heard since. */
   isLost(id: NodeId): boolean {
-    return this.heard.get(id)?.isLost === true;
+    return this.peerStates.get(id)?.isLost === true;
   }
 
   stop(): void {
@@ -61,9 +61,9 @@ export class Pulses {
   }
 
   /** Piggybacks due heartbeats on the outgoing `messages`, which saves a wake-up on the sender and on the receivers. */
-  joining(messages: readonly Message[], now: Millis): readonly Message[] {
+  piggyback(messages: readonly Message[], now: Millis): readonly Message[] {
     if (now < this.dueFrom) return messages;
-    this.allowForLateness(now);
+    this.compensateForStall(now);
     return [...messages, ...this.take(now)];
   }
 
@@ -71,30 +71,30 @@ export class Pulses {
     const now = this.ports.clock.now();
     const peer = this.peer(from, now);
     if (boot < peer.boot) return; // of an earlier incarnation
-    const isBack = peer.isLost || boot > peer.boot;
-    const isNew = boot > peer.boot && peer.boot > 0;
+    const hasReturned = peer.isLost || boot > peer.boot;
+    const hasRestarted = boot > peer.boot && peer.boot > 0;
     peer.boot = boot;
-    peer.heardAt = now;
+    peer.lastHeartbeatAt = now;
     peer.isLost = false;
-    if (isNew) this.ports.onLost(from);
-    if (isBack) this.ports.onBack(from);
+    if (hasRestarted) this.ports.onLost(from);
+    if (hasReturned) this.ports.onReturned(from);
   }
 
   /** An unknown peer counts as heard just now, because it may lead a group that has just quiesced. */
   private peer(id: NodeId, now: Millis): Peer {
-    const known = this.heard.get(id);
+    const known = this.peerStates.get(id);
     if (known !== undefined) return known;
-    const peer = { boot: 0, heardAt: now, isLost: false };
-    this.heard.set(id, peer);
+    const peer = { boot: 0, lastHeartbeatAt: now, isLost: false };
+    this.peerStates.set(id, peer);
     return peer;
   }
 
-  private look(): void {
+  private tick(): void {
     const now = this.ports.clock.now();
-    this.allowForLateness(now);
-    this.findSilent(now);
-    const pulses = this.take(now);
-    if (pulses.length > 0) this.ports.send(pulses);
+    this.compensateForStall(now);
+    this.detectTimeouts(now);
+    const heartbeats = this.take(now);
+    if (heartbeats.length > 0) this.ports.send(heartbeats);
   }
 
   /** Returns one heartbeat for each peer. */
@@ -103,35 +103,36 @@ export class Pulses {
     const others = peers().filter((id) => id !== self);
     for (const id of others) this.peer(id, now);
     this.dueFrom = now + (3 / 4) * intervalMs;
-    this.lookAt(Math.min(now + 2 * intervalMs, this.silentFrom(now)));
-    const pulse = { kind: "Pulse", group: 0, from: self, term: 0, directory, boot } as const;
-    return others.map((to) => ({ ...pulse, to }));
+    this.scheduleTick(Math.min(now + 2 * intervalMs, this.nextTimeoutAt(now)));
+    const heartbeat = { kind: "Pulse", group: 0, from: self, term: 0, directory, boot } as const;
+    return others.map((to) => ({ ...heartbeat, to }));
   }
 
-  private lookAt(deadline: Millis): void {
+  private scheduleTick(deadline: Millis): void {
     this.cancelTimer();
     this.deadline = deadline;
-    this.cancelTimer = this.ports.clock.at(deadline, () => this.look());
+    this.cancelTimer = this.ports.clock.at(deadline, () => this.tick());
   }
 
   /** Heartbeats that arrived while this node was stalled may not have been read yet (rule X2). */
-  private allowForLateness(now: Millis): void {
+  private compensateForStall(now: Millis): void {
     const lateMs = now - this.deadline;
-    if (lateMs >= this.ports.intervalMs) for (const peer of this.heard.values()) peer.heardAt += lateMs;
+    if (lateMs >= this.ports.intervalMs) for (const peer of this.peerStates.values()) peer.lastHeartbeatAt += lateMs;
   }
 
   /** The earliest time at which a live peer times out, unless its heartbeat arrives first. */
-  private silentFrom(now: Millis): Millis {
+  private nextTimeoutAt(now: Millis): Millis {
     const silenceMs = this.ports.silenceMs();
     let first = Infinity;
-    for (const { isLost, heardAt } of this.heard.values()) if (!isLost) first = Math.min(first, heardAt + silenceMs);
+    for (const { isLost, lastHeartbeatAt } of this.peerStates.values())
+      if (!isLost) first = Math.min(first, lastHeartbeatAt + silenceMs);
     return Math.max(first, now);
   }
 
-  private findSilent(now: Millis): void {
+  private detectTimeouts(now: Millis): void {
     const silenceMs = this.ports.silenceMs();
-    for (const [id, peer] of this.heard) {
-      if (peer.isLost || now < peer.heardAt + silenceMs) continue;
+    for (const [id, peer] of this.peerStates) {
+      if (peer.isLost || now < peer.lastHeartbeatAt + silenceMs) continue;
       peer.isLost = true;
       this.ports.onLost(id);
     }

@@ -3,7 +3,7 @@ import { defaultReplicaLimits, type ReplicaLimits } from "../../driver/mod.ts";
 
 export interface NodeLimits extends ReplicaLimits {
   /** The largest response to one read request, which may hold many queries. At least one page of a range. Bytes. */
-  readonly answerBytesMax: number;
+  readonly responseBytesMax: number;
   /** How long the revision of a paged listing is protected from compaction after each page. Milliseconds. */
   readonly pageHoldMs: number;
   /** How long a new leader postpones compaction, since it does not know which listings are open. Milliseconds. */
@@ -19,7 +19,7 @@ export interface NodeLimits extends ReplicaLimits {
 
 export const defaultLimits: NodeLimits = {
   ...defaultReplicaLimits,
-  answerBytesMax: 64 * 1024 * 1024,
+  responseBytesMax: 64 * 1024 * 1024,
   pageHoldMs: 120_000,
   firstPageHoldMs: 15_000,
   applyKeysMax: 16_384,

@@ -12,7 +12,7 @@ interface Hold {
 }
 
 /** Holds that expire within this interval are merged, to keep their number small. Milliseconds. */
-const grainMs = 1000;
+const granularityMs = 1000;
 
 export class PageHolds {
   /**
@@ -27,7 +27,7 @@ export class PageHolds {
     const until = now + this.holdMs;
     const last = this.holds.findLast((hold) => hold.revision < revision);
     this.holds = this.holds.filter((hold) => hold.revision < revision);
-    if (last !== undefined && until - last.firstUntil < Math.min(grainMs, this.holdMs / 2)) {
+    if (last !== undefined && until - last.firstUntil < Math.min(granularityMs, this.holdMs / 2)) {
       this.holds.pop();
       this.holds.push({ ...last, until });
     } else this.holds.push({ revision, until, firstUntil: until });

@@ -15,7 +15,7 @@ export interface GuardedChange {
   readonly request: MembershipRequest;
   readonly plan: boolean;
   /** Collects `confirmSpaceVoters` from the nodes that respond. It must not use responses to earlier surveys. */
-  readonly survey: (done: (voters: SpaceVoters) => void) => void;
+  readonly collectVoters: (done: (voters: SpaceVoters) => void) => void;
 }
 
 /** A space that prevents a removal. */
@@ -28,13 +28,13 @@ export interface Blocker {
 export type GuardedOutcome =
   | MembershipOutcome
   /** The leaving voters are learners now. The caller continues with a `remove` request for each. */
-  | (Omit<Planned, "kind"> & { readonly kind: "demoted"; readonly leaving: readonly NodeId[] })
+  | (Omit<PlannedOutcome, "kind"> & { readonly kind: "demoted"; readonly leaving: readonly NodeId[] })
   /** Nothing was changed. */
   | { readonly kind: "blocked"; readonly blockers: readonly Blocker[]; readonly leaving: readonly NodeId[] };
 
-type Planned = Extract<MembershipOutcome, { kind: "planned" }>;
+type PlannedOutcome = Extract<MembershipOutcome, { kind: "planned" }>;
 
-export interface RemovalsPorts {
+export interface NodeRemoverPorts {
   readonly clock: Clock;
   readonly zero: HostedGroup<StoreMachine>;
   /** Changes the members of `default` without regard to spaces. Proposes all buffered writes first. */
@@ -46,13 +46,13 @@ const pollMs = 5;
 
 const interrupted: MembershipOutcome = { kind: "refused", reason: "changing", nodes: [] };
 
-export class Removals {
+export class NodeRemover {
   /** The function that ends each check in progress. */
   private readonly activeChecks = new Set<(voters: SpaceVoters) => void>();
   /** Counts the directory changes that were accepted during checks. */
   private directoryWrites = 0;
 
-  constructor(private readonly ports: RemovalsPorts) {}
+  constructor(private readonly ports: NodeRemoverPorts) {}
 
   /** Sees every write to `default`: a change of the directory invalidates the checks in progress. */
   onWrite(commands: Uint8Array): void {
@@ -79,33 +79,33 @@ export class Removals {
   }
 
   /** Surveys the spaces. Null if the leader, the members or the directory may have changed in the meantime. */
-  private check({ survey }: GuardedChange, done: (voters: SpaceVoters | null) => void): void {
+  private check({ collectVoters }: GuardedChange, done: (voters: SpaceVoters | null) => void): void {
     const { clock, zero } = this.ports;
     const { raft, machine } = zero.group;
     const { term, log } = raft.view;
     const { lastIndex } = log;
     const { directoryWrites } = this;
     const isValid = (): boolean =>
-      !zero.isGone &&
-      raft.leadsAndKnows &&
+      !zero.isStopped &&
+      raft.hasCommittedAsLeader &&
       raft.view.term === term &&
       log.memberships.changedIndex <= lastIndex &&
       this.directoryWrites === directoryWrites;
     const finish = (voters: SpaceVoters): void => {
       if (this.activeChecks.delete(finish)) done(isValid() ? voters : null);
     };
-    const surveyWhenApplied = (): void => {
-      if (isValid() && machine.appliedIndex < lastIndex) clock.at(clock.now() + pollMs, surveyWhenApplied);
-      else if (isValid() && machine.store.spaces.list.length > 0) survey(finish);
+    const collectVotersWhenApplied = (): void => {
+      if (isValid() && machine.appliedIndex < lastIndex) clock.at(clock.now() + pollMs, collectVotersWhenApplied);
+      else if (isValid() && machine.store.spaces.list.length > 0) collectVoters(finish);
       else finish(new Map());
     };
     this.activeChecks.add(finish);
-    surveyWhenApplied();
+    collectVotersWhenApplied();
   }
 
   private decide(
     { request, plan }: GuardedChange,
-    planned: Planned,
+    planned: PlannedOutcome,
     voters: SpaceVoters,
     done: (outcome: GuardedOutcome) => void,
   ): void {

@@ -42,7 +42,7 @@ export interface NodeService {
   /** Whether this node is currently a member of the group. The other methods accept only hosted groups. */
   hosts(group: GroupId): boolean;
   /** The nodes to contact for a group that this node does not host, best first. */
-  whereIs(group: GroupId): readonly NodeId[];
+  locate(group: GroupId): readonly NodeId[];
   /** The access policy, as applied on this node. Each change produces a new object. */
   rules(group: GroupId): Rules;
   /** Whether the replica has caught up since this node started. The change to `current` is announced by {@link onChange}. */

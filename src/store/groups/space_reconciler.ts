@@ -43,14 +43,14 @@ export class SpaceReconciler {
 
   constructor(private readonly ports: SpaceReconcilerPorts) {}
 
-  onTurned(turned: readonly HostedGroup[]): void {
+  afterTurn(activeGroups: readonly HostedGroup[]): void {
     const { groups } = this.ports;
     const { spaces } = groups.zero.group.machine.store;
     const { committedMembership } = groups.zero.group.raft.view;
     const isChanged = spaces !== this.directory || committedMembership !== this.cluster;
     this.directory = spaces;
     this.cluster = committedMembership;
-    for (const hosted of isChanged ? groups.all : turned) if (hosted !== groups.zero) this.pending.add(hosted);
+    for (const hosted of isChanged ? groups.all : activeGroups) if (hosted !== groups.zero) this.pending.add(hosted);
     this.schedule(isChanged);
   }
 
@@ -62,15 +62,18 @@ export class SpaceReconciler {
     const { groups } = this.ports;
     const confirmed = new Map<GroupId, readonly NodeId[]>();
     this.readBarrier(groups.zero, (isCurrent) => {
-      const led = [...groups.all].filter((hosted) => hosted !== groups.zero && hosted.group.raft.leadsAndKnows);
-      let waiting = led.length;
+      const ledGroups = [...groups.all].filter(
+        (hosted) => hosted !== groups.zero && hosted.group.raft.hasCommittedAsLeader,
+      );
+      let waiting = ledGroups.length;
       if (!isCurrent || waiting === 0) return done(confirmed);
-      for (const hosted of led) {
+      for (const hosted of ledGroups) {
         this.readBarrier(hosted, (hasQuorum) => {
           const { raft } = hosted.group;
           const { membership, log, isVoter } = raft.view;
-          const isSettled = !isJoint(membership) && log.memberships.changedIndex <= log.commitIndex;
-          if (hasQuorum && raft.leadsAndKnows && isVoter && isSettled) confirmed.set(hosted.id, membership.voters);
+          const isStable = !isJoint(membership) && log.memberships.changedIndex <= log.commitIndex;
+          if (hasQuorum && raft.hasCommittedAsLeader && isVoter && isStable)
+            confirmed.set(hosted.id, membership.voters);
           if (--waiting === 0) done(confirmed);
         });
       }
@@ -114,10 +117,10 @@ export class SpaceReconciler {
   }
 
   /** The next configuration of a space; null if there is none or this node does not lead the space. */
-  private targetOf({ id, isGone, group: { raft } }: HostedGroup): MembershipTarget | null {
+  private targetOf({ id, isStopped, group: { raft } }: HostedGroup): MembershipTarget | null {
     const zero = this.ports.groups.zero.group;
     const space = zero.machine.store.spaces.byId(id);
-    if (space === null || isGone || !raft.leadsAndKnows || zero.raft.view.isRemoved) return null;
+    if (space === null || isStopped || !raft.hasCommittedAsLeader || zero.raft.view.isRemoved) return null;
     return nextMembers(space, raft.view.membership, zero.raft.view.committedMembership);
   }
 

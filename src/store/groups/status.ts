@@ -1,6 +1,6 @@
 /** The status of a node of the store, as `GET /v1/status` returns it. Field names are a contract. */
 import { replicaStatus, type ReplicaStatus, type StatusSources } from "../../driver/mod.ts";
-import { levelKnown } from "../../wire/mod.ts";
+import { supportedLevel } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import type { StoreMachine } from "./store_machine.ts";
 import type { HealthStatus } from "../../lib/alarms.ts";
@@ -26,7 +26,7 @@ export function nodeStatus(
     ...replicaStatus(node),
     key_count: store.keyCount,
     state_hash: store.stateHash(),
-    level: { known: levelKnown, agreed: store.level },
+    level: { known: supportedLevel, agreed: store.level },
     etcd: options.etcd ?? null,
   };
 }

@@ -2,7 +2,7 @@
 import {
   type CursorRange,
   type LongRead,
-  Pace,
+  WorkBudget,
   type RangeCursor,
   type ReadOptions,
   type StateMachine,
@@ -22,14 +22,14 @@ import type {
 import {
   compactionIn,
   payloadHeaderBytes,
-  payloadProblem,
+  unsupportedPayloadReason,
   payloadStamp,
   resultsEnd,
   writePayloadHeader,
   writeCompact,
-  levelOf,
+  featureLevels,
 } from "../../wire/mod.ts";
-import { LeaseKeeper } from "./lease_keeper.ts";
+import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { PageHolds } from "./page_holds.ts";
 
@@ -37,7 +37,7 @@ import { PageHolds } from "./page_holds.ts";
 export const storeFormat: PayloadFormat = {
   headerBytes: payloadHeaderBytes,
   writeHeader: writePayloadHeader,
-  check: payloadProblem,
+  check: unsupportedPayloadReason,
   resultsEnd,
 };
 
@@ -52,7 +52,7 @@ export interface PolicyFloor {
 
 export class StoreMachine implements Machine {
   readonly format = storeFormat;
-  readonly leases: LeaseKeeper;
+  readonly leases: LeaseExpiryManager;
   /** Called after each turn that changed the revision. */
   readonly revisionListeners = new Set<() => void>();
   /** Called for each page of a listing except the last, with the listing's revision. */
@@ -62,14 +62,14 @@ export class StoreMachine implements Machine {
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
   policyFloor: PolicyFloor = { revision: 0 };
-  private readonly housekeeping: Housekeeping;
+  private readonly compactor: AutoCompactor;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
   private sliceKeys = 0;
   private applyCostBeforeTurn = 0;
-  private readonly newReads = new Pace();
-  private readonly longReads = new Pace();
+  private readonly newReads = new WorkBudget();
+  private readonly longReads = new WorkBudget();
 
   constructor(
     readonly store: StateMachine,
@@ -80,8 +80,8 @@ export class StoreMachine implements Machine {
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
     const holds = new PageHolds(limits.pageHoldMs);
-    this.housekeeping = new Housekeeping(store, { propose, holds });
-    this.leases = new LeaseKeeper(store, { propose, now: context.now });
+    this.compactor = new AutoCompactor(store, { propose, holds });
+    this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
       holds.renew(revision, context.now());
       for (const listener of this.pageListeners) listener(revision);
@@ -123,24 +123,24 @@ export class StoreMachine implements Machine {
     return isComplete;
   }
 
-  query(queries: Uint8Array, answers: ByteWriter): QueryResult {
-    const end = this.store.read(queries, answers, this.readOptions(this.newReads));
+  query(queries: Uint8Array, responses: ByteWriter): QueryResult {
+    const end = this.store.read(queries, responses, this.readOptions(this.newReads));
     if (end !== "unfinished") return end === "needsClock" ? "needsLeader" : end;
     // The partial responses are dropped, so that reads hold no memory while they wait for their turn.
     const read = this.store.longRead(queries);
-    return (nextAnswers) => this.goOnReading(read, nextAnswers);
+    return (nextResponses) => this.continueRead(read, nextResponses);
   }
 
-  private goOnReading(read: LongRead, answers: ByteWriter): QueryResult {
-    const end = read.step(answers, this.readOptions(this.longReads));
-    if (end === "unfinished") return (nextAnswers) => this.goOnReading(read, nextAnswers);
-    if (end === "answered") return { answeredAt: read.index };
+  private continueRead(read: LongRead, responses: ByteWriter): QueryResult {
+    const end = read.step(responses, this.readOptions(this.longReads));
+    if (end === "unfinished") return (nextResponses) => this.continueRead(read, nextResponses);
+    if (end === "answered") return { servedAt: read.index };
     return end === "needsClock" ? "needsLeader" : end;
   }
 
-  private readOptions(pace: Pace): ReadOptions {
+  private readOptions(budget: WorkBudget): ReadOptions {
     const clock = this.leases.isLeading ? this.leases : null;
-    return { clock, answersBytesMax: this.limits.answerBytesMax, onPage: this.onPage, pace };
+    return { clock, responsesBytesMax: this.limits.responseBytesMax, onPage: this.onPage, budget };
   }
 
   openRange(range: CursorRange): RangeCursor | null {
@@ -169,11 +169,11 @@ export class StoreMachine implements Machine {
 
   onLeadershipChange(isLeader: boolean, now: Millis): void {
     this.leases.onLeadershipChange(isLeader);
-    if (isLeader) this.housekeeping.onLeadershipWon(now + this.limits.firstPageHoldMs);
+    if (isLeader) this.compactor.onLeadershipWon(now + this.limits.firstPageHoldMs);
   }
 
   onAppliedAsLeader(now: Millis): void {
-    if (this.limits.autoCompaction !== false) this.housekeeping.run(now);
+    if (this.limits.autoCompaction !== false) this.compactor.run(now);
   }
 
   onTurnEnd(): void {
@@ -184,13 +184,13 @@ export class StoreMachine implements Machine {
 }
 
 /** Automatic history compaction, which the leader proposes according to the cluster settings. */
-export class Housekeeping {
+export class AutoCompactor {
   private readonly machine: StateMachine;
   private readonly propose: Propose;
   /** The revisions of paged listings in progress. */
   private readonly holds: PageHolds;
   /** Compaction is postponed until this time, because clients may have started listings on an earlier leader. */
-  private quietUntil: Millis = -Infinity;
+  private postponedUntil: Millis = -Infinity;
   /** Whether a compaction is in flight. */
   private compacting = false;
 
@@ -201,19 +201,19 @@ export class Housekeeping {
   }
 
   /** Called when this node becomes leader. An empty store has no readers to wait for. */
-  onLeadershipWon(quietUntil: Millis): void {
-    this.quietUntil = this.machine.revision > 1 ? quietUntil : -Infinity;
+  onLeadershipWon(postponedUntil: Millis): void {
+    this.postponedUntil = this.machine.revision > 1 ? postponedUntil : -Infinity;
   }
 
   /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
   run(now: Millis): void {
     if (this.compacting) return;
-    const held = now < this.quietUntil ? 0 : this.holds.oldest(now);
-    const revision = this.machine.compactionDueBefore(held);
+    const heldRevision = now < this.postponedUntil ? 0 : this.holds.oldest(now);
+    const revision = this.machine.compactionDueBefore(heldRevision);
     if (revision === null) return;
     this.compacting = true;
     const command = new ByteWriter(16);
-    writeCompact(command, revision, { retain: this.machine.level >= levelOf.etcd });
+    writeCompact(command, revision, { retain: this.machine.level >= featureLevels.etcd });
     this.propose({ commands: command.take(), count: 1 }, () => (this.compacting = false));
   }
 }

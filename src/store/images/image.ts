@@ -5,7 +5,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import type { Index } from "../../raft/mod.ts";
 import { settingNames, writeSettings, keyBytes } from "../../wire/mod.ts";
 import {
-  answersSection,
+  responsesSection,
   changesSection,
   endSection,
   formatOf,
@@ -17,9 +17,9 @@ import {
   spacesSection,
   sectionCountOf,
   settingsSection,
-  writeAnswer,
+  writeStoredResponse,
   writeChange,
-  writeImageEnd,
+  writeImageTrailer,
   writeImageHeader,
   writeLeaseState,
   writeVersion,
@@ -49,7 +49,7 @@ export class StoreImage implements ImageSource {
   private readonly stateHash: string;
   private readonly itemCount: number;
   /** How many bytes of the buffer have been returned to the caller. */
-  private handedOut = 0;
+  private returnedBytes = 0;
   /** The checksum of everything encoded so far. */
   private checksum: number;
   private ended = false;
@@ -61,9 +61,9 @@ export class StoreImage implements ImageSource {
       settingsOf,
       keysOf,
       changesOf,
-      answersOf,
+      responsesOf,
       leasesOf,
-      agreedOf,
+      levelSectionOf,
       rulesOf,
       spacesOf,
       recordsOf,
@@ -85,9 +85,9 @@ export class StoreImage implements ImageSource {
   next(bytesMax: number): Uint8Array | null {
     assert(!this.closed, "image read after it was closed");
     assert(bytesMax > 0, "slice of an image without room");
-    if (this.writer.length - this.handedOut < bytesMax && !this.ended) this.encode(bytesMax);
-    const slice = this.writer.peek().subarray(this.handedOut, this.handedOut + bytesMax);
-    this.handedOut += slice.length;
+    if (this.writer.length - this.returnedBytes < bytesMax && !this.ended) this.encode(bytesMax);
+    const slice = this.writer.peek().subarray(this.returnedBytes, this.returnedBytes + bytesMax);
+    this.returnedBytes += slice.length;
     return slice.length === 0 ? null : slice;
   }
 
@@ -100,10 +100,10 @@ export class StoreImage implements ImageSource {
   /** Appends whole items until `bytesMax` bytes are buffered, overshooting by less than one item. */
   private encode(bytesMax: number): void {
     const { writer } = this;
-    const rest = writer.peek().subarray(this.handedOut);
+    const rest = writer.peek().subarray(this.returnedBytes);
     writer.reset();
     writer.bytes(rest); // moves the remainder to the front; overlapping copies are safe
-    this.handedOut = 0;
+    this.returnedBytes = 0;
     const start = writer.length;
     const isFull = (): boolean => writer.length >= bytesMax;
     while (!isFull() && !this.ended) this.encodeSection(isFull);
@@ -117,7 +117,7 @@ export class StoreImage implements ImageSource {
     const [section] = this.sections;
     if (section === undefined) {
       writer.u8(endSection);
-      writeImageEnd(writer, { itemCount: this.itemCount, stateHash: this.stateHash });
+      writeImageTrailer(writer, { itemCount: this.itemCount, stateHash: this.stateHash });
       this.ended = true;
       return;
     }
@@ -145,7 +145,7 @@ function keysOf({ keys }: StoreState): Section {
   const view = keys.view();
   const write = (writer: ByteWriter, isFull: () => boolean): boolean =>
     view.visit((row) => {
-      writeVersion(writer, table.place(versions.rows.key(row)), versions.show(row));
+      writeVersion(writer, table.location(versions.rows.key(row)), versions.show(row));
       return !isFull();
     });
   return { tag: keysSection, count: view.keyCount, write, close: () => view.close() };
@@ -157,7 +157,7 @@ function changesOf({ keys }: StoreState): Section {
   const write = (writer: ByteWriter, isFull: () => boolean): boolean => {
     while (view.length > 0 && !isFull()) {
       view.visitNewest((change, replaced) => {
-        writeChange(writer, table.place(versions.rows.key(change)), {
+        writeChange(writer, table.location(versions.rows.key(change)), {
           revision: versions.rows.modRevision(change),
           isDelete: versions.isTombstone(change),
           replaced: keys.show(replaced),
@@ -169,16 +169,16 @@ function changesOf({ keys }: StoreState): Section {
   return { tag: changesSection, count: view.length, write, close: () => view.close() };
 }
 
-function answersOf({ sessions }: StoreState): Section {
-  return listed(answersSection, sessions.items(), writeAnswer);
+function responsesOf({ sessions }: StoreState): Section {
+  return listSection(responsesSection, sessions.items(), writeStoredResponse);
 }
 
 function leasesOf({ keys }: StoreState): Section {
-  return listed(leasesSection, keys.leases.items(), writeLeaseState);
+  return listSection(leasesSection, keys.leases.items(), writeLeaseState);
 }
 
-function agreedOf({ level }: StoreState): Section {
-  return listed(levelSection, [level], (writer, item) => {
+function levelSectionOf({ level }: StoreState): Section {
+  return listSection(levelSection, [level], (writer, item) => {
     writer.u53(item);
   });
 }
@@ -186,32 +186,34 @@ function agreedOf({ level }: StoreState): Section {
 function rulesOf({ rules }: StoreState): Section {
   const head = (writer: ByteWriter): void => writer.u32(rules.checksum.length);
   // The policy is a single item of the image, but may be too large for one slice.
-  return { ...listed(rulesSection, [head, ...rules.encoders()], (writer, write) => write(writer)), count: 1 };
+  return { ...listSection(rulesSection, [head, ...rules.encoders()], (writer, write) => write(writer)), count: 1 };
 }
 
 function spacesOf({ spaces }: StoreState): Section {
-  return listed(spacesSection, [spaces.encode()], writeLong);
+  return listSection(spacesSection, [spaces.encode()], writeLengthPrefixed);
 }
 
 function recordsOf({ records }: StoreState): Section {
-  return listed(recordsSection, [records.encode()], writeLong);
+  return listSection(recordsSection, [records.encode()], writeLengthPrefixed);
 }
 
 function aliasesOf({ keys }: StoreState): Section {
-  return listed(aliasesSection, keys.leases.aliases.items(), writeLeaseAlias);
+  return listSection(aliasesSection, keys.leases.aliases.items(), writeLeaseAlias);
 }
 
 function compactedKeysOf({ keys }: StoreState): Section {
-  return listed(compactedKeysSection, keys.compactedKeys.keys, (writer, key) => writeLong(writer, keyBytes(key)));
+  return listSection(compactedKeysSection, keys.compactedKeys.keys, (writer, key) =>
+    writeLengthPrefixed(writer, keyBytes(key)),
+  );
 }
 
-function writeLong(writer: ByteWriter, bytes: Uint8Array): void {
+function writeLengthPrefixed(writer: ByteWriter, bytes: Uint8Array): void {
   writer.u32(bytes.length);
   writer.bytes(bytes);
 }
 
 /** A section of immutable items. */
-function listed<Item>(
+function listSection<Item>(
   tag: number,
   items: readonly Item[],
   writeItem: (writer: ByteWriter, item: Item) => void,

@@ -13,7 +13,7 @@
  *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key,
  *                  its value
  *     4 answers    to requests with an id, in the order in which they were saved:
- *                  u8 sessionLength, u32 answerLength, u53 born, u53 seq, u53 forgotten, session, answer
+ *                  u8 sessionLength, u32 responseLength, u53 born, u53 seq, u53 forgotten, session, answer
  *     5 leases     in grant order: u53 id, u53 ttlMs, u53 remainingMs, u53 renewal, u53 granted,
  *                  u8 kind (1: bound, 2: etcd). The keys in section 2 name their leases
  *     6 level      one u53: the agreed feature level. This and all later sections exist only from format 16 on
@@ -31,13 +31,13 @@ import { CorruptError } from "../../lib/errors.ts";
 import {
   keyBytesMax,
   type KeyState,
-  levelKnown,
-  levelOf,
+  supportedLevel,
+  featureLevels,
   type StoredState,
   readAlias,
   writeAlias,
 } from "../../wire/mod.ts";
-import type { KeyPlace } from "../memory/mod.ts";
+import type { KeyLocation } from "../memory/mod.ts";
 import type { LeaseAlias } from "../lease_aliases.ts";
 import type { LeaseState } from "../leases.ts";
 import type { SessionItem } from "../sessions.ts";
@@ -56,13 +56,13 @@ export interface ImageHeader {
 }
 
 /** The header of a stored response. The session name and the response follow it. */
-export interface AnswerHead extends Omit<SessionItem, "session" | "answer"> {
+export interface ResponseHead extends Omit<SessionItem, "session" | "answer"> {
   readonly sessionLength: number;
-  readonly answerLength: number;
+  readonly responseLength: number;
 }
 
 /** The metadata of a version. The key and value follow it. */
-export interface Stamp extends Omit<KeyState, "value"> {
+export interface VersionMetadata extends Omit<KeyState, "value"> {
   readonly keyLength: number;
   readonly valueLength: number;
 }
@@ -75,7 +75,7 @@ export interface ChangeHead {
 }
 
 /** The trailer of an image. */
-export interface ImageEnd {
+export interface ImageTrailer {
   readonly itemCount: number;
   readonly stateHash: string;
 }
@@ -83,7 +83,7 @@ export interface ImageEnd {
 export const settingsSection = 1;
 export const keysSection = 2;
 export const changesSection = 3;
-export const answersSection = 4;
+export const responsesSection = 4;
 export const leasesSection = 5;
 export const levelSection = 6;
 export const rulesSection = 7;
@@ -96,7 +96,7 @@ export const sections = [
   settingsSection,
   keysSection,
   changesSection,
-  answersSection,
+  responsesSection,
   leasesSection,
   levelSection,
   rulesSection,
@@ -110,16 +110,16 @@ export const endSection = 255;
 export const imageHeaderBytes = 4 + 4 + 6 * 8;
 export const sectionHeadBytes = 1 + 8;
 export const settingBytes = 1 + 8;
-export const stampBytes = 2 + 4 + 4 * 8;
+export const versionMetadataBytes = 2 + 4 + 4 * 8;
 export const changeHeadBytes = 1 + 8;
-export const answerHeadBytes = 1 + 4 + 3 * 8;
+export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
 export const leaseAliasBytes = 3 * 8 + 1;
 export const levelBytes = 8;
 /** The length prefix of a variable-length item, such as the rules or the space directory. */
 export const lengthHeadBytes = 4;
 /** Between the tag and the checksum. */
-export const imageEndBytes = 8 + 8;
+export const imageTrailerBytes = 8 + 8;
 
 /** "prim". Distinguishes an unrelated file from an image in an unknown format. */
 const magic = 0x7072696d;
@@ -130,22 +130,22 @@ const magic = 0x7072696d;
  */
 const formats = [
   { level: 0, format: 2, sectionCount: 5 },
-  { level: levelOf.users, format: 16, sectionCount: 7 },
-  { level: levelOf.spaces, format: 17, sectionCount: 8 },
-  { level: levelOf.records, format: 18, sectionCount: 11 },
+  { level: featureLevels.users, format: 16, sectionCount: 7 },
+  { level: featureLevels.spaces, format: 17, sectionCount: 8 },
+  { level: featureLevels.records, format: 18, sectionCount: 11 },
 ] as const;
 
 /** The oldest format that supports the cluster's agreed feature level. */
-export function formatOf(agreed: number): number {
-  return (formats.findLast(({ level }) => level <= agreed) ?? formats[0]).format;
+export function formatOf(agreedLevel: number): number {
+  return (formats.findLast(({ level }) => level <= agreedLevel) ?? formats[0]).format;
 }
 
 /** The number of {@link sections} in this format. Throws {@link CorruptError} for an unknown format. */
 export function sectionCountOf(format: number): number {
-  const known = formats.find((each) => each.format === format);
+  const known = formats.find((candidate) => candidate.format === format);
   if (known !== undefined) return known.sectionCount;
   throw new CorruptError(
-    `the snapshot has format ${format}, but this version of proa supports only ${formatOf(levelKnown)}`,
+    `the snapshot has format ${format}, but this version of proa supports only ${formatOf(supportedLevel)}`,
   );
 }
 
@@ -180,7 +180,7 @@ export function readImageHeader(reader: ByteReader): ImageHeader {
 }
 
 /** Appends a version: its stamp, key and value. */
-export function writeVersion(writer: ByteWriter, key: KeyPlace, state: StoredState): void {
+export function writeVersion(writer: ByteWriter, key: KeyLocation, state: StoredState): void {
   const { slab, offset, length } = state;
   writer.u16(key.end - key.start);
   writer.u32(length);
@@ -193,40 +193,40 @@ export function writeVersion(writer: ByteWriter, key: KeyPlace, state: StoredSta
 }
 
 /** A mutable stamp, reused for each version. */
-export type StampDraft = { -readonly [Name in keyof Stamp]: Stamp[Name] };
+export type MutableVersionMetadata = { -readonly [Name in keyof VersionMetadata]: VersionMetadata[Name] };
 
-export function emptyStamp(): StampDraft {
+export function newVersionMetadata(): MutableVersionMetadata {
   return { keyLength: 0, valueLength: 0, createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 }
 
 /**
- * Fills in `stamp` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
+ * Fills in `metadata` and returns the number of key and value bytes that follow. Throws {@link CorruptError} if the key
  * length is invalid.
  */
-export function readStamp(reader: ByteReader, stamp: StampDraft): number {
-  stamp.keyLength = reader.u16();
-  if (stamp.keyLength === 0 || stamp.keyLength > keyBytesMax)
-    throw new CorruptError(`a key of ${stamp.keyLength} bytes`);
-  stamp.valueLength = reader.u32();
-  stamp.createRevision = reader.u53();
-  stamp.modRevision = reader.u53();
-  stamp.version = reader.u53();
-  stamp.lease = reader.u53();
-  return stamp.keyLength + stamp.valueLength;
+export function readVersionMetadata(reader: ByteReader, metadata: MutableVersionMetadata): number {
+  metadata.keyLength = reader.u16();
+  if (metadata.keyLength === 0 || metadata.keyLength > keyBytesMax)
+    throw new CorruptError(`a key of ${metadata.keyLength} bytes`);
+  metadata.valueLength = reader.u32();
+  metadata.createRevision = reader.u53();
+  metadata.modRevision = reader.u53();
+  metadata.version = reader.u53();
+  metadata.lease = reader.u53();
+  return metadata.keyLength + metadata.valueLength;
 }
 
-const noStamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
-const nothing: StoredState = { ...noStamp, slab: { bytes: new Uint8Array(0) }, offset: 0, length: 0 };
+const zeroMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+const emptyState: StoredState = { ...zeroMetadata, slab: { bytes: new Uint8Array(0) }, offset: 0, length: 0 };
 
 /** Appends a change and the version it replaced. */
 export function writeChange(
   writer: ByteWriter,
-  key: KeyPlace,
+  key: KeyLocation,
   change: { readonly revision: number; readonly isDelete: boolean; readonly replaced: StoredState | null },
 ): void {
   writer.u8((change.isDelete ? flagDelete : 0) | (change.replaced === null ? flagReplacedNothing : 0));
   writer.u53(change.revision);
-  writeVersion(writer, key, change.replaced ?? nothing);
+  writeVersion(writer, key, change.replaced ?? emptyState);
 }
 
 /** Throws {@link CorruptError}. */
@@ -241,23 +241,23 @@ export function readChangeHead(reader: ByteReader): ChangeHead {
 }
 
 /** Appends the stored response to a request with an id. */
-export function writeAnswer(writer: ByteWriter, { session, answer, born, seq, forgotten }: SessionItem): void {
+export function writeStoredResponse(writer: ByteWriter, { session, answer, born, seq, evictedSeq }: SessionItem): void {
   writer.u8(session.length);
   writer.u32(answer.length);
   writer.u53(born);
   writer.u53(seq);
-  writer.u53(forgotten);
+  writer.u53(evictedSeq);
   writer.latin1(session);
   writer.bytes(answer);
 }
 
-export function readAnswerHead(reader: ByteReader): AnswerHead {
+export function readResponseHead(reader: ByteReader): ResponseHead {
   return {
     sessionLength: reader.u8(),
-    answerLength: reader.u32(),
+    responseLength: reader.u32(),
     born: reader.u53(),
     seq: reader.u53(),
-    forgotten: reader.u53(),
+    evictedSeq: reader.u53(),
   };
 }
 
@@ -290,13 +290,13 @@ export function readLeaseAlias(reader: ByteReader): LeaseAlias {
   return { id: reader.u53(), alias: readAlias(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
 }
 
-export function writeImageEnd(writer: ByteWriter, { itemCount, stateHash }: ImageEnd): void {
+export function writeImageTrailer(writer: ByteWriter, { itemCount, stateHash }: ImageTrailer): void {
   writer.u53(itemCount);
   writer.u32(parseInt(stateHash.slice(0, 8), 16));
   writer.u32(parseInt(stateHash.slice(8), 16));
 }
 
-export function readImageEnd(reader: ByteReader): ImageEnd {
+export function readImageTrailer(reader: ByteReader): ImageTrailer {
   return { itemCount: reader.u53(), stateHash: hex(reader.u32()) + hex(reader.u32()) };
 }
 

@@ -1,3 +1,3 @@
 /** Images: the serialized state of a store, as held in a snapshot. image_codec.ts describes the format. */
 export { StoreImage } from "./image.ts";
-export { Restoration } from "./restoration.ts";
+export { ImageRestorer } from "./image_restorer.ts";

@@ -1,11 +1,11 @@
 /** Relinks the versions of an image, from the newest change to the oldest. Throws if the history is inconsistent. */
 import { CorruptError } from "../../lib/errors.ts";
 import type { KeySpace } from "../key_space.ts";
-import { type KeyNumber, noRow, type Row, type Stamp } from "../memory/mod.ts";
+import { type KeyNumber, noRow, type Row, type VersionMetadata } from "../memory/mod.ts";
 
 /** The version that a change replaced; its value is copied. */
-export interface Replaced {
-  readonly stamp: Stamp;
+export interface ReplacedVersion {
+  readonly metadata: VersionMetadata;
   readonly value: Uint8Array;
 }
 
@@ -28,22 +28,26 @@ export class RestoredHistory {
   addOlder(
     key: Uint8Array,
     change: { readonly revision: number; readonly isDelete: boolean },
-    replaced: Replaced | null,
+    replaced: ReplacedVersion | null,
   ): void {
     const { revision, isDelete } = change;
     const { versions } = this.keys;
-    const made = this.madeBy(key, change);
-    if (made === noRow || versions.rows.modRevision(made) !== revision || versions.isTombstone(made) !== isDelete)
+    const written = this.versionWrittenBy(key, change);
+    if (
+      written === noRow ||
+      versions.rows.modRevision(written) !== revision ||
+      versions.isTombstone(written) !== isDelete
+    )
       throw new CorruptError("a change in the snapshot refers to a missing version");
     if (revision > this.revisionMax) throw new CorruptError("the changes of the snapshot are not in order");
     let previous = noRow;
     if (replaced !== null) {
-      const { stamp, value } = replaced;
-      if (stamp.modRevision >= revision) throw new CorruptError("a change in the snapshot replaces a later version");
-      previous = this.keys.restoreReplaced(made, stamp, value);
+      const { metadata, value } = replaced;
+      if (metadata.modRevision >= revision) throw new CorruptError("a change in the snapshot replaces a later version");
+      previous = this.keys.restoreReplaced(written, metadata, value);
     }
-    this.setOldest(versions.rows.key(made), previous);
-    this.changes.push(made);
+    this.setOldest(versions.rows.key(written), previous);
+    this.changes.push(written);
   }
 
   /** Installs the history in the key space, after the last change was added. */
@@ -69,7 +73,7 @@ export class RestoredHistory {
   }
 
   /** The version that `change` wrote. For a key's newest change, this is the live version or a new tombstone. */
-  private madeBy(
+  private versionWrittenBy(
     key: Uint8Array,
     { revision, isDelete }: { readonly revision: number; readonly isDelete: boolean },
   ): Row {

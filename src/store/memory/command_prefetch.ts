@@ -40,10 +40,10 @@ class CommandPrefetch {
   step(): void {
     if (this.left-- > 0) return;
     this.left = batchKeysMax - 1;
-    this.look();
+    this.prefetchBatch();
   }
 
-  private look(): void {
+  private prefetchBatch(): void {
     const { ahead, keys } = this;
     batch.count = 0;
     while (batch.count < batchKeysMax && ahead.next()) batch.add(ahead);

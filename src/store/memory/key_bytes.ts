@@ -25,19 +25,19 @@ export class KeyBytes {
   }
 
   /** Bytes used by keys that have not been deleted. */
-  get needed(): number {
+  get liveBytes(): number {
     return this.used - this.wasted;
   }
 
   /** Bytes used. */
-  get held(): number {
+  get usedBytes(): number {
     return this.used;
   }
 
   /** Whether deleted keys take so much room that the other keys should be copied to a new buffer. */
-  get isWasteful(): boolean {
-    const share = this.used > 0.75 * capacityMax ? 1 / 16 : 1 / 2;
-    return this.wasted > wasteMin && this.wasted > share * this.used;
+  get needsCompaction(): boolean {
+    const wasteRatioMax = this.used > 0.75 * capacityMax ? 1 / 16 : 1 / 2;
+    return this.wasted > wasteMin && this.wasted > wasteRatioMax * this.used;
   }
 
   /** The underlying buffer. {@link add} may replace it, which invalidates the old one. */
@@ -47,25 +47,25 @@ export class KeyBytes {
 
   /** Appends a key and returns its offset. */
   add(key: Uint8Array): number {
-    const place = this.used;
+    const offset = this.used;
     const { length } = key;
     this.reserve(lengthBytes + length);
     const { buffer } = this;
-    buffer[place] = length >> 8;
-    buffer[place + 1] = length;
-    buffer.set(key, place + lengthBytes);
+    buffer[offset] = length >> 8;
+    buffer[offset + 1] = length;
+    buffer.set(key, offset + lengthBytes);
     this.used += lengthBytes + length;
-    return place;
+    return offset;
   }
 
-  /** Copies the key at offset `place` in `from`, and returns its offset in this buffer. */
-  copy(from: KeyBytes, place: number): number {
+  /** Copies the key at offset `offset` in `from`, and returns its offset in this buffer. */
+  copy(from: KeyBytes, offset: number): number {
     const copied = this.used;
-    const length = lengthBytes + from.lengthAt(place);
+    const length = lengthBytes + from.lengthAt(offset);
     this.reserve(length);
     const { buffer } = this;
     const source = from.buffer;
-    for (let at = 0; at < length; at++) buffer[copied + at] = source[place + at] ?? 0; // too short for `set`
+    for (let at = 0; at < length; at++) buffer[copied + at] = source[offset + at] ?? 0; // too short for `set`
     this.used += length;
     return copied;
   }
@@ -75,31 +75,31 @@ export class KeyBytes {
     release(this.buffer);
   }
 
-  /** Counts the key at `place` as deleted. Its bytes stay in the buffer. */
-  delete(place: number): void {
-    this.wasted += lengthBytes + this.lengthAt(place);
+  /** Counts the key at `offset` as deleted. Its bytes stay in the buffer. */
+  delete(offset: number): void {
+    this.wasted += lengthBytes + this.lengthAt(offset);
   }
 
-  lengthAt(place: number): number {
-    return ((this.buffer[place] ?? 0) << 8) + (this.buffer[place + 1] ?? 0);
+  lengthAt(offset: number): number {
+    return ((this.buffer[offset] ?? 0) << 8) + (this.buffer[offset + 1] ?? 0);
   }
 
-  /** The offset of the first byte of the key at `place`. */
-  startAt(place: number): number {
-    return place + lengthBytes;
+  /** The offset of the first byte of the key at `offset`. */
+  startAt(offset: number): number {
+    return offset + lengthBytes;
   }
 
-  /** The key at `place`, as a view. */
-  viewAt(place: number): Uint8Array {
-    return this.buffer.subarray(place + lengthBytes, place + lengthBytes + this.lengthAt(place));
+  /** The key at `offset`, as a view. */
+  viewAt(offset: number): Uint8Array {
+    return this.buffer.subarray(offset + lengthBytes, offset + lengthBytes + this.lengthAt(offset));
   }
 
-  /** Whether the key at `place` equals `key[start, end)`. */
-  isAt(place: number, key: Uint8Array, start: number, end: number): boolean {
+  /** Whether the key at `offset` equals `key[start, end)`. */
+  equalsAt(offset: number, key: Uint8Array, start: number, end: number): boolean {
     const { buffer } = this;
     const length = end - start;
-    if (this.lengthAt(place) !== length) return false;
-    const first = place + lengthBytes;
+    if (this.lengthAt(offset) !== length) return false;
+    const first = offset + lengthBytes;
     for (let at = 0; at < length; at++) if (buffer[first + at] !== key[start + at]) return false;
     return true;
   }

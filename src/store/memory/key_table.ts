@@ -16,19 +16,19 @@ export const lowerBound: KeyNumber = -1;
 export const upperBound: KeyNumber = -2;
 
 /** The location of a key: `bytes[start, end)`. */
-export interface KeyPlace {
+export interface KeyLocation {
   readonly bytes: Uint8Array;
   readonly start: number;
   readonly end: number;
 }
 
 /** The initial number of slots. The slot count is always a power of two. */
-const placesMin = 64;
+const slotsMin = 64;
 /** The maximum load factor, which keeps probe sequences short. */
-const loadMax = 0.7;
+const loadFactorMax = 0.7;
 
 /** Two words per slot: the key's hash and its number. */
-const placeBits = 1;
+const slotBits = 1;
 
 /** Four words per key: the offset of its bytes, its newest version, its checksum, and an in-use flag. */
 const infoBits = 2;
@@ -38,24 +38,24 @@ const checksumAt = 2;
 const usedAt = 3;
 
 /** A mutable location, reused for each key. */
-type PlaceDraft = { -readonly [Name in keyof KeyPlace]: KeyPlace[Name] };
+type MutableKeyLocation = { -readonly [Name in keyof KeyLocation]: KeyLocation[Name] };
 
 const noBytes = new Uint8Array(0);
 
 export class KeyTable {
-  private places = new Int32Array(placesMin << placeBits);
-  private mask = placesMin - 1;
-  private info = new Int32Array(placesMin << infoBits);
+  private slots = new Int32Array(slotsMin << slotBits);
+  private mask = slotsMin - 1;
+  private info = new Int32Array(slotsMin << infoBits);
   private keys = new KeyBytes();
   /** The lowest key number that was never assigned. */
-  private fresh: KeyNumber = noKey + 1;
+  private nextUnused: KeyNumber = noKey + 1;
   /** The numbers of deleted keys, available for reuse. */
   private readonly free: KeyNumber[] = [];
   private count = 0;
   private lower: Uint8Array = noBytes;
   private upper: Uint8Array = noBytes;
-  private readonly left: PlaceDraft = { bytes: noBytes, start: 0, end: 0 };
-  private readonly right: PlaceDraft = { bytes: noBytes, start: 0, end: 0 };
+  private readonly left: MutableKeyLocation = { bytes: noBytes, start: 0, end: 0 };
+  private readonly right: MutableKeyLocation = { bytes: noBytes, start: 0, end: 0 };
 
   /** `seed` is random per process, so that no client can choose keys that all collide. */
   constructor(private readonly seed: number) {}
@@ -66,7 +66,7 @@ export class KeyTable {
 
   /** The memory used by key bytes, including those of deleted keys. */
   get keyBytesHeld(): number {
-    return this.keys.held;
+    return this.keys.usedBytes;
   }
 
   /** The number of the key `bytes[start, end)`, or `noKey`. */
@@ -75,11 +75,12 @@ export class KeyTable {
   }
 
   private findHashed(hash: number, bytes: Uint8Array, start: number, end: number): KeyNumber {
-    const { places, mask, keys } = this;
-    for (let place = hash & mask; ; place = (place + 1) & mask) {
-      const key = places[(place << placeBits) + 1] ?? noKey;
+    const { slots, mask, keys } = this;
+    for (let position = hash & mask; ; position = (position + 1) & mask) {
+      const key = slots[(position << slotBits) + 1] ?? noKey;
       if (key === noKey) return noKey;
-      if (places[place << placeBits] === hash && keys.isAt(this.wordOf(key, bytesAt), bytes, start, end)) return key;
+      if (slots[position << slotBits] === hash && keys.equalsAt(this.wordOf(key, bytesAt), bytes, start, end))
+        return key;
     }
   }
 
@@ -97,10 +98,10 @@ export class KeyTable {
    * may belong to another key.
    */
   prefetch(bytes: Uint8Array, { starts, ends, hashes, found, seen, count }: KeyBatch): void {
-    const { places, mask, info, keys } = this;
+    const { slots, mask, info, keys } = this;
     // One short loop per step: the CPU's lookahead is limited, and stops at a branch that depends on a pending load.
     for (let i = 0; i < count; i++) hashes[i] = hashOf(this.seed, bytes, starts[i] ?? 0, ends[i] ?? 0);
-    for (let i = 0; i < count; i++) found[i] = places[((hashes[i] ?? 0) & mask) << placeBits] ?? 0;
+    for (let i = 0; i < count; i++) found[i] = slots[((hashes[i] ?? 0) & mask) << slotBits] ?? 0;
     for (let i = 0; i < count; i++) found[i] = this.firstWithHash(hashes[i] ?? 0);
     for (let i = 0; i < count; i++) seen[i] = info[((found[i] ?? noKey) << infoBits) + bytesAt] ?? 0;
     for (let i = 0; i < count; i++) {
@@ -110,13 +111,13 @@ export class KeyTable {
   }
 
   private firstWithHash(hash: number): KeyNumber {
-    const { places, mask } = this;
-    let place = hash & mask;
-    while (places[place << placeBits] !== hash && this.keyAt(place) !== noKey) place = (place + 1) & mask;
-    return this.keyAt(place);
+    const { slots, mask } = this;
+    let position = hash & mask;
+    while (slots[position << slotBits] !== hash && this.keyAt(position) !== noKey) position = (position + 1) & mask;
+    return this.keyAt(position);
   }
 
-  /** Prefetches what {@link newest} and {@link place} read. */
+  /** Prefetches what {@link newest} and {@link location} read. */
   prefetchKeys({ numbers, lengths, rows, count }: PrefetchBatch): void {
     const { info, keys } = this;
     for (let i = 0; i < count; i++) {
@@ -136,19 +137,19 @@ export class KeyTable {
 
   /** Returns the number of the key `bytes`. A missing key is added, without a version. */
   findOrAdd(bytes: Uint8Array): KeyNumber {
-    if (this.count >= (this.mask + 1) * loadMax) this.grow();
+    if (this.count >= (this.mask + 1) * loadFactorMax) this.grow();
     const hash = hashOf(this.seed, bytes, 0, bytes.length);
-    const { places, mask, keys } = this;
-    let place = hash & mask;
-    for (let key = this.keyAt(place); key !== noKey; key = this.keyAt(place)) {
+    const { slots, mask, keys } = this;
+    let position = hash & mask;
+    for (let key = this.keyAt(position); key !== noKey; key = this.keyAt(position)) {
       const isSame =
-        places[place << placeBits] === hash && keys.isAt(this.wordOf(key, bytesAt), bytes, 0, bytes.length);
+        slots[position << slotBits] === hash && keys.equalsAt(this.wordOf(key, bytesAt), bytes, 0, bytes.length);
       if (isSame) return key;
-      place = (place + 1) & mask;
+      position = (position + 1) & mask;
     }
     const key = this.newNumber();
-    places[place << placeBits] = hash;
-    places[(place << placeBits) + 1] = key;
+    slots[position << slotBits] = hash;
+    slots[(position << slotBits) + 1] = key;
     this.setWord(key, bytesAt, keys.add(bytes));
     this.setWord(key, newestAt, noRow);
     this.setWord(key, checksumAt, crc32(bytes));
@@ -160,12 +161,12 @@ export class KeyTable {
   /** Removes a key. Its number may be reused. */
   delete(key: KeyNumber): void {
     assert(this.has(key), "deleted key does not exist");
-    this.closeGap(this.placeOf(key));
+    this.closeGap(this.slotOf(key));
     this.keys.delete(this.wordOf(key, bytesAt));
     this.setWord(key, usedAt, 0);
     this.free.push(key);
     this.count--;
-    if (this.keys.isWasteful) this.rewriteKeys();
+    if (this.keys.needsCompaction) this.rewriteKeys();
   }
 
   has(key: KeyNumber): boolean {
@@ -208,74 +209,74 @@ export class KeyTable {
       return this.keys.compare(this.wordOf(first, bytesAt), this.wordOf(second, bytesAt));
     this.locate(first, this.left);
     this.locate(second, this.right);
-    return comparePlaces(this.left, this.right);
+    return compareLocations(this.left, this.right);
   }
 
   /** The location of a key or bound, valid until the next call. */
-  place(key: KeyNumber): KeyPlace {
+  location(key: KeyNumber): KeyLocation {
     this.locate(key, this.left);
     return this.left;
   }
 
   /** All keys, unordered. No key may be added or removed during the iteration. */
   *all(): IterableIterator<KeyNumber> {
-    for (let key = noKey + 1; key < this.fresh; key++) if (this.has(key)) yield key;
+    for (let key = noKey + 1; key < this.nextUnused; key++) if (this.has(key)) yield key;
   }
 
-  private locate(key: KeyNumber, place: PlaceDraft): void {
+  private locate(key: KeyNumber, position: MutableKeyLocation): void {
     if (key > noKey) {
       const { keys } = this;
       const at = this.wordOf(key, bytesAt);
-      place.bytes = keys.bytes;
-      place.start = keys.startAt(at);
-      place.end = place.start + keys.lengthAt(at);
+      position.bytes = keys.bytes;
+      position.start = keys.startAt(at);
+      position.end = position.start + keys.lengthAt(at);
     } else {
-      place.bytes = key === lowerBound ? this.lower : this.upper;
-      place.start = 0;
-      place.end = place.bytes.length;
+      position.bytes = key === lowerBound ? this.lower : this.upper;
+      position.start = 0;
+      position.end = position.bytes.length;
     }
   }
 
-  private keyAt(place: number): KeyNumber {
-    return this.places[(place << placeBits) + 1] ?? noKey;
+  private keyAt(position: number): KeyNumber {
+    return this.slots[(position << slotBits) + 1] ?? noKey;
   }
 
   /** The slot that holds `key`. */
-  private placeOf(key: KeyNumber): number {
-    const { bytes, start, end } = this.place(key);
-    let place = hashOf(this.seed, bytes, start, end) & this.mask;
-    while (this.keyAt(place) !== key) place = (place + 1) & this.mask;
-    return place;
+  private slotOf(key: KeyNumber): number {
+    const { bytes, start, end } = this.location(key);
+    let position = hashOf(this.seed, bytes, start, end) & this.mask;
+    while (this.keyAt(position) !== key) position = (position + 1) & this.mask;
+    return position;
   }
 
   private closeGap(free: number): void {
-    const { places, mask } = this;
+    const { slots, mask } = this;
     let gap = free;
-    for (let place = (gap + 1) & mask; this.keyAt(place) !== noKey; place = (place + 1) & mask) {
-      const hash = places[place << placeBits] ?? 0;
+    for (let position = (gap + 1) & mask; this.keyAt(position) !== noKey; position = (position + 1) & mask) {
+      const hash = slots[position << slotBits] ?? 0;
       // The entry can move back into the gap unless the gap precedes its home slot.
-      if (((place - hash) & mask) < ((place - gap) & mask)) continue;
-      this.copyPlace(place, gap);
-      gap = place;
+      if (((position - hash) & mask) < ((position - gap) & mask)) continue;
+      this.copySlot(position, gap);
+      gap = position;
     }
-    places[(gap << placeBits) + 1] = noKey;
+    slots[(gap << slotBits) + 1] = noKey;
   }
 
-  private copyPlace(from: number, to: number): void {
-    this.places.copyWithin(to << placeBits, from << placeBits, (from + 1) << placeBits);
+  private copySlot(from: number, to: number): void {
+    this.slots.copyWithin(to << slotBits, from << slotBits, (from + 1) << slotBits);
   }
 
   private grow(): void {
-    const old = this.places;
-    this.places = new Int32Array(2 * old.length);
+    const old = this.slots;
+    this.slots = new Int32Array(2 * old.length);
     this.mask = 2 * this.mask + 1;
-    for (let at = 0; at < old.length; at += 1 << placeBits) {
+    for (let at = 0; at < old.length; at += 1 << slotBits) {
       const [hash, key] = [old[at] ?? 0, old[at + 1] ?? noKey];
       if (key === noKey) continue;
-      let place = hash & this.mask;
-      while (this.keyAt(place) !== noKey) place = (place + 1) & this.mask;
-      this.places[place << placeBits] = hash;
-      this.places[(place << placeBits) + 1] = key;
+      let position = hash & this.mask;
+      while (this.keyAt(position) !== noKey) position = (position + 1) & this.mask;
+      this.slots[position << slotBits] = hash;
+      this.slots[(position << slotBits) + 1] = key;
     }
     release(old);
   }
@@ -283,7 +284,7 @@ export class KeyTable {
   private newNumber(): KeyNumber {
     const free = this.free.pop();
     if (free !== undefined) return free;
-    const number = this.fresh++;
+    const number = this.nextUnused++;
     if ((number + 1) << infoBits > this.info.length) {
       const grown = new Int32Array(Math.ceil((number + 1) * 1.5) << infoBits);
       grown.set(this.info);
@@ -296,8 +297,8 @@ export class KeyTable {
   /** Copies the keys to a new buffer, dropping the bytes of deleted keys. */
   private rewriteKeys(): void {
     const { keys, info } = this;
-    const kept = new KeyBytes(keys.needed);
-    for (let start = (noKey + 1) << infoBits; start < this.fresh << infoBits; start += 1 << infoBits)
+    const kept = new KeyBytes(keys.liveBytes);
+    for (let start = (noKey + 1) << infoBits; start < this.nextUnused << infoBits; start += 1 << infoBits)
       if (info[start + usedAt] === 1) info[start + bytesAt] = kept.copy(keys, info[start + bytesAt] ?? 0);
     keys.release();
     this.keys = kept;
@@ -320,7 +321,7 @@ function hashOf(seed: number, bytes: Uint8Array, start: number, end: number): nu
   return product ^ (product >>> 15);
 }
 
-function comparePlaces(a: KeyPlace, b: KeyPlace): number {
+function compareLocations(a: KeyLocation, b: KeyLocation): number {
   const [aLength, bLength] = [a.end - a.start, b.end - b.start];
   const shared = Math.min(aLength, bLength);
   for (let at = 0; at < shared; at++) {

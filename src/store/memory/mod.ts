@@ -38,9 +38,9 @@
  * such a batch, and `prefetchFor` prefetches for the commands of an entry.
  */
 export { KeyBatch, batchKeysMax } from "./key_batch.ts";
-export { type KeyPlace, KeyTable, lowerBound, upperBound } from "./key_table.ts";
+export { type KeyLocation, KeyTable, lowerBound, upperBound } from "./key_table.ts";
 export { PrefetchBatch } from "./prefetch_batch.ts";
 export { prefetchFor } from "./command_prefetch.ts";
-export { type OrderedKeys, compareTexts, newOrderedKeys, orderedKeysOf, scanBoth } from "./ordered_keys.ts";
+export { type OrderedKeys, compareStrings, newOrderedKeys, orderedKeysOf, scanUnion } from "./ordered_keys.ts";
 export { type KeyNumber, type Row, noKey, noRow } from "./rows.ts";
-export { type PutState, type Stamp, type SummedKey, Versions, bytesOf } from "./versions.ts";
+export { type PutState, type VersionMetadata, type ChecksummedKey, Versions, bytesOf } from "./versions.ts";

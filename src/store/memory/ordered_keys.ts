@@ -32,7 +32,7 @@ export type KeyOrder<Key> = (a: Key, b: Key) => number;
 const nodeKeysMax = 128;
 
 /** Smaller batches are added and deleted one key at a time. */
-const togetherMin = 32;
+const bulkKeysMin = 32;
 
 const BTree = defaultExport(sortedBtree);
 const union = defaultExport(unionModule);
@@ -43,20 +43,20 @@ export function newOrderedKeys<Key>(order: KeyOrder<Key>): OrderedKeys<Key> {
 
 /** Bulk-loads a set from `sorted`, which is faster than adding each key. */
 export function orderedKeysOf<Key>(order: KeyOrder<Key>, sorted: Key[]): OrderedKeys<Key> {
-  return keysOf(loadedTree(order, sorted));
+  return keysOf(bulkLoadTree(order, sorted));
 }
 
-function loadedTree<Key>(order: KeyOrder<Key>, sorted: Key[]): sortedBtree<Key, undefined> {
+function bulkLoadTree<Key>(order: KeyOrder<Key>, sorted: Key[]): sortedBtree<Key, undefined> {
   return bulkLoad(sorted, new Array<undefined>(sorted.length), nodeKeysMax, order);
 }
 
 /** Compares by code unit, which is byte order for strings with one unit per byte. */
-export function compareTexts(a: string, b: string): number {
+export function compareStrings(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /** Like {@link OrderedKeys.scan}, over the union of two disjoint sets. */
-export function scanBoth<Key>(
+export function scanUnion<Key>(
   order: KeyOrder<Key>,
   sets: readonly [OrderedKeys<Key>, OrderedKeys<Key>],
   { start, end }: { readonly start: Key; readonly end: Key | null },
@@ -86,11 +86,11 @@ function keysOf<Key>(loaded: sortedBtree<Key, undefined>): OrderedKeys<Key> {
     add: (key) => void tree.set(key, undefined),
     delete: (key) => void tree.delete(key),
     addAll(sorted) {
-      if (sorted.length < togetherMin) for (const key of sorted) tree.set(key, undefined);
+      if (sorted.length < bulkKeysMin) for (const key of sorted) tree.set(key, undefined);
       else
         tree = union<sortedBtree<Key, undefined>, Key, undefined>(
           tree,
-          loadedTree(tree._compare, sorted),
+          bulkLoadTree(tree._compare, sorted),
           () => undefined,
         );
     },
@@ -138,10 +138,10 @@ const remove = { delete: true };
 function deleteAll<Key>(tree: sortedBtree<Key, undefined>, sorted: readonly Key[]): void {
   const [first, last] = [sorted[0], sorted.at(-1)];
   let deleted = 0;
-  let passed = 0;
-  if (first !== undefined && last !== undefined && sorted.length >= togetherMin) {
+  let skipped = 0;
+  if (first !== undefined && last !== undefined && sorted.length >= bulkKeysMin) {
     tree.editRange(first, last, true, (key) => {
-      if (key !== sorted[deleted]) return ++passed > sorted.length ? stop : undefined;
+      if (key !== sorted[deleted]) return ++skipped > sorted.length ? stop : undefined;
       deleted++;
       return remove;
     });

@@ -43,7 +43,7 @@ const blockBits = 14;
 const blockRows = 1 << blockBits;
 const rowMask = blockRows - 1;
 /** The first block starts with this many rows and doubles, because most spaces are small. */
-const firstRowsMin = 64;
+const initialRows = 64;
 
 /** A row spans eight 8-byte floats or sixteen 4-byte words. Four floats come first, and words fill the rest. */
 const floatBits = 3;
@@ -74,24 +74,24 @@ class Block {
 }
 
 export class Rows {
-  private readonly blocks = [new Block(firstRowsMin)];
+  private readonly blocks = [new Block(initialRows)];
   /** The total number of rows in all blocks. */
-  private capacity = firstRowsMin;
+  private capacity = initialRows;
   /** The first row that was never allocated. */
-  private fresh: Row = noRow + 1;
+  private nextUnused: Row = noRow + 1;
   /** Freed rows. A free list threaded through the rows would cost a cache miss per row. */
   private readonly freed: Row[] = [];
 
   /** The number of rows in use. */
-  get taken(): number {
-    return this.fresh - 1 - this.freed.length;
+  get usedCount(): number {
+    return this.nextUnused - 1 - this.freed.length;
   }
 
   /** Allocates a row. Its fields are undefined until {@link write}. */
-  take(): Row {
+  allocate(): Row {
     const freed = this.freed.pop();
     if (freed !== undefined) return freed;
-    const row = this.fresh++;
+    const row = this.nextUnused++;
     if (row === this.capacity) this.grow();
     return row;
   }
@@ -193,7 +193,7 @@ export class Rows {
   }
 
   /** Records that the value of `row` has moved. */
-  setPlace(row: Row, { slab, offset }: Pick<RowData, "slab" | "offset">): void {
+  setLocation(row: Row, { slab, offset }: Pick<RowData, "slab" | "offset">): void {
     this.setWord(row, slabAt, slab);
     this.setWord(row, offsetAt, offset);
   }

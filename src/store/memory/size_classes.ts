@@ -39,16 +39,16 @@ export function newSizeClasses(): readonly SizeClass[] {
 export class Slab {
   readonly slots: number;
   /** The index in the list of slabs with free slots; -1 if not listed. */
-  listedAt = -1;
+  partialIndex = -1;
   /**
    * The row that owns each used slot. Freed slots form a list: each holds the negated number of the slot freed before
    * it.
    */
   private readonly owners: Int32Array;
-  private lastLeft = 0;
-  private leftCount = 0;
+  private freeListHead = 0;
+  private freeCount = 0;
   /** The first slot that was never used. */
-  private fresh = 0;
+  private nextUnused = 0;
 
   constructor(
     readonly number: number,
@@ -60,11 +60,11 @@ export class Slab {
   }
 
   get used(): number {
-    return this.fresh - this.leftCount;
+    return this.nextUnused - this.freeCount;
   }
 
   get hasRoom(): boolean {
-    return this.leftCount > 0 || this.fresh < this.slots;
+    return this.freeCount > 0 || this.nextUnused < this.slots;
   }
 
   /** The row that owns `slot`, or `noRow` if the slot is free. */
@@ -73,33 +73,33 @@ export class Slab {
   }
 
   /** Assigns a free slot to `row` and returns the slot's number. */
-  take(row: Row): number {
+  allocate(row: Row): number {
     assert(this.hasRoom, "no free place in this slab");
-    const slot = this.leftCount > 0 ? this.lastLeft : this.fresh++;
-    if (this.leftCount > 0) {
-      this.leftCount--;
-      this.lastLeft = 0 - (this.owners[slot] ?? 0);
+    const slot = this.freeCount > 0 ? this.freeListHead : this.nextUnused++;
+    if (this.freeCount > 0) {
+      this.freeCount--;
+      this.freeListHead = 0 - (this.owners[slot] ?? 0);
     }
     this.owners[slot] = row;
     return slot;
   }
 
-  leave(slot: number): void {
+  free(slot: number): void {
     assert(this.owner(slot) !== noRow, "place freed twice");
-    this.owners[slot] = 0 - this.lastLeft;
-    this.lastLeft = slot;
-    this.leftCount++;
+    this.owners[slot] = 0 - this.freeListHead;
+    this.freeListHead = slot;
+    this.freeCount++;
   }
 }
 
 /** How many slabs are sampled to find a sparse one. */
-const samples = 8;
+const sampleSize = 8;
 
 export class SizeClass {
   /** The slab that receives the next value. */
   open: Slab | null = null;
   /** The number of slots in all slabs, and how many are in use. */
-  places = 0;
+  slotCount = 0;
   used = 0;
   /** The other slabs with free slots. */
   private readonly partial: Slab[] = [];
@@ -115,26 +115,26 @@ export class SizeClass {
   }
 
   addPartial(slab: Slab): void {
-    if (slab.listedAt >= 0) return;
-    slab.listedAt = this.partial.length;
+    if (slab.partialIndex >= 0) return;
+    slab.partialIndex = this.partial.length;
     this.partial.push(slab);
   }
 
   removePartial(slab: Slab): void {
-    const { listedAt } = slab;
-    if (listedAt < 0) return;
+    const { partialIndex } = slab;
+    if (partialIndex < 0) return;
     const last = this.partial.pop();
     assert(last !== undefined, "listed slab is missing");
-    slab.listedAt = -1;
+    slab.partialIndex = -1;
     if (last === slab) return;
-    this.partial[listedAt] = last;
-    last.listedAt = listedAt;
+    this.partial[partialIndex] = last;
+    last.partialIndex = partialIndex;
   }
 
   /** Unlists and returns the emptiest of a sample of slabs with free slots. The sample rotates with each call. */
   popSparse(): Slab | null {
     let sparse: Slab | null = null;
-    for (let i = 0; i < Math.min(samples, this.partial.length); i++) {
+    for (let i = 0; i < Math.min(sampleSize, this.partial.length); i++) {
       this.cursor = (this.cursor + 1) % this.partial.length;
       const slab = this.partial[this.cursor] ?? null;
       if (slab !== null && (sparse === null || slab.used < sparse.used)) sparse = slab;

@@ -20,19 +20,19 @@ const spareSlabsMax = 16;
  */
 const freeShareMax = 1 / 8;
 /** Above this many free bytes in total, memory matters more and the lower share applies. */
-const ampleFreeBytes = 16 * 1024 * 1024;
-const scarceShareMax = 1 / 16;
+const freeBytesThreshold = 16 * 1024 * 1024;
+const freeShareMaxUnderPressure = 1 / 16;
 /** How far a size class's free memory may exceed its used memory before slabs are evacuated. Bytes. */
 const freeBytesMax = 1024 * 1024;
 /** The most slabs evacuated at a time, which keeps the pause short: 4 MiB. */
-const emptiedSlabsMax = 64;
+const evacuatedSlabsMax = 64;
 
 /** How much of a value is worth prefetching. The CPU's own prefetcher loads the rest. */
 const prefetchedBytesMax = 512;
 const cacheLineBytes = 64;
 
 /** The location of a value. */
-export type ValuePlace = Pick<RowData, "slab" | "offset" | "length">;
+export type ValueLocation = Pick<RowData, "slab" | "offset" | "length">;
 
 export class ValueSlabs {
   private readonly classes = newSizeClasses();
@@ -56,11 +56,11 @@ export class ValueSlabs {
   /** The memory of free slots in slabs that are in use. Bytes. */
   get freeBytes(): number {
     let free = 0;
-    for (const { places, used, slotBytes } of this.classes) free += (places - used) * slotBytes;
+    for (const { slotCount, used, slotBytes } of this.classes) free += (slotCount - used) * slotBytes;
     return free;
   }
 
-  /** Returns a slab. Its contents are valid until the next put or {@link tidy}. */
+  /** Returns a slab. Its contents are valid until the next put or {@link defragment}. */
   slab(number: number): { readonly bytes: Uint8Array } {
     return this.slabs[number] ?? this.empty;
   }
@@ -69,70 +69,70 @@ export class ValueSlabs {
   prefetch(number: number, offset: number, length: number): number {
     const { bytes } = this.slab(number);
     const end = offset + Math.min(length, prefetchedBytesMax);
-    let seen = 0;
-    for (let at = offset; at < end; at += cacheLineBytes) seen |= bytes[at] ?? 0;
-    return seen;
+    let sink = 0;
+    for (let at = offset; at < end; at += cacheLineBytes) sink |= bytes[at] ?? 0;
+    return sink;
   }
 
-  /** Copies the value of `row` into a slab and stores its location in `place`. */
-  put(row: Row, value: Uint8Array, place: ValuePlace): void {
+  /** Copies the value of `row` into a slab and stores its location in `location`. */
+  put(row: Row, value: Uint8Array, location: ValueLocation): void {
     const { length } = value;
-    place.length = length;
-    place.offset = 0;
-    if (length === 0) place.slab = this.empty.number;
-    else if (length > slotBytesMax) this.putLarge(value, place);
+    location.length = length;
+    location.offset = 0;
+    if (length === 0) location.slab = this.empty.number;
+    else if (length > slotBytesMax) this.putLarge(value, location);
     else {
-      const size = this.classes[classOf(length)];
-      assert(size !== undefined, "no size class for this length");
-      const slab = this.slabWithRoom(size);
-      place.slab = slab.number;
-      place.offset = slab.take(row) * size.slotBytes;
-      size.used++;
-      slab.bytes.set(value, place.offset);
+      const sizeClass = this.classes[classOf(length)];
+      assert(sizeClass !== undefined, "no size class for this length");
+      const slab = this.slabWithFreeSlot(sizeClass);
+      location.slab = slab.number;
+      location.offset = slab.allocate(row) * sizeClass.slotBytes;
+      sizeClass.used++;
+      slab.bytes.set(value, location.offset);
     }
   }
 
   /** Frees a value's slot for reuse. */
-  release({ slab: number, offset, length }: Readonly<ValuePlace>): void {
+  release({ slab: number, offset, length }: Readonly<ValueLocation>): void {
     const slab = this.slabs[number];
     assert(slab !== undefined && (length === 0 || slab !== this.empty), "value released twice");
-    if (length > slotBytesMax) this.giveBack(slab);
-    else if (length > 0) this.leave(slab, offset);
+    if (length > slotBytesMax) this.releaseSlab(slab);
+    else if (length > 0) this.free(slab, offset);
   }
 
   /** Defragments the size classes in which most slots are free. */
-  tidy(): void {
-    let left = emptiedSlabsMax;
-    for (const size of this.classes) {
-      const placesMax = freeBytesMax / size.slotBytes;
-      while (left > 0 && size.places - 2 * size.used > placesMax && this.emptyOne(size)) left--;
+  defragment(): void {
+    let left = evacuatedSlabsMax;
+    for (const sizeClass of this.classes) {
+      const freeSlotsMax = freeBytesMax / sizeClass.slotBytes;
+      while (left > 0 && sizeClass.slotCount - 2 * sizeClass.used > freeSlotsMax && this.evacuateOne(sizeClass)) left--;
     }
   }
 
-  private putLarge(value: Uint8Array, place: ValuePlace): void {
+  private putLarge(value: Uint8Array, location: ValueLocation): void {
     const slab = this.newSlab(value.length, new Uint8Array(value.length));
     slab.bytes.set(value);
-    place.slab = slab.number;
+    location.slab = slab.number;
   }
 
   /** The slab into which the next value of `size` goes. */
-  private slabWithRoom(size: SizeClass): Slab {
-    if (size.open?.hasRoom === true) return size.open;
-    const shareMax = this.freeBytes <= ampleFreeBytes ? freeShareMax : scarceShareMax;
-    const isFull = size.places - size.used <= size.places * shareMax;
-    size.open = (isFull ? null : size.popSparse()) ?? this.openSlab(size);
-    return size.open;
+  private slabWithFreeSlot(sizeClass: SizeClass): Slab {
+    if (sizeClass.open?.hasRoom === true) return sizeClass.open;
+    const shareMax = this.freeBytes <= freeBytesThreshold ? freeShareMax : freeShareMaxUnderPressure;
+    const isFull = sizeClass.slotCount - sizeClass.used <= sizeClass.slotCount * shareMax;
+    sizeClass.open = (isFull ? null : sizeClass.popSparse()) ?? this.openSlab(sizeClass);
+    return sizeClass.open;
   }
 
-  private openSlab(size: SizeClass): Slab {
-    const { slotBytes } = size;
-    const wanted = Math.max(slotBytes, size.nextBytes(slabBytesMin, slabBytes));
-    const unusable = wanted % slotBytes;
-    const bytes = unusable > unusableBytesMax ? wanted - unusable : wanted;
+  private openSlab(sizeClass: SizeClass): Slab {
+    const { slotBytes } = sizeClass;
+    const targetBytes = Math.max(slotBytes, sizeClass.nextBytes(slabBytesMin, slabBytes));
+    const unusable = targetBytes % slotBytes;
+    const bytes = unusable > unusableBytesMax ? targetBytes - unusable : targetBytes;
     const spare = bytes === slabBytes ? this.spare.pop() : undefined;
     if (spare !== undefined) this.held -= slabBytes; // newSlab counts it again
     const slab = this.newSlab(slotBytes, spare ?? new Uint8Array(bytes));
-    size.places += slab.slots;
+    sizeClass.slotCount += slab.slots;
     return slab;
   }
 
@@ -144,44 +144,44 @@ export class ValueSlabs {
   }
 
   /** Frees the slot at `offset`, and the slab too if it is now empty and not open. */
-  private leave(slab: Slab, offset: number): void {
-    const size = this.classes[classOf(slab.slotBytes)];
-    assert(size !== undefined, "no size class for this slab");
-    slab.leave((offset / slab.slotBytes) | 0);
-    size.used--;
-    if (slab === size.open) return;
-    if (slab.used > 0) size.addPartial(slab);
-    else this.close(size, slab);
+  private free(slab: Slab, offset: number): void {
+    const sizeClass = this.classes[classOf(slab.slotBytes)];
+    assert(sizeClass !== undefined, "no size class for this slab");
+    slab.free((offset / slab.slotBytes) | 0);
+    sizeClass.used--;
+    if (slab === sizeClass.open) return;
+    if (slab.used > 0) sizeClass.addPartial(slab);
+    else this.close(sizeClass, slab);
   }
 
-  private close(size: SizeClass, slab: Slab): void {
-    size.removePartial(slab);
-    size.places -= slab.slots;
-    this.giveBack(slab);
+  private close(sizeClass: SizeClass, slab: Slab): void {
+    sizeClass.removePartial(slab);
+    sizeClass.slotCount -= slab.slots;
+    this.releaseSlab(slab);
     if (slab.bytes.length !== slabBytes || this.spare.length >= spareSlabsMax) return release(slab.bytes);
     this.spare.push(slab.bytes);
     this.held += slabBytes;
   }
 
-  private giveBack(slab: Slab): void {
+  private releaseSlab(slab: Slab): void {
     this.slabs[slab.number] = this.empty;
     this.freeNumbers.push(slab.number);
     this.held -= slab.bytes.length;
   }
 
   /** Evacuates a sparse slab. Returns false if there is none. */
-  private emptyOne(size: SizeClass): boolean {
-    const slab = size.popSparse();
+  private evacuateOne(sizeClass: SizeClass): boolean {
+    const slab = sizeClass.popSparse();
     if (slab === null) return false;
     for (let slot = 0; slot < slab.slots; slot++) {
       const row = slab.owner(slot);
       if (row === noRow) continue;
-      const target = this.slabWithRoom(size);
-      const offset = target.take(row) * size.slotBytes;
-      target.bytes.set(slab.bytes.subarray(slot * size.slotBytes, (slot + 1) * size.slotBytes), offset);
-      this.rows.setPlace(row, { slab: target.number, offset });
+      const target = this.slabWithFreeSlot(sizeClass);
+      const offset = target.allocate(row) * sizeClass.slotBytes;
+      target.bytes.set(slab.bytes.subarray(slot * sizeClass.slotBytes, (slot + 1) * sizeClass.slotBytes), offset);
+      this.rows.setLocation(row, { slab: target.number, offset });
     }
-    this.close(size, slab);
+    this.close(sizeClass, slab);
     return true;
   }
 }

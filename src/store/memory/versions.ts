@@ -6,11 +6,11 @@ import { crc32 } from "../../lib/checksum.ts";
 import type { KeyState, StoredState } from "../../wire/mod.ts";
 import type { PrefetchBatch } from "./prefetch_batch.ts";
 import { type KeyNumber, type Row, type RowData, Rows, noRow } from "./rows.ts";
-import { type RecordHash, stampHash } from "../state_hash.ts";
+import { type RecordHash, setRecordHash } from "../state_hash.ts";
 import { ValueSlabs } from "./value_slabs.ts";
 
 /** A key with the CRC-32 of its bytes. */
-export interface SummedKey {
+export interface ChecksummedKey {
   readonly number: KeyNumber;
   readonly checksum: number;
 }
@@ -30,12 +30,12 @@ const versionOverheadBytes = 84;
 const noValue = new Uint8Array(0);
 
 /** The metadata of a version. */
-export type Stamp = Omit<KeyState, "value">;
+export type VersionMetadata = Omit<KeyState, "value">;
 
-const noStamp: Stamp = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
+const zeroMetadata: VersionMetadata = { createRevision: 0, modRevision: 0, version: 0, lease: 0 };
 
 /** A mutable stored state, reused for each version. */
-type StateDraft = { -readonly [Name in keyof StoredState]: StoredState[Name] };
+type MutableStoredState = { -readonly [Name in keyof StoredState]: StoredState[Name] };
 
 export class Versions {
   private skipped = 0;
@@ -43,13 +43,18 @@ export class Versions {
   private readonly slabs = new ValueSlabs(this.rows);
   /** Reused for each version. */
   private readonly data: RowData = {
-    ...{ key: 0, previous: noRow, ...noStamp },
+    ...{ key: 0, previous: noRow, ...zeroMetadata },
     ...{ hashHigh: 0, hashLow: 0, slab: 0, offset: 0, length: 0 },
   };
-  private readonly shown: StateDraft = { ...noStamp, slab: { bytes: noValue }, offset: 0, length: 0 };
+  private readonly scratchState: MutableStoredState = {
+    ...zeroMetadata,
+    slab: { bytes: noValue },
+    offset: 0,
+    length: 0,
+  };
 
   /** Creates the version that follows `previous`. After a tombstone or `noRow`, this is version 1. */
-  put(key: SummedKey, previous: Row, { value, revision, lease }: PutState): Row {
+  put(key: ChecksummedKey, previous: Row, { value, revision, lease }: PutState): Row {
     const { data } = this;
     this.rows.read(previous, data);
     data.version++;
@@ -61,7 +66,7 @@ export class Versions {
   }
 
   /** Creates the tombstone for a delete. */
-  putTombstone(key: SummedKey, previous: Row, revision: number): Row {
+  putTombstone(key: ChecksummedKey, previous: Row, revision: number): Row {
     const { data } = this;
     data.createRevision = 0;
     data.modRevision = revision;
@@ -72,7 +77,11 @@ export class Versions {
   }
 
   /** Creates a version from an image, with no link to a previous version. */
-  restored(key: SummedKey, { createRevision, modRevision, version, lease }: Stamp, value: Uint8Array): Row {
+  restored(
+    key: ChecksummedKey,
+    { createRevision, modRevision, version, lease }: VersionMetadata,
+    value: Uint8Array,
+  ): Row {
     const { data } = this;
     data.createRevision = createRevision;
     data.modRevision = modRevision;
@@ -124,20 +133,20 @@ export class Versions {
 
   /** Like {@link state}, but allocates nothing. Valid until the next call. */
   show(row: Row): StoredState {
-    const { shown } = this;
+    const { scratchState } = this;
     const data = this.read(row);
-    shown.createRevision = data.createRevision;
-    shown.modRevision = data.modRevision;
-    shown.version = data.version;
-    shown.lease = data.lease;
-    shown.slab = this.slabs.slab(data.slab);
-    shown.offset = data.offset;
-    shown.length = data.length;
-    return shown;
+    scratchState.createRevision = data.createRevision;
+    scratchState.modRevision = data.modRevision;
+    scratchState.version = data.version;
+    scratchState.lease = data.lease;
+    scratchState.slab = this.slabs.slab(data.slab);
+    scratchState.offset = data.offset;
+    scratchState.length = data.length;
+    return scratchState;
   }
 
   /** The hash of the most recently created version and its key. Valid until the next call. */
-  get madeHash(): RecordHash {
+  get lastHash(): RecordHash {
     return this.data;
   }
 
@@ -159,16 +168,16 @@ export class Versions {
   }
 
   /** Reclaims the memory of dropped values. */
-  tidy(): void {
-    this.slabs.tidy();
+  defragment(): void {
+    this.slabs.defragment();
   }
 
   /** Stores the version prepared in `data`, adding its key, value and hash. */
-  private add({ number, checksum }: SummedKey, value: Uint8Array): Row {
+  private add({ number, checksum }: ChecksummedKey, value: Uint8Array): Row {
     const { rows, data } = this;
-    const row = rows.take();
+    const row = rows.allocate();
     data.key = number;
-    stampHash(data, checksum, value.length === 0 ? 0 : crc32(value));
+    setRecordHash(data, checksum, value.length === 0 ? 0 : crc32(value));
     this.slabs.put(row, value, data);
     rows.write(row, data);
     return row;

@@ -14,11 +14,11 @@ export class HistoryView {
   private readonly oldestRevision: number;
   private newestRevision: number;
   /** The replaced versions that compaction has unlinked, by change. */
-  private readonly kept = new Map<Row, Row>();
+  private readonly retained = new Map<Row, Row>();
   /** The values of {@link kept}. */
-  private readonly keptRows = new Set<Row>();
+  private readonly retainedRows = new Set<Row>();
   /** The keys of the changes that were prefetched, and how many of them are not visited yet. */
-  private readonly ahead = new PrefetchBatch();
+  private readonly prefetched = new PrefetchBatch();
   private toVisit = 0;
   private closed = false;
 
@@ -41,14 +41,14 @@ export class HistoryView {
   /** Call before `previous` is unlinked from `change`. Ignores changes that were visited or are newer than the view. */
   keep(change: Row, previous: Row): void {
     if (this.ports.versions.rows.modRevision(change) > this.newestRevision) return;
-    this.kept.set(change, previous);
-    this.keptRows.add(previous);
+    this.retained.set(change, previous);
+    this.retainedRows.add(previous);
   }
 
   /** Whether `row`, which is no key's newest version, has still to be visited. */
   holds(row: Row): boolean {
     const revision = this.ports.versions.rows.modRevision(row);
-    return revision <= this.newestRevision && (revision >= this.oldestRevision || this.keptRows.has(row));
+    return revision <= this.newestRevision && (revision >= this.oldestRevision || this.retainedRows.has(row));
   }
 
   /** Visits the next change and the version it replaced. */
@@ -57,11 +57,11 @@ export class HistoryView {
     if (this.toVisit-- === 0) this.prefetch();
     const change = this.changes[--this.left] ?? noRow;
     this.newestRevision = this.revisionOfNext();
-    const kept = this.kept.get(change);
+    const kept = this.retained.get(change);
     visit(change, kept ?? this.ports.versions.rows.previous(change));
     if (kept !== undefined) {
-      this.kept.delete(change);
-      this.keptRows.delete(kept);
+      this.retained.delete(change);
+      this.retainedRows.delete(kept);
       this.ports.onVisited(kept);
     }
     this.ports.onVisited(change);
@@ -73,23 +73,23 @@ export class HistoryView {
     this.closed = true;
     this.left = 0;
     this.newestRevision = -1;
-    this.kept.clear();
-    this.keptRows.clear();
+    this.retained.clear();
+    this.retainedRows.clear();
     this.ports.onClose(this);
   }
 
   /** Prefetches what the next visits read. */
   private prefetch(): void {
-    const { ahead, changes } = this;
+    const { prefetched, changes } = this;
     const { versions, table } = this.ports;
     const { rows } = versions;
     const newest = this.left - 1;
-    ahead.count = Math.min(this.left, batchKeysMax);
-    this.toVisit = ahead.count - 1;
-    for (let i = 0; i < ahead.count; i++) ahead.numbers[i] = rows.key(changes[newest - i] ?? noRow);
-    table.prefetchKeys(ahead);
-    for (let i = 0; i < ahead.count; i++) ahead.rows[i] = rows.previous(changes[newest - i] ?? noRow);
-    versions.prefetch(ahead);
+    prefetched.count = Math.min(this.left, batchKeysMax);
+    this.toVisit = prefetched.count - 1;
+    for (let i = 0; i < prefetched.count; i++) prefetched.numbers[i] = rows.key(changes[newest - i] ?? noRow);
+    table.prefetchKeys(prefetched);
+    for (let i = 0; i < prefetched.count; i++) prefetched.rows[i] = rows.previous(changes[newest - i] ?? noRow);
+    versions.prefetch(prefetched);
   }
 
   private revisionOfNext(): number {

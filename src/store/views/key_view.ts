@@ -20,9 +20,9 @@ export class KeyView {
   /** The last key visited; none before the first. */
   private last: KeyNumber = noKey;
   /** The retained versions of unvisited keys that have since been overwritten or deleted. */
-  private readonly kept = new Map<KeyNumber, Row>();
+  private readonly retained = new Map<KeyNumber, Row>();
   /** The prefetched keys, and how many of them were visited. */
-  private readonly ahead = new PrefetchBatch();
+  private readonly prefetched = new PrefetchBatch();
   private visited = 0;
   /** The keys after them; null before the first visit. */
   private rest: IterableIterator<KeyNumber> | null = null;
@@ -42,24 +42,24 @@ export class KeyView {
     const { rows } = versions;
     if (rows.modRevision(row) > this.of.revision) return;
     const key = rows.key(row);
-    const isToCome = this.last === noKey || table.compare(key, this.last) > 0;
-    if (isToCome) this.kept.set(key, row);
+    const isUnvisited = this.last === noKey || table.compare(key, this.last) > 0;
+    if (isUnvisited) this.retained.set(key, row);
   }
 
   /** Whether `row`, which is no key's newest version, has still to be visited. */
   holds(row: Row): boolean {
     const { rows } = this.ports.versions;
-    return rows.modRevision(row) <= this.of.revision && this.kept.get(rows.key(row)) === row;
+    return rows.modRevision(row) <= this.of.revision && this.retained.get(rows.key(row)) === row;
   }
 
   /** Visits the remaining keys until `visit` returns false. Returns whether all keys have been visited. */
   visit(visit: (row: Row) => boolean): boolean {
-    const { ahead } = this;
-    while (this.visited < ahead.count || this.prefetch()) {
-      const key = ahead.numbers[this.visited++] ?? noKey;
-      const goesOn = this.visitKey(key, visit);
+    const { prefetched } = this;
+    while (this.visited < prefetched.count || this.prefetch()) {
+      const key = prefetched.numbers[this.visited++] ?? noKey;
+      const shouldContinue = this.visitKey(key, visit);
       this.last = key;
-      if (!goesOn) return this.visited === ahead.count && !this.prefetch();
+      if (!shouldContinue) return this.visited === prefetched.count && !this.prefetch();
     }
     return true;
   }
@@ -68,24 +68,24 @@ export class KeyView {
   close(): void {
     if (this.closed) return;
     this.closed = true;
-    this.kept.clear();
+    this.retained.clear();
     this.ports.onClose(this);
   }
 
   /** Finds the next keys, and prefetches what visits of them read. Returns whether there are any. */
   private prefetch(): boolean {
-    const { ahead } = this;
+    const { prefetched } = this;
     const { table, versions } = this.ports;
     this.rest ??= this.keysInOrder();
-    this.visited = ahead.count = 0;
-    while (ahead.count < batchKeysMax) {
+    this.visited = prefetched.count = 0;
+    while (prefetched.count < batchKeysMax) {
       const next: IteratorResult<KeyNumber, unknown> = this.rest.next();
       if (next.done === true) break;
-      ahead.numbers[ahead.count++] = next.value;
+      prefetched.numbers[prefetched.count++] = next.value;
     }
-    table.prefetchKeys(ahead);
-    versions.prefetch(ahead);
-    return ahead.count > 0;
+    table.prefetchKeys(prefetched);
+    versions.prefetch(prefetched);
+    return prefetched.count > 0;
   }
 
   private keysInOrder(): IterableIterator<KeyNumber> {
@@ -94,12 +94,12 @@ export class KeyView {
   }
 
   private visitKey(key: KeyNumber, visit: (row: Row) => boolean): boolean {
-    const kept = this.kept.get(key);
+    const kept = this.retained.get(key);
     if (kept === undefined) return visit(this.newest(key));
-    const goesOn = visit(kept);
-    this.kept.delete(key);
+    const shouldContinue = visit(kept);
+    this.retained.delete(key);
     this.ports.onVisited(kept);
-    return goesOn;
+    return shouldContinue;
   }
 
   private newest(key: KeyNumber): Row {

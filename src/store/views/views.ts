@@ -16,7 +16,7 @@ export class Views {
   /** Versions that only views need. */
   private readonly forgotten = new Set<Row>();
   /** Keys that only views need. */
-  private readonly gone = new Set<KeyNumber>();
+  private readonly deferredKeys = new Set<KeyNumber>();
 
   private readonly ports: ViewPorts;
 
@@ -28,7 +28,7 @@ export class Views {
       table,
       versions,
       onVisited: (row) => {
-        this.reconsider(row);
+        this.releaseIfUnused(row);
       },
       onClose: (view) => {
         this.onClose(view);
@@ -58,7 +58,7 @@ export class Views {
     const pin = new PinnedRows(this.ports, () => {
       this.pins = this.pins.filter((other) => other !== pin);
       for (const row of pin.deferredRows.splice(0)) this.drop(row);
-      for (const key of pin.deferredKeys.splice(0)) this.forgetKey(key);
+      for (const key of pin.deferredKeys.splice(0)) this.discardKey(key);
     });
     this.pins = [...this.pins, pin];
     return pin;
@@ -75,14 +75,14 @@ export class Views {
   }
 
   /** Frees `row` as soon as no view needs it. */
-  forget(row: Row): void {
+  discard(row: Row): void {
     if (this.isNeeded(row)) this.forgotten.add(row);
     else this.drop(row);
   }
 
   /** Removes `key`, which has no versions left, as soon as no view is open. */
-  forgetKey(key: KeyNumber): void {
-    if (this.areOpen) this.gone.add(key);
+  discardKey(key: KeyNumber): void {
+    if (this.areOpen) this.deferredKeys.add(key);
     else this.deleteKey(key);
   }
 
@@ -106,7 +106,7 @@ export class Views {
   }
 
   /** Called when a view no longer needs `row`. */
-  private reconsider(row: Row): void {
+  private releaseIfUnused(row: Row): void {
     if (!this.forgotten.has(row) || this.isNeeded(row)) return;
     this.forgotten.delete(row);
     this.drop(row);
@@ -116,9 +116,9 @@ export class Views {
   private onClose(closed: object): void {
     this.keyViews = this.keyViews.filter((view) => view !== closed);
     this.historyViews = this.historyViews.filter((view) => view !== closed);
-    for (const row of this.forgotten) this.reconsider(row);
+    for (const row of this.forgotten) this.releaseIfUnused(row);
     if (this.areOpen) return;
-    for (const key of this.gone) this.deleteKey(key);
-    this.gone.clear();
+    for (const key of this.deferredKeys) this.deleteKey(key);
+    this.deferredKeys.clear();
   }
 }

@@ -39,9 +39,9 @@ export class ClusterKey {
     );
   }
 
-  isProof(role: "dialer" | "acceptor", transcript: Uint8Array, proof: Uint8Array): boolean {
-    const right = this.proof(role, transcript);
-    return right.length === proof.length && timingSafeEqual(right, proof);
+  verifyProof(role: "dialer" | "acceptor", transcript: Uint8Array, proof: Uint8Array): boolean {
+    const expected = this.proof(role, transcript);
+    return expected.length === proof.length && timingSafeEqual(expected, proof);
   }
 
   /** The key of all datagrams of one `DatagramSeries` from a sender to a receiver in one cluster. */
@@ -59,7 +59,7 @@ export class ClusterKey {
  * datagram number is the nonce. ../udp/series.ts explains why no nonce repeats. The header is authenticated but not
  * encrypted.
  */
-export class KeySeal implements Seal {
+export class AesGcmSeal implements Seal {
   readonly kind = 1;
   readonly tagBytes = tagBytes;
   private readonly keys = new Map<string, Buffer>();
@@ -73,7 +73,7 @@ export class KeySeal implements Seal {
     const end = writer.length;
     writer.bytes(noTag);
     const datagram = writer.copied();
-    const cipher = createCipheriv("aes-256-gcm", this.keep(head, this.keyOf(head)), nonceOf(head));
+    const cipher = createCipheriv("aes-256-gcm", this.cacheKey(head, this.keyOf(head)), nonceOf(head));
     cipher.setAAD(datagram.subarray(0, datagramHeadBytes));
     datagram.set(cipher.update(datagram.subarray(datagramHeadBytes, end)), datagramHeadBytes);
     cipher.final();
@@ -94,25 +94,25 @@ export class KeySeal implements Seal {
     } catch {
       return null; // a tag mismatch is the only possible failure here
     }
-    this.keep(head, key); // only after authentication: forged incarnations would evict the keys of real ones
+    this.cacheKey(head, key); // only after authentication: forged incarnations would evict the keys of real ones
     return body;
   }
 
   private keyOf(head: DatagramHead): Buffer {
-    return this.keys.get(lifeOf(head)) ?? this.clusterKey.datagramKey(head, this.clusterId);
+    return this.keys.get(incarnationKey(head)) ?? this.clusterKey.datagramKey(head, this.clusterId);
   }
 
-  private keep(head: DatagramHead, key: Buffer): Buffer {
-    const life = lifeOf(head);
-    if (this.keys.has(life)) return key;
+  private cacheKey(head: DatagramHead, key: Buffer): Buffer {
+    const incarnation = incarnationKey(head);
+    if (this.keys.has(incarnation)) return key;
     const [oldest] = this.keys.keys();
     if (this.keys.size >= keysMax && oldest !== undefined) this.keys.delete(oldest);
-    this.keys.set(life, key);
+    this.keys.set(incarnation, key);
     return key;
   }
 }
 
-function lifeOf({ from, to, boot }: DatagramHead): string {
+function incarnationKey({ from, to, boot }: DatagramHead): string {
   return `${from} ${to} ${boot}`;
 }
 

@@ -10,7 +10,7 @@ const fileBytesMax = 64 * 1024;
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 /** A printable ASCII secret, such as hexadecimal digits or base64. */
-const typedSecret = /^[\x21-\x7e]+$/;
+const printableSecret = /^[\x21-\x7e]+$/;
 
 /**
  * Reads the key in the file at `path`. For a printable secret, a byte-order mark, UTF-16 encoding and surrounding
@@ -24,7 +24,7 @@ export function readClusterKey(path: string): ClusterKey {
       hint: "specify a file with a one-line secret, such as the output of openssl rand -hex 32",
     });
   }
-  const bytes = typedIn(content) ?? withoutLineEnd(content);
+  const bytes = printableSecretOf(content) ?? withoutLineEnd(content);
   if (bytes.length >= secretBytesMin) return new ClusterKey(bytes);
   throw new ProaError(
     "USAGE",
@@ -33,10 +33,10 @@ export function readClusterKey(path: string): ClusterKey {
   );
 }
 
-function typedIn(content: Uint8Array): Uint8Array | null {
+function printableSecretOf(content: Uint8Array): Uint8Array | null {
   const decoded = decodeText(content);
   const secret = decoded.ok ? decoded.text.trim() : "";
-  return typedSecret.test(secret) ? new TextEncoder().encode(secret) : null;
+  return printableSecret.test(secret) ? new TextEncoder().encode(secret) : null;
 }
 
 function withoutLineEnd(content: Uint8Array): Uint8Array {

@@ -33,7 +33,7 @@ export interface AcceptorOptions {
   readonly onMessage: (message: Message) => void;
 }
 
-interface Inbound {
+interface InboundConnection {
   /** With TLS, replaced by the TLS socket after its handshake. */
   socket: Socket;
   readonly address: string;
@@ -44,33 +44,33 @@ interface Inbound {
   /** Null without a cluster key, and after both ends have proved that they know it. */
   handshake: AcceptorHandshake | null;
   /** The node that the handshake authenticated. */
-  proven: NodeId | null;
+  authenticatedId: NodeId | null;
   /**
    * The number of sweeps spent waiting for the end of the handshake or the rest of a frame. Sweeps are counted instead
    * of time, because a paused process does not read what the peer has sent.
    */
   sweepsWaited: number;
   /** Whether data has arrived since the last acknowledgement. */
-  owesSign: boolean;
+  isAckPending: boolean;
 }
 
 /** The acknowledgement byte. Its value is ignored. */
-const sign = Uint8Array.of(0);
+const ackByte = Uint8Array.of(0);
 
 /** The idle time before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
 
 /** The maximum number of foreign hosts that are logged. */
-const otherClustersMax = 64;
+const foreignHostsMax = 64;
 
 export class Acceptor {
   private readonly server = createServer((socket) => this.accept(socket));
   /** Oldest first. */
-  private readonly inbounds = new Set<Inbound>();
+  private readonly inbounds = new Set<InboundConnection>();
   /** Whether invalid input was logged since the last sweep. Limits the rate of warnings. */
   private warned = false;
   /** Hosts that sent frames of another cluster. Each is logged once, because it retries until it is reconfigured. */
-  private readonly otherClusters = new Set<string>();
+  private readonly foreignHosts = new Set<string>();
   private closed = false;
   /** Settles {@link listen} if the acceptor is closed before the port is bound. */
   private endListen: () => void = () => undefined;
@@ -98,8 +98,8 @@ export class Acceptor {
     const sweepsMax = limits.silenceTimeoutMs / sweepMs(limits);
     for (const inbound of this.inbounds) {
       const isWaiting = inbound.handshake !== null || inbound.reader.partial;
-      if (isWaiting && ++inbound.sweepsWaited > sweepsMax) this.refuse(inbound, "silent");
-      else if (inbound.owesSign) this.give(inbound);
+      if (isWaiting && ++inbound.sweepsWaited > sweepsMax) this.reject(inbound, "silent");
+      else if (inbound.isAckPending) this.sendAck(inbound);
     }
   }
 
@@ -124,40 +124,40 @@ export class Acceptor {
       socket.destroy();
       return;
     }
-    const inbound: Inbound = {
+    const inbound: InboundConnection = {
       socket,
       address: `${socket.remoteAddress}:${socket.remotePort}`,
       host: String(socket.remoteAddress),
       reader: new FrameReader(receiver, limits.frameBytesMax),
       sender: null,
       handshake: proof === null ? null : new AcceptorHandshake(proof),
-      proven: null,
+      authenticatedId: null,
       sweepsWaited: 0,
-      owesSign: false,
+      isAckPending: false,
     };
     counters.connectionsAccepted++;
     socket.on("close", () => this.inbounds.delete(inbound));
     socket.setKeepAlive(true, keepAliveMs);
-    this.makeRoom();
+    this.evictIfFull();
     this.inbounds.add(inbound);
-    if (tls === null) this.listenTo(inbound);
-    else tls.accept(socket, (unwrapped, problem) => this.unwrap(inbound, unwrapped, problem));
+    if (tls === null) this.startReading(inbound);
+    else tls.accept(socket, (plaintextSocket, error) => this.unwrap(inbound, plaintextSocket, error));
   }
 
   /** Called after the TLS handshake, or when the peer turns out not to use TLS. */
-  private unwrap(inbound: Inbound, socket: Socket, problem: string | null): void {
+  private unwrap(inbound: InboundConnection, socket: Socket, error: string | null): void {
     if (socket !== inbound.socket) socket.on("error", () => undefined); // "close" of the connection follows
     inbound.socket = socket;
-    if (problem === null) {
-      this.listenTo(inbound);
+    if (error === null) {
+      this.startReading(inbound);
       socket.resume();
     } else {
       this.options.counters.framesForeign++;
-      this.cutOffStranger(inbound, "peer refused", problem);
+      this.disconnectUnknown(inbound, "peer refused", error);
     }
   }
 
-  private listenTo(inbound: Inbound): void {
+  private startReading(inbound: InboundConnection): void {
     inbound.socket.on("data", (chunk) => {
       assert(typeof chunk !== "string", "no text encoding was asked for");
       this.onData(inbound, chunk);
@@ -168,26 +168,26 @@ export class Acceptor {
    * A connection flood must not lock out a peer. The new connection is kept, because a peer sends immediately. The
    * oldest unidentified connection is closed, or else the oldest one from a node that is not a known peer.
    */
-  private makeRoom(): void {
+  private evictIfFull(): void {
     const { peers } = this.options;
     // Leaves room for peers that reconnect before their old connections are detected as dead, and for unidentified
     // connections.
     if (this.inbounds.size < 4 * peers.size + 16) return;
     const inbounds = [...this.inbounds];
-    const dispensable =
+    const victim =
       inbounds.find(({ sender }) => sender === null) ??
       inbounds.find(({ sender }) => sender === null || !peers.has(sender));
-    if (dispensable !== undefined) this.refuse(dispensable, "too many connections");
+    if (victim !== undefined) this.reject(victim, "too many connections");
   }
 
-  private onData(inbound: Inbound, chunk: Uint8Array): void {
+  private onData(inbound: InboundConnection, chunk: Uint8Array): void {
     if (!this.inbounds.has(inbound)) return; // closed, and these bytes were in flight
     const { reader } = inbound;
     const wasPartial = reader.partial;
     this.options.counters.bytesReceived += chunk.length;
-    inbound.owesSign = true;
+    inbound.isAckPending = true;
     const { handshake } = inbound;
-    const bytes = handshake === null ? chunk : this.prove(inbound, handshake, chunk);
+    const bytes = handshake === null ? chunk : this.advanceHandshake(inbound, handshake, chunk);
     if (bytes === null || bytes.length === 0) return;
     reader.push(bytes);
     let frames = 0;
@@ -199,17 +199,25 @@ export class Acceptor {
   }
 
   /** Advances the handshake. Returns the bytes that follow it, or null if it is incomplete or has failed. */
-  private prove(inbound: Inbound, handshake: AcceptorHandshake, chunk: Uint8Array): Uint8Array | null {
+  private advanceHandshake(
+    inbound: InboundConnection,
+    handshake: AcceptorHandshake,
+    chunk: Uint8Array,
+  ): Uint8Array | null {
     const step = handshake.receive(chunk);
     if (step.kind === "refused") {
       this.options.counters.framesForeign++;
-      this.cutOffStranger(inbound, "foreign connection", "it has another cluster key, or belongs to another cluster");
+      this.disconnectUnknown(
+        inbound,
+        "foreign connection",
+        "it has another cluster key, or belongs to another cluster",
+      );
       return null;
     }
     if (step.reply !== null) inbound.socket.write(step.reply);
     if (step.kind === "more") return null;
     inbound.handshake = null;
-    inbound.proven = step.peer;
+    inbound.authenticatedId = step.peer;
     return step.rest;
   }
 
@@ -217,7 +225,7 @@ export class Acceptor {
    * The next message of `inbound`; null if there is none or the connection is closed. `newer` is an unknown message
    * from a newer version (rule X4). It is skipped, because later messages may be readable.
    */
-  private read(inbound: Inbound): Message | "newer" | null {
+  private read(inbound: InboundConnection): Message | "newer" | null {
     const { counters } = this.options;
     if (!this.inbounds.has(inbound)) return null; // closed while the previous message was handled
     let decoded: DecodedFrame | null;
@@ -226,13 +234,13 @@ export class Acceptor {
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       counters.framesCorrupt++;
-      this.cutOff(inbound, "corrupt frame", error.message);
+      this.disconnect(inbound, "corrupt frame", error.message);
       return null;
     }
     if (decoded === null) return null;
     if (
       decoded.kind === "message" &&
-      (inbound.sender ?? inbound.proven ?? decoded.message.from) === decoded.message.from
+      (inbound.sender ?? inbound.authenticatedId ?? decoded.message.from) === decoded.message.from
     )
       return decoded.message;
     counters.framesForeign++;
@@ -241,12 +249,12 @@ export class Acceptor {
       return "newer";
     }
     const reason = decoded.kind === "foreign" ? decoded.reason : "sender";
-    if (reason === "cluster") this.cutOffStranger(inbound, "foreign frame", reason);
-    else this.cutOff(inbound, "foreign frame", reason);
+    if (reason === "cluster") this.disconnectUnknown(inbound, "foreign frame", reason);
+    else this.disconnect(inbound, "foreign frame", reason);
     return null;
   }
 
-  private deliver(inbound: Inbound, message: Message): void {
+  private deliver(inbound: InboundConnection, message: Message): void {
     if (inbound.sender === null && !this.identify(inbound, message.from)) return;
     this.options.counters.messagesReceived++;
     this.options.onMessage(message);
@@ -256,55 +264,55 @@ export class Acceptor {
    * Assigns the connection to `sender` and closes that peer's older connection, which must be dead. Returns false if
    * the certificate does not identify the sender.
    */
-  private identify(inbound: Inbound, sender: NodeId): boolean {
+  private identify(inbound: InboundConnection, sender: NodeId): boolean {
     const { peers, tls } = this.options;
-    const problem = tls?.senderProblem(inbound.socket, sender, peers.get(sender)?.peer) ?? null;
-    if (problem !== null) {
+    const error = tls?.verifySender(inbound.socket, sender, peers.get(sender)?.peer) ?? null;
+    if (error !== null) {
       this.options.counters.framesForeign++;
-      this.cutOffStranger(inbound, "peer refused", problem);
+      this.disconnectUnknown(inbound, "peer refused", error);
       return false;
     }
     for (const other of this.inbounds) {
       if (other.sender === sender) this.drop(other);
     }
     inbound.sender = sender;
-    this.give(inbound); // immediately, so that the dialer can detect a dead connection from now on
+    this.sendAck(inbound); // immediately, so that the dialer can detect a dead connection from now on
     return true;
   }
 
   /** Sends an acknowledgement, unless the previous one is still buffered. Unidentified connections get none. */
-  private give(inbound: Inbound): void {
+  private sendAck(inbound: InboundConnection): void {
     if (inbound.sender === null || inbound.socket.writableLength > 0) return;
-    inbound.owesSign = false;
-    inbound.socket.write(sign);
+    inbound.isAckPending = false;
+    inbound.socket.write(ackByte);
   }
 
-  /** Closes the connection of a foreign node. Logs once for each host, up to {@link otherClustersMax} hosts. */
-  private cutOffStranger(inbound: Inbound, event: string, reason: string): void {
-    const { otherClusters } = this;
-    if (otherClusters.has(inbound.host) || otherClusters.size >= otherClustersMax) return this.drop(inbound);
-    otherClusters.add(inbound.host);
-    this.cutOff(inbound, event, reason);
+  /** Closes the connection of a foreign node. Logs once for each host, up to {@link foreignHostsMax} hosts. */
+  private disconnectUnknown(inbound: InboundConnection, event: string, reason: string): void {
+    const { foreignHosts } = this;
+    if (foreignHosts.has(inbound.host) || foreignHosts.size >= foreignHostsMax) return this.drop(inbound);
+    foreignHosts.add(inbound.host);
+    this.disconnect(inbound, event, reason);
   }
 
-  private cutOff(inbound: Inbound, event: string, reason: string): void {
+  private disconnect(inbound: InboundConnection, event: string, reason: string): void {
     this.warn(inbound, event, reason);
     this.drop(inbound);
   }
 
   /** Warns at most once per sweep, so that invalid input cannot flood the log. */
-  private warn(inbound: Inbound, event: string, reason: string): void {
+  private warn(inbound: InboundConnection, event: string, reason: string): void {
     this.options.logger.log(this.warned ? "debug" : "warn", event, { address: inbound.address, reason });
     this.warned = true;
   }
 
-  private refuse(inbound: Inbound, reason: string): void {
+  private reject(inbound: InboundConnection, reason: string): void {
     this.options.counters.connectionsRefused++;
     this.options.logger.log("debug", "connection refused", { address: inbound.address, reason });
     this.drop(inbound);
   }
 
-  private drop(inbound: Inbound): void {
+  private drop(inbound: InboundConnection): void {
     this.inbounds.delete(inbound);
     inbound.socket.destroy();
   }

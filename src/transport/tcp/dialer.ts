@@ -35,16 +35,16 @@ interface Link {
   /** Whether a message was sent on it. */
   isUsed: boolean;
   /** Whether the peer has sent an acknowledgement. Older versions send none. */
-  givesSigns: boolean;
+  sendsAcks: boolean;
   /** When the oldest unacknowledged message was sent; null if there is none. */
-  unheardSinceMs: number | null;
+  unackedSinceMs: number | null;
 }
 
 /**
  * The maximum multiplier of the stall timeout, which doubles after each abandoned connection. On a path that drops
  * large packets, the kernel needs time to probe the MTU, and it starts over with each connection.
  */
-const patienceMax = 4;
+const timeoutMultiplierMax = 4;
 
 /** The idle time before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
@@ -60,13 +60,13 @@ export class Dialer {
   private timer: ReturnType<typeof setTimeout> | undefined;
   private backoffMs: number;
   /** The current multiplier of the stall timeout. */
-  private patience = 1;
+  private timeoutMultiplier = 1;
   private closed = false;
   /** Whether a connection was established since {@link DialerOptions.onDown} was last called. */
   private wasUp = false;
   private hasWarned = false;
   /** Whether the peer was last logged as connected. */
-  private saysConnected = false;
+  private loggedConnected = false;
   /** Whether `socket` uses TLS. */
   private isSecure = false;
   /** The last TLS failure that was diagnosed. */
@@ -74,7 +74,7 @@ export class Dialer {
   /** Whether the next attempt skips TLS because the last TLS attempt failed: the peer may not have TLS enabled yet. */
   private isPlainNext = false;
   /** Whether the peer closed the last connection without acknowledging anything, as a node of another cluster does. */
-  private isDoubted = false;
+  private isSuspect = false;
 
   constructor(private readonly options: DialerOptions) {
     this.backoffMs = options.limits.reconnectMinMs;
@@ -94,16 +94,16 @@ export class Dialer {
     const socket = tls === null ? connect({ host: peer.host, port: peer.port }) : tls.connect(peer);
     this.socket = socket;
     this.isPlainNext = false;
-    this.timer = setTimeout(() => this.lose(socket, "timeout"), limits.connectTimeoutMs);
+    this.timer = setTimeout(() => this.disconnect(socket, "timeout"), limits.connectTimeoutMs);
     socket.on("connect", () => this.awaitHandshake(socket));
     socket.on(tls === null ? "connect" : "secureConnect", () => this.onConnect(socket));
     this.isSecure = tls !== null;
     socket.on("error", (error) =>
-      this.lose(socket, error.message.includes("getaddrinfo") ? "ENOTFOUND" : errorCode(error)),
+      this.disconnect(socket, error.message.includes("getaddrinfo") ? "ENOTFOUND" : errorCode(error)),
     );
-    socket.on("end", () => this.lose(socket, "hung up"));
-    socket.on("close", () => this.lose(socket, "closed"));
-    socket.on("data", () => this.onSign(socket));
+    socket.on("end", () => this.disconnect(socket, "hung up"));
+    socket.on("close", () => this.disconnect(socket, "closed"));
+    socket.on("data", () => this.onAck(socket));
   }
 
   /**
@@ -116,13 +116,13 @@ export class Dialer {
     if (bytesBound > limits.frameBytesMax) {
       logger.log("error", "message above the frame limit", { peer: peer.id, kind: message.kind, bytes: bytesBound });
       counters.messagesDropped++;
-    } else if (this.link === null || this.link.queue.waitingBytes + bytesBound > roomFor(message, limits)) {
+    } else if (this.link === null || this.link.queue.waitingBytes + bytesBound > queueLimitFor(message, limits)) {
       counters.messagesDropped++;
     } else {
       counters.bytesSent += this.link.queue.add(message);
       counters.messagesSent++;
       this.link.isUsed = true;
-      this.link.unheardSinceMs ??= performance.now();
+      this.link.unackedSinceMs ??= performance.now();
     }
   }
 
@@ -136,71 +136,71 @@ export class Dialer {
    */
   sweep(nowMs: number): void {
     if (this.socket === null || this.link === null) return;
-    const { queue, givesSigns, unheardSinceMs } = this.link;
-    const isUnheard = givesSigns && unheardSinceMs !== null && nowMs - unheardSinceMs > this.limitMs;
-    const isStuck = queue.stuckFor(this.limitMs, nowMs);
-    if (!isStuck && !isUnheard) return;
-    this.patience = Math.min(2 * this.patience, patienceMax);
-    this.lose(this.socket, isStuck ? "stuck" : "no sign");
+    const { queue, sendsAcks, unackedSinceMs } = this.link;
+    const isAckOverdue = sendsAcks && unackedSinceMs !== null && nowMs - unackedSinceMs > this.stallTimeoutMs;
+    const isStuck = queue.stuckFor(this.stallTimeoutMs, nowMs);
+    if (!isStuck && !isAckOverdue) return;
+    this.timeoutMultiplier = Math.min(2 * this.timeoutMultiplier, timeoutMultiplierMax);
+    this.disconnect(this.socket, isStuck ? "stuck" : "no sign");
   }
 
   /** The current stall timeout. */
-  private get limitMs(): number {
-    return this.options.limits.drainTimeoutMs * this.patience;
+  private get stallTimeoutMs(): number {
+    return this.options.limits.drainTimeoutMs * this.timeoutMultiplier;
   }
 
   close(): void {
     this.closed = true;
     clearTimeout(this.timer);
-    if (this.socket !== null) this.lose(this.socket, "closing");
+    if (this.socket !== null) this.disconnect(this.socket, "closing");
   }
 
   /** TLS and the cluster key take several round trips, which to a distant peer exceed the connect timeout. */
   private awaitHandshake(socket: Socket): void {
     if (this.socket !== socket || this.link !== null) return;
     clearTimeout(this.timer);
-    this.timer = setTimeout(() => this.lose(socket, "timeout"), this.options.limits.drainTimeoutMs);
+    this.timer = setTimeout(() => this.disconnect(socket, "timeout"), this.options.limits.drainTimeoutMs);
   }
 
   private onConnect(socket: Socket): void {
     if (this.socket !== socket) return;
-    if (isOwnEcho(socket)) return this.lose(socket, "connected to itself");
+    if (isSelfConnection(socket)) return this.disconnect(socket, "connected to itself");
     socket.setNoDelay(true);
     const { proof, peer, tls } = this.options;
-    const problem = tls?.memberProblem(socket, peer.id) ?? null;
-    if (problem !== null) return this.lose(socket, problem);
+    const error = tls?.verifyMember(socket, peer.id) ?? null;
+    if (error !== null) return this.disconnect(socket, error);
     if (proof === null) return this.open(socket);
     const handshake = new DialerHandshake(proof, peer.id);
     socket.on("data", (chunk) => {
       if (this.socket !== socket || this.link !== null || typeof chunk === "string") return;
       const step = handshake.receive(chunk);
-      if (step.kind === "refused") return this.refuse(socket);
+      if (step.kind === "refused") return this.reject(socket);
       if (step.kind === "more") return;
       if (step.reply !== null) socket.write(step.reply);
       this.open(socket);
     });
-    socket.write(handshake.opening);
+    socket.write(handshake.hello);
   }
 
   /** Handles an acknowledgement, which is all that a peer sends after the handshake. */
-  private onSign(socket: Socket): void {
+  private onAck(socket: Socket): void {
     if (this.socket !== socket || this.link === null) return;
-    this.isDoubted = false;
-    this.say(true, {});
-    if (performance.now() - this.link.sinceMs > this.limitMs) this.patience = 1; // the connection has lasted
-    this.link.givesSigns = true;
-    this.link.unheardSinceMs = null;
+    this.isSuspect = false;
+    this.logConnectionState(true, {});
+    if (performance.now() - this.link.sinceMs > this.stallTimeoutMs) this.timeoutMultiplier = 1; // the connection has lasted
+    this.link.sendsAcks = true;
+    this.link.unackedSinceMs = null;
   }
 
   /** Ends a connection to a node with another key. Logged once: it happens again until the configuration is corrected. */
-  private refuse(socket: Socket): void {
+  private reject(socket: Socket): void {
     this.options.counters.framesForeign++;
     const { id, host, port } = this.options.peer;
     const reason = "it has another cluster key, or belongs to another cluster";
     if (!this.hasWarned)
       this.options.logger.log("warn", "peer refused", { peer: id, address: `${host}:${port}`, reason });
     this.hasWarned = true;
-    this.lose(socket, reason);
+    this.disconnect(socket, reason);
   }
 
   /** Marks the connection as ready for messages. */
@@ -208,29 +208,29 @@ export class Dialer {
     clearTimeout(this.timer);
     socket.setKeepAlive(true, keepAliveMs);
     const queue = new SendQueue(socket, this.options.clusterId);
-    this.link = { queue, sinceMs: performance.now(), isUsed: false, givesSigns: false, unheardSinceMs: null };
+    this.link = { queue, sinceMs: performance.now(), isUsed: false, sendsAcks: false, unackedSinceMs: null };
     this.options.counters.connectionsOpened++;
     this.wasUp = true;
     this.failure = "";
-    if (!this.isDoubted) this.say(true, {});
+    if (!this.isSuspect) this.logConnectionState(true, {});
   }
 
   /** Closes `socket` and schedules a reconnect. Does nothing if the socket is no longer the current one. */
-  private lose(socket: Socket, reason: string): void {
+  private disconnect(socket: Socket, reason: string): void {
     if (this.socket !== socket) return;
     this.lastFailure = reason;
-    const lastedMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
+    const uptimeMs = this.link === null ? 0 : performance.now() - this.link.sinceMs;
     if (this.link === null) this.log("debug", "peer not reached", { reason });
-    if (this.link === null && this.isSecure && !isUnreached(reason)) this.onTlsFailure(reason);
+    if (this.link === null && this.isSecure && !isConnectFailure(reason)) this.onTlsFailure(reason);
     // Released versions close idle connections. The reconnect is immediate, so this is not logged.
-    const isIdleEnd = this.link !== null && !this.link.isUsed && reason === "hung up";
-    if (!isIdleEnd) this.say(false, { reason });
-    if (this.link?.isUsed === true && !this.link.givesSigns) this.isDoubted = true;
+    const isIdleClose = this.link !== null && !this.link.isUsed && reason === "hung up";
+    if (!isIdleClose) this.logConnectionState(false, { reason });
+    if (this.link?.isUsed === true && !this.link.sendsAcks) this.isSuspect = true;
     this.socket = null;
     this.link = null;
     clearTimeout(this.timer);
     socket.destroy();
-    if (!this.closed) this.redial(lastedMs);
+    if (!this.closed) this.redial(uptimeMs);
     if (reason !== "ECONNREFUSED" || !this.wasUp) return;
     this.wasUp = false;
     this.options.onDown();
@@ -243,25 +243,25 @@ export class Dialer {
     this.isPlainNext = tls.acceptsPlain;
     if (this.failure === reason || reason === "timeout") return;
     this.failure = reason;
-    void tls.explain(peer).then((problem) => {
-      if (problem !== null && this.link === null) this.log("warn", "peer refused", { reason: problem });
+    void tls.explain(peer).then((error) => {
+      if (error !== null && this.link === null) this.log("warn", "peer refused", { reason: error });
     });
   }
 
-  private redial(lastedMs: number): void {
+  private redial(uptimeMs: number): void {
     const { reconnectMinMs, reconnectMaxMs } = this.options.limits;
     // A short-lived connection, as to a node of another cluster, does not reset the backoff: that would cause a busy
     // loop.
-    if (lastedMs >= reconnectMaxMs) this.backoffMs = reconnectMinMs;
+    if (uptimeMs >= reconnectMaxMs) this.backoffMs = reconnectMinMs;
     const jitter = 0.5 + Math.random() / 2;
     this.timer = setTimeout(() => this.start(), this.backoffMs * jitter);
     this.backoffMs = Math.min(this.backoffMs * 2, reconnectMaxMs);
   }
 
   /** Logs that the peer connected or disconnected, if that differs from the last logged state. */
-  private say(isConnected: boolean, fields: { readonly reason?: string }): void {
-    if (this.saysConnected === isConnected) return;
-    this.saysConnected = isConnected;
+  private logConnectionState(isConnected: boolean, fields: { readonly reason?: string }): void {
+    if (this.loggedConnected === isConnected) return;
+    this.loggedConnected = isConnected;
     this.log("info", isConnected ? "peer connected" : "peer disconnected", fields);
   }
 
@@ -272,7 +272,7 @@ export class Dialer {
 }
 
 /** Whether an attempt failed before it reached the peer. */
-function isUnreached(reason: string): boolean {
+function isConnectFailure(reason: string): boolean {
   return ["ECONNREFUSED", "EHOSTUNREACH", "ENETUNREACH", "ENOTFOUND", "EAI_AGAIN", "closing"].includes(reason);
 }
 
@@ -280,7 +280,7 @@ function isUnreached(reason: string): boolean {
 const reservedBytes = 1024 * 1024;
 
 /** The queue limit that applies to `message`. Bytes. */
-function roomFor(message: Message, { sendQueueBytesMax }: TcpLimits): number {
+function queueLimitFor(message: Message, { sendQueueBytesMax }: TcpLimits): number {
   return isUrgent(message) ? sendQueueBytesMax + reservedBytes : sendQueueBytesMax;
 }
 
@@ -288,6 +288,6 @@ function roomFor(message: Message, { sendQueueBytesMax }: TcpLimits): number {
  * Whether the socket connected to itself. That happens if the kernel picks the unbound destination port as the source
  * port, and it would prevent the peer from binding that port.
  */
-function isOwnEcho(socket: Socket): boolean {
+function isSelfConnection(socket: Socket): boolean {
   return socket.localPort === socket.remotePort && socket.localAddress === socket.remoteAddress;
 }

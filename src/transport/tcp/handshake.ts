@@ -13,10 +13,10 @@ import type { ClusterKey } from "../keys/cluster_key.ts";
 
 const magic = 0x7072_6b31;
 /** Makes the first message as long as a frame header, so that a node without a key rejects it immediately. */
-const randomLength = 32;
+const nonceLength = 32;
 const proofLength = 32;
-const openingLength = 12 + randomLength;
-const answerLength = randomLength + proofLength;
+const helloLength = 12 + nonceLength;
+const responseLength = nonceLength + proofLength;
 
 export interface HandshakeOptions {
   readonly key: ClusterKey;
@@ -33,38 +33,39 @@ export type HandshakeStep =
 /** The side that connected. */
 export class DialerHandshake {
   /** To be sent first. */
-  readonly opening: Uint8Array;
-  private readonly inbox = new ByteWriter(answerLength);
+  readonly hello: Uint8Array;
+  private readonly inbox = new ByteWriter(responseLength);
 
   constructor(
     private readonly options: HandshakeOptions,
     private readonly peer: NodeId,
   ) {
-    const writer = new ByteWriter(openingLength);
+    const writer = new ByteWriter(helloLength);
     writer.u32(magic);
     writer.u32(options.self);
     writer.u32(peer);
-    writer.bytes(randomBytes(randomLength));
-    this.opening = writer.take();
+    writer.bytes(randomBytes(nonceLength));
+    this.hello = writer.take();
   }
 
   receive(chunk: Uint8Array): HandshakeStep {
     this.inbox.bytes(chunk);
     const bytes = this.inbox.peek();
-    if (bytes.length < answerLength) return { kind: "more", reply: null };
+    if (bytes.length < responseLength) return { kind: "more", reply: null };
     const { key, clusterId } = this.options;
-    const transcript = transcriptOf(clusterId, this.opening, bytes.subarray(0, randomLength));
-    if (!key.isProof("acceptor", transcript, bytes.subarray(randomLength, answerLength))) return { kind: "refused" };
+    const transcript = transcriptOf(clusterId, this.hello, bytes.subarray(0, nonceLength));
+    if (!key.verifyProof("acceptor", transcript, bytes.subarray(nonceLength, responseLength)))
+      return { kind: "refused" };
     const reply = key.proof("dialer", transcript);
-    return { kind: "done", reply, peer: this.peer, rest: bytes.slice(answerLength) };
+    return { kind: "done", reply, peer: this.peer, rest: bytes.slice(responseLength) };
   }
 }
 
 /** The side that accepted the connection. */
 export class AcceptorHandshake {
-  private readonly inbox = new ByteWriter(openingLength + proofLength);
-  private readonly random = new Uint8Array(randomBytes(randomLength));
-  private answered = false;
+  private readonly inbox = new ByteWriter(helloLength + proofLength);
+  private readonly nonce = new Uint8Array(randomBytes(nonceLength));
+  private hasResponded = false;
 
   constructor(private readonly options: HandshakeOptions) {}
 
@@ -73,29 +74,29 @@ export class AcceptorHandshake {
     const bytes = this.inbox.peek();
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     if (bytes.length >= 4 && view.getUint32(0) !== magic) return { kind: "refused" };
-    if (bytes.length < openingLength) return { kind: "more", reply: null };
+    if (bytes.length < helloLength) return { kind: "more", reply: null };
     if (view.getUint32(8) !== this.options.self) return { kind: "refused" };
     const { key, clusterId } = this.options;
-    const transcript = transcriptOf(clusterId, bytes.subarray(0, openingLength), this.random);
-    const end = openingLength + proofLength;
+    const transcript = transcriptOf(clusterId, bytes.subarray(0, helloLength), this.nonce);
+    const end = helloLength + proofLength;
     if (bytes.length >= end) {
-      const proof = bytes.subarray(openingLength, end);
-      if (!this.answered || !key.isProof("dialer", transcript, proof)) return { kind: "refused" };
+      const proof = bytes.subarray(helloLength, end);
+      if (!this.hasResponded || !key.verifyProof("dialer", transcript, proof)) return { kind: "refused" };
       return { kind: "done", reply: null, peer: view.getUint32(4), rest: bytes.slice(end) };
     }
-    if (this.answered) return { kind: "more", reply: null };
-    this.answered = true;
-    const answer = new ByteWriter(answerLength);
-    answer.bytes(this.random);
-    answer.bytes(key.proof("acceptor", transcript));
-    return { kind: "more", reply: answer.take() };
+    if (this.hasResponded) return { kind: "more", reply: null };
+    this.hasResponded = true;
+    const response = new ByteWriter(responseLength);
+    response.bytes(this.nonce);
+    response.bytes(key.proof("acceptor", transcript));
+    return { kind: "more", reply: response.take() };
   }
 }
 
-function transcriptOf(clusterId: Uint8Array, opening: Uint8Array, random: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(clusterId.length + openingLength + randomLength);
+function transcriptOf(clusterId: Uint8Array, hello: Uint8Array, nonce: Uint8Array): Uint8Array {
+  const writer = new ByteWriter(clusterId.length + helloLength + nonceLength);
   writer.bytes(clusterId);
-  writer.bytes(opening);
-  writer.bytes(random);
+  writer.bytes(hello);
+  writer.bytes(nonce);
   return writer.take();
 }

@@ -22,7 +22,7 @@ export interface TcpLimits {
   /** How long an inbound connection may take to prove the cluster key, or to complete a frame. Milliseconds. */
   readonly silenceTimeoutMs: number;
   /** How long a removed peer stays reachable, so that it can be notified of its removal. Milliseconds. */
-  readonly farewellMs: number;
+  readonly removalGraceMs: number;
 }
 
 export const defaultTcpLimits: TcpLimits = {
@@ -33,7 +33,7 @@ export const defaultTcpLimits: TcpLimits = {
   connectTimeoutMs: 1000,
   drainTimeoutMs: 5000,
   silenceTimeoutMs: 30_000,
-  farewellMs: 60_000,
+  removalGraceMs: 60_000,
 };
 
 /** The interval of the check for dead connections. Milliseconds. */

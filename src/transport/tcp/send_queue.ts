@@ -13,10 +13,10 @@ const copiedPayloadBytesMax = 16 * 1024;
 /**
  * The largest single write, and the approximate limit of the socket's buffer: enough to keep the kernel busy. Bytes.
  */
-const pieceBytesMax = 256 * 1024;
+const chunkBytesMax = 256 * 1024;
 
 /** A part of the stream. */
-interface Piece {
+interface Chunk {
   readonly bytes: Uint8Array;
   /** Whether the piece ends a frame. Urgent frames can be inserted only there. */
   readonly endsFrame: boolean;
@@ -24,10 +24,10 @@ interface Piece {
 
 export class SendQueue {
   /** Small frames and headers that have not been combined into a piece yet. */
-  private readonly gathered = new ByteWriter(4096);
+  private readonly coalesced = new ByteWriter(4096);
   /** Invariant: empty while the socket has room. */
-  private readonly pieces = new RingQueue<Piece>();
-  private piecesBytes = 0;
+  private readonly chunks = new RingQueue<Chunk>();
+  private chunksBytes = 0;
   /** Complete frames to send as soon as the current frame ends. */
   private readonly urgent = new ByteWriter(1024);
   /** Whether the bytes written to the socket end at a frame boundary. */
@@ -42,7 +42,7 @@ export class SendQueue {
 
   /** The number of unsent bytes. */
   get waitingBytes(): number {
-    return this.gathered.length + this.urgent.length + this.piecesBytes + this.socket.writableLength;
+    return this.coalesced.length + this.urgent.length + this.chunksBytes + this.socket.writableLength;
   }
 
   /**
@@ -50,7 +50,7 @@ export class SendQueue {
    */
   add(message: Message): number {
     const payloads = payloadsOf(message);
-    const writer = isUrgent(message) ? this.urgent : this.gathered;
+    const writer = isUrgent(message) ? this.urgent : this.coalesced;
     const before = writer.length;
     writeFrameStart(writer, message, this.clusterId);
     let frameBytes = writer.length - before;
@@ -63,8 +63,8 @@ export class SendQueue {
   }
 
   flush(): void {
-    this.cut({ endsFrame: true });
-    this.feed();
+    this.finishChunk({ endsFrame: true });
+    this.writeToSocket();
   }
 
   /** Whether a write has been pending without progress for longer than `durationMs`. */
@@ -74,29 +74,29 @@ export class SendQueue {
 
   private addPayload(payload: Uint8Array, { endsFrame }: { readonly endsFrame: boolean }): void {
     if (payload.length > copiedPayloadBytesMax) {
-      this.cut({ endsFrame: false });
+      this.finishChunk({ endsFrame: false });
       this.enqueue(payload, endsFrame);
     } else {
-      this.gathered.bytes(payload);
-      if (this.gathered.length >= pieceBytesMax) this.cut({ endsFrame });
+      this.coalesced.bytes(payload);
+      if (this.coalesced.length >= chunkBytesMax) this.finishChunk({ endsFrame });
     }
   }
 
   /** Turns the buffered bytes into a piece. */
-  private cut({ endsFrame }: { readonly endsFrame: boolean }): void {
-    if (this.gathered.length > 0) this.enqueue(this.gathered.take(), endsFrame);
+  private finishChunk({ endsFrame }: { readonly endsFrame: boolean }): void {
+    if (this.coalesced.length > 0) this.enqueue(this.coalesced.take(), endsFrame);
   }
 
   private enqueue(bytes: Uint8Array, endsFrame: boolean): void {
-    for (let offset = 0; offset < bytes.length; offset += pieceBytesMax) {
-      const isLast = offset + pieceBytesMax >= bytes.length;
-      this.pieces.push({ bytes: bytes.subarray(offset, offset + pieceBytesMax), endsFrame: endsFrame && isLast });
+    for (let offset = 0; offset < bytes.length; offset += chunkBytesMax) {
+      const isLast = offset + chunkBytesMax >= bytes.length;
+      this.chunks.push({ bytes: bytes.subarray(offset, offset + chunkBytesMax), endsFrame: endsFrame && isLast });
     }
-    this.piecesBytes += bytes.length;
+    this.chunksBytes += bytes.length;
   }
 
-  private feed(): void {
-    while (this.socket.writableLength < pieceBytesMax) {
+  private writeToSocket(): void {
+    while (this.socket.writableLength < chunkBytesMax) {
       const bytes = this.next();
       if (bytes === null) return;
       if (this.socket.writableLength === 0) this.progressMs = performance.now();
@@ -107,17 +107,17 @@ export class SendQueue {
   /** The next bytes to write; null if there are none. */
   private next(): Uint8Array | null {
     if (this.isBetweenFrames && this.urgent.length > 0) return this.urgent.take();
-    const piece = this.pieces.shift();
-    if (piece === undefined) return null;
-    this.piecesBytes -= piece.bytes.length;
-    this.isBetweenFrames = piece.endsFrame;
-    return piece.bytes;
+    const chunk = this.chunks.shift();
+    if (chunk === undefined) return null;
+    this.chunksBytes -= chunk.bytes.length;
+    this.isBetweenFrames = chunk.endsFrame;
+    return chunk.bytes;
   }
 
   private readonly onWritten = (): void => {
     if (this.socket.destroyed) return;
     this.progressMs = performance.now();
-    this.feed();
+    this.writeToSocket();
   };
 }
 

@@ -91,16 +91,16 @@ export class TcpTransport implements Transport {
       peers.every((peer) => peer.id !== self),
       "a node is not its own peer",
     );
-    const stay = new Set(peers.map(({ id }) => id));
+    const currentIds = new Set(peers.map(({ id }) => id));
     for (const id of this.dialers.keys()) {
-      if (!stay.has(id) && !this.leaving.has(id)) this.leaving.set(id, performance.now() + limits.farewellMs);
+      if (!currentIds.has(id) && !this.leaving.has(id)) this.leaving.set(id, performance.now() + limits.removalGraceMs);
     }
     for (const peer of peers) {
       this.leaving.delete(peer.id);
-      const known = this.dialers.get(peer.id);
-      if (known?.peer.host === peer.host && known.peer.port === peer.port) continue;
-      known?.dialer.close();
-      if (known !== undefined && known.peer.host !== peer.host) this.acceptor.revoke(peer.id);
+      const existing = this.dialers.get(peer.id);
+      if (existing?.peer.host === peer.host && existing.peer.port === peer.port) continue;
+      existing?.dialer.close();
+      if (existing !== undefined && existing.peer.host !== peer.host) this.acceptor.revoke(peer.id);
       const onDown = (): void => this.onPeerDown(peer.id);
       const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters, onDown });
       this.dialers.set(peer.id, { peer, dialer });

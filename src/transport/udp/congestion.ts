@@ -5,24 +5,24 @@
 import type { LinkLimits } from "./limits.ts";
 
 /** The factors by which the window shrinks after a loss, and after repeated timeouts. */
-const shrinkOnLoss = 0.85;
-const shrinkOnSilence = 0.5;
+const lossDecreaseFactor = 0.85;
+const timeoutDecreaseFactor = 0.5;
 /** The pacing rate relative to one window per round trip. Above 1, so that pacing does not act as a second window. */
-const paceGain = 1.5;
+const pacingGain = 1.5;
 /** The round-trip estimate before the first measurement. Milliseconds. */
-const firstRoundTripMs = 10;
+const initialRoundTripMs = 10;
 /** The burst that pacing always allows, in datagrams. */
 const burstDatagrams = 8;
 
-export class Congestion {
+export class CongestionController {
   /** The congestion window. Bytes. */
   windowBytes: number;
-  private isStarting = true;
-  private roundTripMs = firstRoundTripMs;
-  private varianceMs = firstRoundTripMs;
+  private isSlowStart = true;
+  private roundTripMs = initialRoundTripMs;
+  private varianceMs = initialRoundTripMs;
   private isMeasured = false;
   /** The backoff multiplier of the retransmission timeout. Doubles while nothing is acknowledged. */
-  private patience = 1;
+  private backoffMultiplier = 1;
   /** The pacing budget in bytes. Negative after a datagram has exceeded it. */
   private credit: number;
   private creditAt = 0;
@@ -42,25 +42,25 @@ export class Congestion {
   get resendMs(): number {
     const { resendMinMs, resendMaxMs, ackDelayMs } = this.limits;
     const expected = Math.max(resendMinMs, this.roundTripMs + 4 * this.varianceMs + ackDelayMs);
-    return Math.min(resendMaxMs, expected * this.patience);
+    return Math.min(resendMaxMs, expected * this.backoffMultiplier);
   }
 
   /** When pacing allows the next datagram. */
-  mayLeaveAt(now: number): number {
-    this.earn(now);
+  nextSendAt(now: number): number {
+    this.refillCredit(now);
     return this.credit > 0 ? now : now + Math.max(1, -this.credit / this.bytesPerMs);
   }
 
   onSent(bytes: number, now: number): void {
-    this.earn(now);
+    this.refillCredit(now);
     this.credit -= bytes;
   }
 
   /** `isFull`: the window was the bottleneck. It grows only in that case. */
   onAcknowledged(bytes: number, isFull: boolean): void {
-    this.patience = 1;
+    this.backoffMultiplier = 1;
     if (!isFull) return;
-    const growth = this.isStarting ? bytes : (bytes * this.mtu * 2) / this.windowBytes;
+    const growth = this.isSlowStart ? bytes : (bytes * this.mtu * 2) / this.windowBytes;
     this.windowBytes = Math.min(this.limits.windowBytesMax, this.windowBytes + growth);
   }
 
@@ -77,17 +77,17 @@ export class Congestion {
 
   /** A datagram was lost while later ones arrived. Called once for all losses of one flight. */
   onLoss(): void {
-    this.shrink(shrinkOnLoss);
+    this.shrink(lossDecreaseFactor);
   }
 
   /** Nothing was acknowledged in time. */
-  onSilence(): void {
-    if (this.patience > 1) this.shrink(shrinkOnSilence); // a single tail loss does not indicate congestion
-    this.patience *= 2;
+  onTimeout(): void {
+    if (this.backoffMultiplier > 1) this.shrink(timeoutDecreaseFactor); // a single tail loss does not indicate congestion
+    this.backoffMultiplier *= 2;
   }
 
   private shrink(factor: number): void {
-    this.isStarting = false;
+    this.isSlowStart = false;
     this.windowBytes = Math.max(this.limits.windowBytesMin, this.windowBytes * factor);
   }
 
@@ -96,12 +96,12 @@ export class Congestion {
   }
 
   private get bytesPerMs(): number {
-    return (paceGain * this.windowBytes) / Math.max(0.1, this.roundTripMs);
+    return (pacingGain * this.windowBytes) / Math.max(0.1, this.roundTripMs);
   }
 
-  private earn(now: number): void {
-    const most = Math.max(this.burstBytes, 2 * this.bytesPerMs);
-    this.credit = Math.min(most, this.credit + (now - this.creditAt) * this.bytesPerMs);
+  private refillCredit(now: number): void {
+    const creditMax = Math.max(this.burstBytes, 2 * this.bytesPerMs);
+    this.credit = Math.min(creditMax, this.credit + (now - this.creditAt) * this.bytesPerMs);
     this.creditAt = now;
   }
 }

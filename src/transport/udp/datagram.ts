@@ -76,7 +76,7 @@ export function senderOf(datagram: Uint8Array): NodeId {
 /**
  * The number of a datagram that begins with `prefix`; otherwise, or if it is invalid, 0. Requires a complete header.
  */
-export function numberBehind(prefix: Uint8Array, datagram: Uint8Array): number {
+export function numberAfterPrefix(prefix: Uint8Array, datagram: Uint8Array): number {
   for (let i = 0; i < prefixBytes; i++) if (datagram[i] !== prefix[i]) return 0;
   const number = u32At(datagram, prefixBytes) * 0x1_0000_0000 + u32At(datagram, prefixBytes + 4);
   return Number.isSafeInteger(number) ? number : 0;

@@ -30,7 +30,7 @@ export interface EndpointOptions {
 }
 
 /** Sends datagrams to one peer. */
-export type Leave = (to: NodeId, datagrams: readonly Uint8Array[]) => void;
+export type SendDatagrams = (to: NodeId, datagrams: readonly Uint8Array[]) => void;
 
 /** The limits of the path to a peer. */
 export interface DatagramPath {
@@ -82,8 +82,8 @@ export class DatagramEndpoint {
   }
 
   /** The kernel rejected a datagram of this size for `peer`. The next {@link flush} uses a smaller size. */
-  refuse(peer: NodeId, datagramBytes: number): void {
-    this.links.get(peer)?.refuse(datagramBytes);
+  onDatagramTooLarge(peer: NodeId, datagramBytes: number): void {
+    this.links.get(peer)?.onDatagramTooLarge(datagramBytes);
   }
 
   connected(peer: NodeId): boolean {
@@ -96,23 +96,23 @@ export class DatagramEndpoint {
   }
 
   /** The bytes buffered for reassembly, for all peers. */
-  get keptBytes(): number {
-    return [...this.links.values()].reduce((bytes, link) => bytes + link.keptBytes, 0);
+  get bufferedBytes(): number {
+    return [...this.links.values()].reduce((bytes, link) => bytes + link.bufferedBytes, 0);
   }
 
   /**
    * Sends a lone message immediately, and queues others for the next {@link flush}. Messages that cannot be queued are
    * dropped and counted. Returns the deadline for calling {@link flush}.
    */
-  send(messages: readonly Message[], now: number, leave: Leave): number {
-    const isOneEach = messages.length <= this.links.size; // otherwise some go to the same peer and can share a datagram
-    let isPosted = false;
+  send(messages: readonly Message[], now: number, transmit: SendDatagrams): number {
+    const isOnePerPeer = messages.length <= this.links.size; // otherwise some go to the same peer and can share a datagram
+    let isQueued = false;
     for (const message of messages) {
-      const datagram = this.take(message, { mayExpress: isOneEach, now });
-      if (datagram === null) isPosted = true;
-      else leave(message.to, [datagram]);
+      const datagram = this.take(message, { maySendNow: isOnePerPeer, now });
+      if (datagram === null) isQueued = true;
+      else transmit(message.to, [datagram]);
     }
-    return isPosted ? now : now + this.options.limits.resendMinMs;
+    return isQueued ? now : now + this.options.limits.resendMinMs;
   }
 
   /**
@@ -145,14 +145,14 @@ export class DatagramEndpoint {
   }
 
   /** Builds and sends the datagrams that are due, one peer at a time. Returns the deadline for the next call. */
-  flush(now: number, leave: Leave): number {
+  flush(now: number, transmit: SendDatagrams): number {
     let next = Infinity;
     if (this.closed) return next;
     for (const [to, link] of this.links) {
       let due = link.deadline(now);
       if (due <= now) {
         const datagrams = link.flush(now);
-        if (datagrams.length > 0) leave(to, datagrams);
+        if (datagrams.length > 0) transmit(to, datagrams);
         due = link.deadline(now);
       }
       next = Math.min(next, due);
@@ -161,16 +161,16 @@ export class DatagramEndpoint {
   }
 
   /** Stops sending and receiving, after final datagrams that notify the peers. */
-  close(now: number, leave: Leave): void {
+  close(now: number, transmit: SendDatagrams): void {
     if (this.closed) return;
     this.closed = true;
-    for (const [to, link] of this.links) leave(to, link.bye(now));
+    for (const [to, link] of this.links) transmit(to, link.bye(now));
   }
 
   /** The datagram that sends `message` immediately; null if the message was queued or dropped. */
   private take(
     message: Message,
-    { mayExpress, now }: { readonly mayExpress: boolean; readonly now: number },
+    { maySendNow, now }: { readonly maySendNow: boolean; readonly now: number },
   ): Uint8Array | null {
     const { self, clusterId, limits, counters, logger } = this.options;
     assert(message.from === self, "a node sends in its own name only");
@@ -182,7 +182,7 @@ export class DatagramEndpoint {
       this.writer.reset();
       writeFrame(this.writer, message, clusterId);
       const frame = this.writer.copied();
-      const datagram = mayExpress ? link.express(frame, isBulk(message), now) : null;
+      const datagram = maySendNow ? link.sendNow(frame, isBulk(message), now) : null;
       if (datagram !== null || link.post(frame, isBulk(message), now)) {
         counters.messagesSent++;
         counters.bytesSent += frame.length;

@@ -22,9 +22,9 @@ export interface DatagramLimits {
   /**
    * How long a frame with entries is retransmitted without progress. By then the leader has resent them. Milliseconds.
    */
-  readonly bulkLifeMs: number;
+  readonly bulkTtlMs: number;
   /** The same for other frames, which newer ones supersede. Milliseconds. */
-  readonly urgentLifeMs: number;
+  readonly urgentTtlMs: number;
   /** The initial and minimum congestion window. Bytes. */
   readonly windowBytesMin: number;
   /** Urgent messages may exceed the window by this, so that no backlog silences a leader. Bytes. */
@@ -44,7 +44,7 @@ export interface DatagramLimits {
   /** The silence after which a peer is considered disconnected. Milliseconds. */
   readonly silenceMs: number;
   /** How long a removed peer stays reachable, so that it can be notified of its removal. Milliseconds. */
-  readonly farewellMs: number;
+  readonly removalGraceMs: number;
 }
 
 /** The largest datagram that fits any path, including tunnels. Bytes. */
@@ -52,11 +52,11 @@ export const safeDatagramBytes = 1200;
 /** The largest datagram that macOS sends with the default `net.inet.udp.maxdgram`. Bytes. */
 export const macDatagramBytes = 9216;
 /** The fallback sizes if the kernel rejects a datagram as too large. Every host accepts the last one. Bytes. */
-const smallerSizes = [macDatagramBytes, safeDatagramBytes, 548];
+const fallbackSizes = [macDatagramBytes, safeDatagramBytes, 548];
 
-/** The largest fallback size below `refusedBytes`; null if there is none. */
-export function smallerDatagram(refusedBytes: number): number | null {
-  return smallerSizes.find((size) => size < refusedBytes) ?? null;
+/** The largest fallback size below `rejectedBytes`; null if there is none. */
+export function nextFallbackSize(rejectedBytes: number): number | null {
+  return fallbackSizes.find((size) => size < rejectedBytes) ?? null;
 }
 
 /** The limits of one link. */
@@ -72,8 +72,8 @@ export const defaultDatagramLimits: DatagramLimits = {
   frameKeepingBytes: 128,
   assemblyMs: 5000,
   gapMs: 1000,
-  bulkLifeMs: 3000,
-  urgentLifeMs: 1000,
+  bulkTtlMs: 3000,
+  urgentTtlMs: 1000,
   windowBytesMin: 48 * 1024,
   urgentBytesMax: 16 * 1024,
   resendMinMs: 20,
@@ -83,5 +83,5 @@ export const defaultDatagramLimits: DatagramLimits = {
   helloGapMs: 10,
   pingMs: 1000,
   silenceMs: 3000,
-  farewellMs: 60_000,
+  removalGraceMs: 60_000,
 };

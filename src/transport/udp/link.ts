@@ -8,18 +8,18 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { NodeId } from "../../raft/mod.ts";
-import { Assembly } from "./assembly.ts";
+import { Reassembler } from "./reassembler.ts";
 import {
   datagramHeadBytes,
   type DatagramHead,
   datagramPrefix,
-  numberBehind,
+  numberAfterPrefix,
   type Seal,
   writeDatagramHead,
 } from "./datagram.ts";
-import { safeDatagramBytes, smallerDatagram, type LinkLimits } from "./limits.ts";
+import { safeDatagramBytes, nextFallbackSize, type LinkLimits } from "./limits.ts";
 import {
-  readGreeting,
+  readLeadingHello,
   readSections,
   writeAck,
   writeBye,
@@ -28,8 +28,8 @@ import {
   type Hello,
   type Section,
 } from "./sections.ts";
-import { Greeter, type Greeting } from "./greeter.ts";
-import type { OutPiece } from "./lane.ts";
+import { HelloScheduler, type PendingHello } from "./hello_scheduler.ts";
+import type { OutgoingPiece } from "./frame_queue.ts";
 import { Outbox } from "./outbox.ts";
 import { Sessions, type Session } from "./sessions.ts";
 import type { TransportCounters } from "../transport.ts";
@@ -55,7 +55,7 @@ export interface LinkOptions {
 }
 
 /** The outgoing session, with the token that the peer gave us. */
-interface Outgoing {
+interface OutgoingSession {
   readonly peerBoot: number;
   readonly token: number;
   /** The header prefix of datagrams to the peer. */
@@ -66,31 +66,31 @@ interface Outgoing {
 /**
  * The maximum datagrams without a session that are unsealed between two flushes. A real peer that is dropped retries.
  */
-const strangersMax = 500;
+const unauthenticatedDatagramsMax = 500;
 
 export class DatagramLink {
   private readonly sessions: Sessions;
-  private outgoing: Outgoing | null = null;
+  private outgoing: OutgoingSession | null = null;
   private readonly series: DatagramSeries;
   /** Our challenge to the peer. It is replaced once the peer has responded. */
   private challenge: number;
-  private readonly greeter: Greeter;
+  private readonly helloScheduler: HelloScheduler;
   /** The hellos to send, one in each of the next datagrams. */
-  private greetings: Greeting[] = [];
+  private pendingHellos: PendingHello[] = [];
   /** When an acknowledgement must be sent. */
   private ackAt = Infinity;
-  private heardAt = -Infinity;
+  private lastReceivedAt = -Infinity;
   private pingAt = Infinity;
   /** The current maximum datagram size. */
   private mtu: number;
   /** The size of a datagram that the kernel has rejected since the last {@link flush}; 0 if there is none. */
-  private refusedBytes = 0;
-  private saysBye = false;
+  private rejectedBytes = 0;
+  private isByePending = false;
   /** The number of datagrams without a session since the last {@link flush}. */
-  private strangersSeen = 0;
+  private unverifiedCount = 0;
   private readonly writer = new ByteWriter(2048);
   /** The header prefix while the peer has given us no token. */
-  private readonly strangerPrefix: Uint8Array;
+  private readonly tokenlessPrefix: Uint8Array;
 
   /** The first hello is due at `now`. */
   constructor(
@@ -98,14 +98,14 @@ export class DatagramLink {
     now: number,
   ) {
     const { randomNumber, limits, counters, onFrame, self, peer } = options;
-    const newAssembly = (): Assembly => new Assembly(limits, onFrame, () => counters.framesUnfinished++);
+    const newAssembly = (): Reassembler => new Reassembler(limits, onFrame, () => counters.framesUnfinished++);
     const prefixOf = (boot: number, token: number): Uint8Array =>
       datagramPrefix({ from: peer, to: self, boot, token }, options);
     this.sessions = new Sessions({ randomNumber, newAssembly, prefixOf });
     this.series = new DatagramSeries(randomNumber);
-    this.strangerPrefix = this.prefixOf(0);
+    this.tokenlessPrefix = this.prefixOf(0);
     this.challenge = randomNumber();
-    this.greeter = new Greeter(limits, randomNumber, now);
+    this.helloScheduler = new HelloScheduler(limits, randomNumber, now);
     this.mtu = options.mtu;
   }
 
@@ -118,7 +118,7 @@ export class DatagramLink {
   }
 
   /** The bytes buffered for reassembly. */
-  get keptBytes(): number {
+  get bufferedBytes(): number {
     return this.sessions.current?.assembly.bytes ?? 0;
   }
 
@@ -131,27 +131,27 @@ export class DatagramLink {
    * The fast path for a lone message, which minimizes its latency. Returns the datagram that sends `frame` now, or null
    * if the frame must be queued because others precede it or it does not fit.
    */
-  express(frame: Uint8Array, isOrdered: boolean, now: number): Uint8Array | null {
+  sendNow(frame: Uint8Array, isOrdered: boolean, now: number): Uint8Array | null {
     const { outgoing, writer } = this;
-    if (outgoing?.outbox.mayExpress(frame.length, isOrdered, now) !== true) return null;
+    if (outgoing?.outbox.maySendNow(frame.length, isOrdered, now) !== true) return null;
     const head = this.begin();
     this.acknowledge();
-    return this.seal(head, outgoing.outbox.express(frame, isOrdered, { writer, now }), now);
+    return this.seal(head, outgoing.outbox.sendNow(frame, isOrdered, { writer, now }), now);
   }
 
   /** The kernel rejected a datagram of this size. Ignored if the link has already fallen back to a smaller size. */
-  refuse(datagramBytes: number): void {
-    if (datagramBytes <= this.mtu) this.refusedBytes = datagramBytes;
+  onDatagramTooLarge(datagramBytes: number): void {
+    if (datagramBytes <= this.mtu) this.rejectedBytes = datagramBytes;
   }
 
   /** When {@link flush} must be called, at the latest. */
   deadline(now: number): number {
     const { outgoing } = this;
-    if (this.strangersSeen > 0 || this.refusedBytes > 0 || outgoing?.outbox.seesHole === true) return now;
-    const isQuiet = outgoing === null || outgoing.outbox.isQuiet;
-    const outbox = isQuiet ? Infinity : Math.min(outgoing.outbox.readyAt(now), outgoing.outbox.deadline);
+    if (this.unverifiedCount > 0 || this.rejectedBytes > 0 || outgoing?.outbox.hasBlackHole === true) return now;
+    const isIdle = outgoing === null || outgoing.outbox.isIdle;
+    const outbox = isIdle ? Infinity : Math.min(outgoing.outbox.readyAt(now), outgoing.outbox.deadline);
     const assembly = this.sessions.current?.assembly.deadline ?? Infinity;
-    return Math.min(this.greeter.deadline, this.ackAt, this.pingAt, assembly, outbox);
+    return Math.min(this.helloScheduler.deadline, this.ackAt, this.pingAt, assembly, outbox);
   }
 
   /**
@@ -162,12 +162,12 @@ export class DatagramLink {
     const { counters, limits } = this.options;
     const { current, offer } = this.sessions;
     if (current !== null && current.boot === boot && current.token === token) {
-      if (!current.come.isSettled(number)) return true;
+      if (!current.received.isDuplicateOrStale(number)) return true;
       counters.datagramsRepeated++;
       this.ackAt = Math.min(this.ackAt, now + limits.ackDelayMs); // our acknowledgement may have been lost
       return false;
     }
-    if (token === offer || this.strangersSeen++ < strangersMax) return true;
+    if (token === offer || this.unverifiedCount++ < unauthenticatedDatagramsMax) return true;
     counters.datagramsStale++;
     return false;
   }
@@ -176,7 +176,7 @@ export class DatagramLink {
   headOf(datagram: Uint8Array): DatagramHead | null {
     const { current } = this.sessions;
     if (current === null) return null;
-    const number = numberBehind(current.prefix, datagram);
+    const number = numberAfterPrefix(current.prefix, datagram);
     if (number === 0) return null;
     return { from: this.options.peer, to: this.options.self, boot: current.boot, token: current.token, number };
   }
@@ -185,11 +185,11 @@ export class DatagramLink {
   receive(head: DatagramHead, body: Uint8Array, now: number): void {
     const session = this.sessions.find(head.boot, head.token);
     if (session === null) {
-      this.receiveStranger(head, readGreeting(body), now);
-    } else if (session.come.add(head.number)) {
-      this.heardAt = now;
+      this.receiveUnauthenticated(head, readLeadingHello(body), now);
+    } else if (session.received.add(head.number)) {
+      this.lastReceivedAt = now;
       if (this.outgoing !== null) this.pingAt = now + this.options.limits.pingMs;
-      if (!this.hasMetCaller) this.greeter.ask(now);
+      if (!this.isEstablished) this.helloScheduler.scheduleRequest(now);
       let ack: Ack | null = null;
       for (const section of readSections(body)) {
         if (section.kind === "ack") ack = section;
@@ -202,13 +202,16 @@ export class DatagramLink {
   /** The datagrams that are due. */
   flush(now: number): readonly Uint8Array[] {
     const datagrams: Uint8Array[] = [];
-    this.strangersSeen = 0;
+    this.unverifiedCount = 0;
     this.sessions.current?.assembly.sweep(now);
     this.maybePing(now);
-    if (this.refusedBytes > 0) this.shrink("are refused", smallerDatagram(this.refusedBytes), now);
-    else if (this.outgoing?.outbox.seesHole === true) this.shrink("vanish", safeDatagramBytes, now);
+    if (this.rejectedBytes > 0) this.shrink("are refused", nextFallbackSize(this.rejectedBytes), now);
+    else if (this.outgoing?.outbox.hasBlackHole === true) this.shrink("vanish", safeDatagramBytes, now);
     this.outgoing?.outbox.findLost(now);
-    this.greetings = this.greeter.take(now, { hasMet: this.hasMetCaller, offer: this.sessions.offer });
+    this.pendingHellos = this.helloScheduler.take(now, {
+      isEstablished: this.isEstablished,
+      offer: this.sessions.offer,
+    });
     for (let datagram = this.compose(now); datagram !== null; datagram = this.compose(now)) datagrams.push(datagram);
     return datagrams;
   }
@@ -216,35 +219,35 @@ export class DatagramLink {
   /** Disconnects, and returns the final datagrams, which notify the peer. */
   bye(now: number): readonly Uint8Array[] {
     if (this.outgoing === null) return [];
-    this.saysBye = true;
+    this.isByePending = true;
     const last = this.compose(now);
     this.disconnect(now);
     return last === null ? [] : [last];
   }
 
   /** Whether the outgoing session leads to the same incarnation as the incoming session, if there is one. */
-  private get hasMetCaller(): boolean {
+  private get isEstablished(): boolean {
     const { current } = this.sessions;
     return this.outgoing !== null && (current === null || current.boot === this.outgoing.peerBoot);
   }
 
   /** A sender without a valid token may only send a hello. The rest of the datagram is ignored. */
-  private receiveStranger(head: DatagramHead, hello: Hello | null, now: number): void {
+  private receiveUnauthenticated(head: DatagramHead, hello: Hello | null, now: number): void {
     const { counters } = this.options;
     if (hello === null) {
       counters.datagramsStale++;
-      return this.greeter.ask(now); // the peer may have missed our restart: a hello makes it reconnect
+      return this.helloScheduler.scheduleRequest(now); // the peer may have missed our restart: a hello makes it reconnect
     }
     counters.greetingsReceived++;
-    if (hello.answer === this.challenge) this.takeHello(hello, head.boot, this.sessions.offer, now);
-    else if (hello.isQuestion) this.greeter.answerStranger(hello.challenge);
+    if (hello.answer === this.challenge) this.handleHello(hello, head.boot, this.sessions.offer, now);
+    else if (hello.isQuestion) this.helloScheduler.respondToUnverified(hello.challenge);
   }
 
   private take(section: Exclude<Section, Ack>, session: Session, now: number): void {
     const { ackDelayMs } = this.options.limits;
     switch (section.kind) {
       case "hello":
-        return this.takeHello(section, session.boot, session.token, now);
+        return this.handleHello(section, session.boot, session.token, now);
       case "piece":
         // A fragment is acknowledged at once, before its large frame occupies us. Other acknowledgements can be
         // piggybacked.
@@ -259,14 +262,14 @@ export class DatagramLink {
   }
 
   /** Handles a hello from a verified sender. `offer` is our current or future token for the incarnation `boot`. */
-  private takeHello(hello: Hello, boot: number, offer: number, now: number): void {
+  private handleHello(hello: Hello, boot: number, offer: number, now: number): void {
     let isNew = false;
     if (hello.answer === this.challenge) {
       this.challenge = this.options.randomNumber();
       isNew = this.connect(boot, hello.offer, now);
-      this.greeter.onAnswered();
+      this.helloScheduler.onResponse();
     }
-    if (hello.isQuestion || isNew) this.greeter.answerKnown(hello.challenge, offer); // completes its handshake
+    if (hello.isQuestion || isNew) this.helloScheduler.respondToVerified(hello.challenge, offer); // completes its handshake
   }
 
   /** Starts an outgoing session. Returns false if that session is already the current one. */
@@ -280,7 +283,7 @@ export class DatagramLink {
     const outbox = new Outbox({ limits, mtu, bodyBytesMax, counters });
     this.outgoing = { peerBoot, token, prefix: this.prefixOf(token), outbox };
     this.pingAt = now + limits.pingMs;
-    this.heardAt = now;
+    this.lastReceivedAt = now;
     counters.connectionsOpened++;
     if (!wasConnected) this.options.onConnected(true);
     return true;
@@ -292,13 +295,13 @@ export class DatagramLink {
     this.outgoing = null;
     this.challenge = this.options.randomNumber(); // a late response would revive a session with used numbers
     this.pingAt = Infinity;
-    this.greeter.ask(now);
+    this.helloScheduler.scheduleRequest(now);
     this.options.onConnected(false);
   }
 
   /** Reconnects with datagrams of `size`, unless it is null. Queued frames are dropped, and Raft resends them. */
   private shrink(reason: "vanish" | "are refused", size: number | null, now: number): void {
-    this.refusedBytes = 0;
+    this.rejectedBytes = 0;
     if (size === null) return;
     this.options.onShrink(reason, { before: this.mtu, now: size });
     this.mtu = size;
@@ -309,25 +312,25 @@ export class DatagramLink {
   private maybePing(now: number): void {
     const { pingMs, silenceMs } = this.options.limits;
     if (now < this.pingAt) return;
-    if (now >= this.heardAt + silenceMs) return this.disconnect(now);
+    if (now >= this.lastReceivedAt + silenceMs) return this.disconnect(now);
     this.pingAt = now + pingMs / 4;
-    this.greeter.ping(now);
+    this.helloScheduler.ping(now);
   }
 
   /** The next datagram that is due; null if there is none. */
   private compose(now: number): Uint8Array | null {
-    const { mtu, outgoing, writer, saysBye } = this;
-    const greeting = this.greetings.shift();
-    const isAcking = now >= this.ackAt;
-    const isFilling = outgoing !== null && outgoing.outbox.readyAt(now) <= now;
-    if (greeting === undefined && !isAcking && !isFilling && !saysBye) return null;
+    const { mtu, outgoing, writer, isByePending } = this;
+    const hello = this.pendingHellos.shift();
+    const isAckDue = now >= this.ackAt;
+    const hasData = outgoing !== null && outgoing.outbox.readyAt(now) <= now;
+    if (hello === undefined && !isAckDue && !hasData && !isByePending) return null;
     const head = this.begin();
     const end = mtu - this.options.seal.tagBytes;
-    if (greeting !== undefined) writeHello(writer, { challenge: this.challenge, ...greeting });
+    if (hello !== undefined) writeHello(writer, { challenge: this.challenge, ...hello });
     this.acknowledge();
     const pieces = outgoing === null ? [] : outgoing.outbox.fill(writer, end, now);
-    if (saysBye && writer.length < end) writeBye(writer);
-    this.saysBye = false;
+    if (isByePending && writer.length < end) writeBye(writer);
+    this.isByePending = false;
     if (writer.length === datagramHeadBytes) return null;
     return this.seal(head, pieces, now);
   }
@@ -338,12 +341,12 @@ export class DatagramLink {
     const { outgoing, writer } = this;
     const { boot, number } = this.series.next();
     writer.reset();
-    writeDatagramHead(writer, outgoing?.prefix ?? this.strangerPrefix, number);
+    writeDatagramHead(writer, outgoing?.prefix ?? this.tokenlessPrefix, number);
     return { from, to, boot, token: outgoing?.token ?? 0, number };
   }
 
   /** Seals the datagram in {@link writer}, which holds `pieces`, and records it as sent. */
-  private seal(head: DatagramHead, pieces: readonly OutPiece[], now: number): Uint8Array {
+  private seal(head: DatagramHead, pieces: readonly OutgoingPiece[], now: number): Uint8Array {
     const { seal, counters } = this.options;
     const datagram = seal.close(this.writer, head);
     counters.datagramsSent++;
@@ -361,7 +364,7 @@ export class DatagramLink {
   /** Adds a pending acknowledgement to the outgoing datagram. */
   private acknowledge(): void {
     const { current } = this.sessions;
-    if (this.ackAt < Infinity && current !== null) writeAck(this.writer, current.come);
+    if (this.ackAt < Infinity && current !== null) writeAck(this.writer, current.received);
     this.ackAt = Infinity;
   }
 }
@@ -370,7 +373,7 @@ export class DatagramLink {
  * Makes every outgoing datagram unique, by a random `boot` and an increasing number.
  *
  * No nonce is used twice. A datagram's key is derived from the sender, receiver, cluster and `boot`, and its nonce is
- * its number (see `KeySeal`). Both values come only from a series, whose only operation is {@link next}: it cannot be
+ * its number (see `AesGcmSeal`). Both values come only from a series, whose only operation is {@link next}: it cannot be
  * rewound or copied, or adopt another's `boot`. Restarting the count therefore means a new `boot` and a new key. A link
  * keeps one series across all sessions, datagram sizes and addresses of its peer. A new link, endpoint, socket or
  * process creates a new series, so no state is kept for a removed peer. To the peer, a new link looks like a restarted

@@ -3,7 +3,7 @@
  * retransmits lost pieces until they are acknowledged or expire. It does no I/O and reads no clock.
  */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
-import { Congestion } from "./congestion.ts";
+import { CongestionController } from "./congestion.ts";
 import { type LinkLimits, safeDatagramBytes } from "./limits.ts";
 import {
   type Ack,
@@ -14,32 +14,32 @@ import {
   writeFloor,
   writePiece,
 } from "./sections.ts";
-import { Lane, pieceBytes, sectionOf, type OutPiece } from "./lane.ts";
+import { FrameQueue, pieceBytes, sectionOf, type OutgoingPiece } from "./frame_queue.ts";
 import type { TransportCounters } from "../transport.ts";
 
 /** A datagram with pieces that is not acknowledged. */
-interface Sent {
+interface SentDatagram {
   readonly number: number;
   readonly datagramBytes: number;
   /** The size including the kernel's overhead. */
   readonly bytes: number;
   readonly sentAt: number;
-  readonly pieces: readonly OutPiece[];
+  readonly pieces: readonly OutgoingPiece[];
 }
 
 /** The kernel's overhead for each datagram in a socket buffer. Bytes. */
-const bookkeepingBytes = 1100;
+const kernelOverheadBytes = 1100;
 /** A datagram is lost when this many later ones have arrived. */
-const overtakenMax = 3;
+const reorderingThreshold = 3;
 
 export class Outbox {
   /** The largest frame that is sent unfragmented. Bytes. */
-  private readonly wholeBytesMax: number;
-  private readonly urgent: Lane;
-  private readonly bulk: Lane;
-  private readonly congestion: Congestion;
+  private readonly unfragmentedBytesMax: number;
+  private readonly urgent: FrameQueue;
+  private readonly bulk: FrameQueue;
+  private readonly congestion: CongestionController;
   /** By number, in the order in which they were sent. */
-  private readonly inFlight = new Map<number, Sent>();
+  private readonly inFlight = new Map<number, SentDatagram>();
   private inFlightBytes = 0;
   /** The bytes of frames that are neither acknowledged nor abandoned. */
   queuedBytes = 0;
@@ -47,9 +47,9 @@ export class Outbox {
   private shrunkUpTo = 0;
   private highestSent = 0;
   private highestAcknowledged = 0;
-  private readonly holeWatch = new HoleWatch();
+  private readonly blackHoleDetector = new BlackHoleDetector();
   /** Whether an MTU black hole was detected. The link then replaces this outbox with one for smaller datagrams. */
-  seesHole = false;
+  hasBlackHole = false;
 
   constructor(
     private readonly options: {
@@ -61,21 +61,21 @@ export class Outbox {
     },
   ) {
     const { limits, bodyBytesMax, mtu, counters } = options;
-    const onGone = (bytes: number, isGivenUp: boolean): void => {
+    const onReleased = (bytes: number, isAbandoned: boolean): void => {
       this.queuedBytes -= bytes;
-      if (isGivenUp) counters.messagesDropped++;
+      if (isAbandoned) counters.messagesDropped++;
     };
     const piecesBytesMax = bodyBytesMax - floorBytes - ackBytesMax;
-    this.wholeBytesMax = piecesBytesMax - frameSectionBytes;
+    this.unfragmentedBytesMax = piecesBytesMax - frameSectionBytes;
     const shared = {
       bodyBytesMax: piecesBytesMax,
       openBytesMax: limits.assemblyBytesMax,
       frameKeepingBytes: limits.frameKeepingBytes,
-      onGone,
+      onReleased,
     };
-    this.urgent = new Lane({ ...shared, isOrdered: false, lifeMs: limits.urgentLifeMs });
-    this.bulk = new Lane({ ...shared, isOrdered: true, lifeMs: limits.bulkLifeMs });
-    this.congestion = new Congestion(limits, mtu);
+    this.urgent = new FrameQueue({ ...shared, isOrdered: false, ttlMs: limits.urgentTtlMs });
+    this.bulk = new FrameQueue({ ...shared, isOrdered: true, ttlMs: limits.bulkTtlMs });
+    this.congestion = new CongestionController(limits, mtu);
   }
 
   /** Queues a frame. Returns false if the queue is full. */
@@ -89,25 +89,25 @@ export class Outbox {
   }
 
   /** Whether nothing is queued or unacknowledged. */
-  get isQuiet(): boolean {
+  get isIdle(): boolean {
     return this.inFlight.size === 0 && this.urgent.isIdle && this.bulk.isIdle;
   }
 
-  /** Whether a frame of this size may be sent immediately, by {@link express}. */
-  mayExpress(frameBytes: number, isOrdered: boolean, now: number): boolean {
+  /** Whether a frame of this size may be sent immediately, by {@link sendNow}. */
+  maySendNow(frameBytes: number, isOrdered: boolean, now: number): boolean {
     if (!this.urgent.isIdle || !this.bulk.isIdle) return false;
-    if (frameBytes > this.wholeBytesMax || this.inFlightBytes >= this.congestion.windowBytes) return false;
-    return !isOrdered || (this.bulk.hasRoomFor(frameBytes) && this.congestion.mayLeaveAt(now) <= now);
+    if (frameBytes > this.unfragmentedBytesMax || this.inFlightBytes >= this.congestion.windowBytes) return false;
+    return !isOrdered || (this.bulk.hasRoomFor(frameBytes) && this.congestion.nextSendAt(now) <= now);
   }
 
   /** Appends `frame` to `writer`, bypassing the empty queue. Returns the pieces for {@link onSent}. */
-  express(
+  sendNow(
     frame: Uint8Array,
     isOrdered: boolean,
     { writer, now }: { readonly writer: ByteWriter; readonly now: number },
-  ): readonly OutPiece[] {
+  ): readonly OutgoingPiece[] {
     if (isOrdered) writeFloor(writer, this.bulk.floor(now));
-    const piece = (isOrdered ? this.bulk : this.urgent).express(frame, now);
+    const piece = (isOrdered ? this.bulk : this.urgent).sendNow(frame, now);
     this.queuedBytes += frame.length;
     writePiece(writer, sectionOf(piece));
     return [piece];
@@ -116,7 +116,7 @@ export class Outbox {
   /** When the next piece can be sent; infinity if nothing is queued or the window is full. */
   readyAt(now: number): number {
     if (this.roomFor(this.urgent, now)) return now;
-    return this.roomFor(this.bulk, now) ? this.congestion.mayLeaveAt(now) : Infinity;
+    return this.roomFor(this.bulk, now) ? this.congestion.nextSendAt(now) : Infinity;
   }
 
   /** When {@link findLost} must next be called. */
@@ -126,15 +126,15 @@ export class Outbox {
   }
 
   /** Appends pieces to `writer`, up to `end` bytes, and returns them. */
-  fill(writer: ByteWriter, end: number, now: number): readonly OutPiece[] {
-    const pieces: OutPiece[] = [];
+  fill(writer: ByteWriter, end: number, now: number): readonly OutgoingPiece[] {
+    const pieces: OutgoingPiece[] = [];
     if (this.roomFor(this.urgent, now)) {
       for (let piece = this.urgent.peek(now); piece !== null; piece = this.urgent.peek(now)) {
         if (writer.length + pieceBytes(piece) > end) break;
         this.put(this.urgent, piece, { writer, pieces });
       }
     }
-    if (!this.roomFor(this.bulk, now) || this.congestion.mayLeaveAt(now) > now) return pieces;
+    if (!this.roomFor(this.bulk, now) || this.congestion.nextSendAt(now) > now) return pieces;
     for (let piece = this.bulk.peek(now), floor = floorBytes; piece !== null; piece = this.bulk.peek(now), floor = 0) {
       if (writer.length + floor + pieceBytes(piece) > end) break;
       if (floor > 0) writeFloor(writer, this.bulk.floor(now));
@@ -149,10 +149,10 @@ export class Outbox {
       number,
       datagramBytes,
       pieces,
-    }: { readonly number: number; readonly datagramBytes: number; readonly pieces: readonly OutPiece[] },
+    }: { readonly number: number; readonly datagramBytes: number; readonly pieces: readonly OutgoingPiece[] },
     now: number,
   ): void {
-    const bytes = datagramBytes + bookkeepingBytes;
+    const bytes = datagramBytes + kernelOverheadBytes;
     this.congestion.onSent(bytes, now);
     this.inFlight.set(number, { number, datagramBytes, bytes, sentAt: now, pieces });
     this.inFlightBytes += bytes;
@@ -160,84 +160,85 @@ export class Outbox {
   }
 
   onAck(ack: Ack, now: number): void {
-    const isFull = this.inFlightBytes * 2 > this.congestion.windowBytes;
-    let arrivedBytes = 0;
+    const isWindowLimited = this.inFlightBytes * 2 > this.congestion.windowBytes;
+    let ackedBytes = 0;
     for (const sent of this.inFlight.values()) {
       if (sent.number > ack.highest) break;
       if (!isAcknowledged(ack, sent.number)) continue;
-      this.land(sent);
-      this.holeWatch.onArrived(sent);
-      arrivedBytes += sent.bytes;
+      this.removeInFlight(sent);
+      this.blackHoleDetector.onAcked(sent);
+      ackedBytes += sent.bytes;
       this.highestAcknowledged = Math.max(this.highestAcknowledged, sent.number);
       if (sent.number === ack.highest) this.congestion.onRoundTrip(now - sent.sentAt);
-      for (const piece of sent.pieces) this.laneOf(piece).onArrived(piece, now);
+      for (const piece of sent.pieces) this.queueOf(piece).onAcked(piece, now);
     }
-    this.seesHole = this.holeWatch.isFound(ack);
-    if (arrivedBytes === 0) return;
-    this.congestion.onAcknowledged(arrivedBytes, isFull);
-    this.findOvertaken();
+    this.hasBlackHole = this.blackHoleDetector.isFound(ack);
+    if (ackedBytes === 0) return;
+    this.congestion.onAcknowledged(ackedBytes, isWindowLimited);
+    this.detectLossByReordering();
   }
 
   /** Queues the contents of timed-out datagrams for retransmission. */
   findLost(now: number): void {
     const { resendMs } = this.congestion;
-    let isSilent = false;
+    let hasTimedOut = false;
     for (const sent of this.inFlight.values()) {
       if (now < sent.sentAt + resendMs) break;
-      isSilent = true;
-      this.lose(sent);
+      hasTimedOut = true;
+      this.markLost(sent);
     }
-    if (isSilent) this.congestion.onSilence();
+    if (hasTimedOut) this.congestion.onTimeout();
   }
 
   /** Abandons all frames. */
   clear(): void {
-    for (const { pieces } of this.inFlight.values()) for (const piece of pieces) this.laneOf(piece).giveUp(piece.frame);
+    for (const { pieces } of this.inFlight.values())
+      for (const piece of pieces) this.queueOf(piece).abandon(piece.frame);
     this.inFlight.clear();
     this.inFlightBytes = 0;
     this.urgent.clear();
     this.bulk.clear();
   }
 
-  private findOvertaken(): void {
+  private detectLossByReordering(): void {
     for (const sent of this.inFlight.values()) {
-      if (sent.number > this.highestAcknowledged - overtakenMax) break;
-      this.lose(sent);
+      if (sent.number > this.highestAcknowledged - reorderingThreshold) break;
+      this.markLost(sent);
       if (sent.number <= this.shrunkUpTo) continue;
       this.congestion.onLoss();
       this.shrunkUpTo = this.highestSent;
     }
   }
 
-  private lose(sent: Sent): void {
-    this.land(sent);
-    this.holeWatch.onLost(sent);
-    for (const piece of sent.pieces) this.laneOf(piece).sendAgain(piece);
+  private markLost(sent: SentDatagram): void {
+    this.removeInFlight(sent);
+    this.blackHoleDetector.onLost(sent);
+    for (const piece of sent.pieces) this.queueOf(piece).retransmit(piece);
     this.options.counters.datagramsLost++;
   }
 
-  private land(sent: Sent): void {
+  private removeInFlight(sent: SentDatagram): void {
     this.inFlight.delete(sent.number);
     this.inFlightBytes -= sent.bytes;
   }
 
-  private roomFor(lane: Lane, now: number): boolean {
+  private roomFor(queue: FrameQueue, now: number): boolean {
     const { urgentBytesMax } = this.options.limits;
-    const window = this.congestion.windowBytes + (lane === this.urgent ? urgentBytesMax : 0);
-    return this.inFlightBytes < window && lane.peek(now) !== null;
+    const window = this.congestion.windowBytes + (queue === this.urgent ? urgentBytesMax : 0);
+    return this.inFlightBytes < window && queue.peek(now) !== null;
   }
 
   private put(
-    lane: Lane,
-    piece: OutPiece,
-    { writer, pieces }: { readonly writer: ByteWriter; readonly pieces: OutPiece[] },
+    queue: FrameQueue,
+    piece: OutgoingPiece,
+    { writer, pieces }: { readonly writer: ByteWriter; readonly pieces: OutgoingPiece[] },
   ): void {
     writePiece(writer, sectionOf(piece));
     pieces.push(piece);
-    lane.shift(piece);
+    queue.shift(piece);
   }
 
-  private laneOf({ frame }: OutPiece): Lane {
+  private queueOf({ frame }: OutgoingPiece): FrameQueue {
     return frame.isOrdered ? this.bulk : this.urgent;
   }
 }
@@ -245,29 +246,29 @@ export class Outbox {
 /**
  * This many consecutive losses of large datagrams, while others arrive, are unlikely within a minute even at 33% loss.
  */
-const lostInRow = 12;
+const blackHoleLossThreshold = 12;
 
 /**
  * Detects an MTU black hole on the path to a peer: every large datagram is lost while later ones arrive. It reports
  * nothing if all sizes are lost, or if a large datagram arrives.
  */
-class HoleWatch {
+class BlackHoleDetector {
   /** The numbers of the latest large datagrams that were declared lost since one last arrived. */
   private lost: number[] = [];
 
   onLost({ number, datagramBytes }: { readonly number: number; readonly datagramBytes: number }): void {
     if (datagramBytes <= safeDatagramBytes) return;
     this.lost.push(number);
-    if (this.lost.length > lostInRow) this.lost.shift();
+    if (this.lost.length > blackHoleLossThreshold) this.lost.shift();
   }
 
-  onArrived({ datagramBytes }: { readonly datagramBytes: number }): void {
+  onAcked({ datagramBytes }: { readonly datagramBytes: number }): void {
     if (datagramBytes > safeDatagramBytes) this.lost = [];
   }
 
   /** Whether `ack` confirms a black hole. A large datagram that was merely late disproves it. */
   isFound(ack: Ack): boolean {
     if (this.lost.some((number) => isAcknowledged(ack, number))) this.lost = [];
-    return this.lost.length === lostInRow && this.lost.every((number) => number < ack.highest);
+    return this.lost.length === blackHoleLossThreshold && this.lost.every((number) => number < ack.highest);
   }
 }

@@ -15,7 +15,7 @@
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
-import type { NumberWindow } from "./number_window.ts";
+import type { SequenceWindow } from "./sequence_window.ts";
 
 /** The handshake message between the incarnations of two nodes. */
 export interface Hello {
@@ -47,7 +47,7 @@ export interface Piece {
   readonly frameBytes: number;
   /** The size of every fragment but the last; equal to `frameBytes` for a whole frame. */
   readonly fragmentBytes: number;
-  readonly which: number;
+  readonly index: number;
   /** The piece is `source` from `start` up to, but excluding, `end`. */
   readonly source: Uint8Array;
   readonly start: number;
@@ -90,9 +90,9 @@ export function writeHello(writer: ByteWriter, hello: Omit<Hello, "kind">): void
 }
 
 /** Writes an acknowledgement of the latest numbers. */
-export function writeAck(writer: ByteWriter, come: NumberWindow): void {
-  const { highest } = come;
-  const run = come.runBelow(highest, ackNumbersMax);
+export function writeAck(writer: ByteWriter, received: SequenceWindow): void {
+  const { highest } = received;
+  const run = received.runBelow(highest, ackNumbersMax);
   const first = highest - run - 2;
   const count = Math.ceil(Math.max(0, Math.min(ackNumbersMax - run - 1, first)) / 8);
   writer.u8(kinds.ack);
@@ -101,7 +101,7 @@ export function writeAck(writer: ByteWriter, come: NumberWindow): void {
   writer.u8(count);
   for (let byte = 0; byte < count; byte++) {
     let bits = 0;
-    for (let bit = 0; bit < 8; bit++) if (come.has(first - (byte * 8 + bit))) bits |= 1 << bit;
+    for (let bit = 0; bit < 8; bit++) if (received.has(first - (byte * 8 + bit))) bits |= 1 << bit;
     writer.u8(bits);
   }
 }
@@ -114,14 +114,14 @@ export function isAcknowledged({ highest, run, bits }: Ack, number: number): boo
 }
 
 export function writePiece(writer: ByteWriter, piece: Piece): void {
-  const isWhole = piece.fragmentBytes === piece.frameBytes;
-  if (isWhole) writer.u8(piece.isOrdered ? kinds.orderedFrame : kinds.frame);
+  const isUnfragmented = piece.fragmentBytes === piece.frameBytes;
+  if (isUnfragmented) writer.u8(piece.isOrdered ? kinds.orderedFrame : kinds.frame);
   else writer.u8(piece.isOrdered ? kinds.orderedFragment : kinds.fragment);
   writer.u53(piece.number);
   writer.u32(piece.frameBytes);
-  if (!isWhole) {
+  if (!isUnfragmented) {
     writer.u32(piece.fragmentBytes);
-    writer.u32(piece.which);
+    writer.u32(piece.index);
   }
   writer.copy(piece.source, piece.start, piece.end);
 }
@@ -136,7 +136,7 @@ export function writeBye(writer: ByteWriter): void {
 }
 
 /** The hello at the start of a body; null if there is none. The rest is untrusted and is not read. */
-export function readGreeting(body: Uint8Array): Hello | null {
+export function readLeadingHello(body: Uint8Array): Hello | null {
   if (body[0] !== kinds.hello) return null;
   const reader = new ByteReader(body);
   reader.skip(1);
@@ -162,7 +162,7 @@ function readSection(reader: ByteReader, body: Uint8Array): Section {
     }
     case kinds.frame:
     case kinds.orderedFrame:
-      return readWhole(reader, body, kind === kinds.orderedFrame);
+      return readUnfragmented(reader, body, kind === kinds.orderedFrame);
     case kinds.fragment:
     case kinds.orderedFragment:
       return readFragment(reader, body, kind === kinds.orderedFragment);
@@ -180,27 +180,27 @@ function readHello(reader: ByteReader): Hello {
   return { kind: "hello", isQuestion, challenge: reader.u53(), answer: reader.u53(), offer: reader.u53() };
 }
 
-function readWhole(reader: ByteReader, source: Uint8Array, isOrdered: boolean): Section {
+function readUnfragmented(reader: ByteReader, source: Uint8Array, isOrdered: boolean): Section {
   const number = frameNumber(reader);
   const frameBytes = reader.u32();
   const start = reader.position;
   const end = start + frameBytes;
   reader.skip(frameBytes);
-  return { kind: "piece", isOrdered, number, frameBytes, fragmentBytes: frameBytes, which: 0, source, start, end };
+  return { kind: "piece", isOrdered, number, frameBytes, fragmentBytes: frameBytes, index: 0, source, start, end };
 }
 
 function readFragment(reader: ByteReader, source: Uint8Array, isOrdered: boolean): Section {
   const number = frameNumber(reader);
   const frameBytes = reader.u32();
   const fragmentBytes = reader.u32();
-  const which = reader.u32();
+  const index = reader.u32();
   if (fragmentBytes < fragmentBytesMin || fragmentBytes >= frameBytes) throw new CorruptError("a fragment of no frame");
-  const place = which * fragmentBytes;
-  if (place >= frameBytes) throw new CorruptError("a fragment after the end of its frame");
+  const offset = index * fragmentBytes;
+  if (offset >= frameBytes) throw new CorruptError("a fragment after the end of its frame");
   const start = reader.position;
-  const end = start + Math.min(fragmentBytes, frameBytes - place);
+  const end = start + Math.min(fragmentBytes, frameBytes - offset);
   reader.skip(end - start);
-  return { kind: "piece", isOrdered, number, frameBytes, fragmentBytes, which, source, start, end };
+  return { kind: "piece", isOrdered, number, frameBytes, fragmentBytes, index, source, start, end };
 }
 
 function frameNumber(reader: ByteReader): number {

@@ -3,8 +3,8 @@
  * currently offered, so an earlier one cannot be replayed. Its datagrams are then accepted once each. All senders are
  * offered the same token, which needs no state for each sender: only a host that sees our response learns the token.
  */
-import type { Assembly } from "./assembly.ts";
-import { NumberWindow } from "./number_window.ts";
+import type { Reassembler } from "./reassembler.ts";
+import { SequenceWindow } from "./sequence_window.ts";
 
 /** One incarnation of a peer. */
 export interface Session {
@@ -14,8 +14,8 @@ export interface Session {
   readonly token: number;
   /** The header prefix of its datagrams. */
   readonly prefix: Uint8Array;
-  readonly come: NumberWindow;
-  readonly assembly: Assembly;
+  readonly received: SequenceWindow;
+  readonly assembly: Reassembler;
 }
 
 export class Sessions {
@@ -30,7 +30,7 @@ export class Sessions {
     private readonly options: {
       /** A random integer above 0 and below 2^53. */
       readonly randomNumber: () => number;
-      readonly newAssembly: () => Assembly;
+      readonly newAssembly: () => Reassembler;
       readonly prefixOf: (boot: number, token: number) => Uint8Array;
     },
   ) {
@@ -46,7 +46,7 @@ export class Sessions {
     if (token !== this.offer) return null;
     const { newAssembly, prefixOf } = this.options;
     const prefix = prefixOf(boot, token);
-    const session = { boot, token, prefix, come: new NumberWindow(), assembly: newAssembly() };
+    const session = { boot, token, prefix, received: new SequenceWindow(), assembly: newAssembly() };
     this.end();
     this.current = session;
     return session;

@@ -10,9 +10,9 @@ import type { Logger } from "../../lib/logger.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
 import type { UdpAddress, UdpOptions as SocketOptions, UdpPacket, UdpSocket } from "../../runtime/runtime.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
-import { KeySeal, type ClusterKey } from "../keys/cluster_key.ts";
+import { AesGcmSeal, type ClusterKey } from "../keys/cluster_key.ts";
 import { checksumSeal } from "./datagram.ts";
-import { DatagramEndpoint, type DatagramPath, type Leave } from "./endpoint.ts";
+import { DatagramEndpoint, type DatagramPath, type SendDatagrams } from "./endpoint.ts";
 import { macDatagramBytes, safeDatagramBytes, type DatagramLimits } from "./limits.ts";
 import { newTransportCounters, type Transport } from "../transport.ts";
 import type { TcpAddress, TcpPeer } from "../tcp/address.ts";
@@ -46,10 +46,10 @@ export const loopbackPath: DatagramPath = {
 export const networkPath: DatagramPath = { mtu: safeDatagramBytes, windowBytesMax: 1024 * 1024 };
 
 /** The interval of name lookups for a peer that does not respond. Milliseconds. */
-const lookupMs = 5000;
+const lookupIntervalMs = 5000;
 
 interface Peer {
-  readonly place: TcpPeer;
+  readonly target: TcpPeer;
   /** Null until its name is resolved. */
   address: UdpAddress | null;
   lookedUpAt: number;
@@ -75,7 +75,7 @@ export class UdpTransport implements Transport {
     this.endpoint = new DatagramEndpoint({
       self,
       clusterId,
-      seal: key === null ? checksumSeal : new KeySeal(key, clusterId),
+      seal: key === null ? checksumSeal : new AesGcmSeal(key, clusterId),
       limits,
       counters: this.counters,
       logger,
@@ -96,12 +96,12 @@ export class UdpTransport implements Transport {
       hostname: listen.host,
       port: listen.port,
       receive: (datagram) => this.receive(datagram),
-      onTooLarge: (packet) => this.takeBack(packet),
+      onTooLarge: (packet) => this.onTooLarge(packet),
     });
     this.socket = socket;
     if (this.isClosed()) return socket.close();
-    for (const [id, { place }] of this.peers) {
-      this.endpoint.addPeer(id, this.pathTo(place), performance.now());
+    for (const [id, { target }] of this.peers) {
+      this.endpoint.addPeer(id, this.pathTo(target), performance.now());
     }
     this.flush();
   }
@@ -109,17 +109,17 @@ export class UdpTransport implements Transport {
   /** Replaces the peer list. Connects to new peers, updates moved ones, and drops removed ones after a grace period. */
   setPeers(peers: readonly TcpPeer[]): void {
     const now = performance.now();
-    const stay = new Set(peers.map(({ id }) => id));
+    const currentIds = new Set(peers.map(({ id }) => id));
     for (const id of this.peers.keys()) {
-      if (!stay.has(id) && !this.leaving.has(id)) this.leaving.set(id, now + this.options.limits.farewellMs);
+      if (!currentIds.has(id) && !this.leaving.has(id)) this.leaving.set(id, now + this.options.limits.removalGraceMs);
     }
-    for (const place of peers) {
-      this.leaving.delete(place.id);
-      const known = this.peers.get(place.id);
-      if (known?.place.host === place.host && known.place.port === place.port) continue;
-      this.peers.set(place.id, { place, address: null, lookedUpAt: -Infinity });
-      if (known === undefined && this.socket !== null && !this.closed)
-        this.endpoint.addPeer(place.id, this.pathTo(place), now);
+    for (const target of peers) {
+      this.leaving.delete(target.id);
+      const existing = this.peers.get(target.id);
+      if (existing?.target.host === target.host && existing.target.port === target.port) continue;
+      this.peers.set(target.id, { target, address: null, lookedUpAt: -Infinity });
+      if (existing === undefined && this.socket !== null && !this.closed)
+        this.endpoint.addPeer(target.id, this.pathTo(target), now);
     }
     this.flush();
   }
@@ -150,7 +150,7 @@ export class UdpTransport implements Transport {
     if (this.closed) return;
     this.closed = true;
     clearTimeout(this.timer);
-    this.endpoint.close(performance.now(), this.leave);
+    this.endpoint.close(performance.now(), this.transmit);
     this.socket?.close();
   }
 
@@ -173,9 +173,10 @@ export class UdpTransport implements Transport {
   }
 
   /** The kernel rejected `packet` as too large, so its peer gets smaller datagrams. */
-  private takeBack({ datagram, to }: UdpPacket): void {
+  private onTooLarge({ datagram, to }: UdpPacket): void {
     for (const [id, { address }] of this.peers) {
-      if (address?.port === to.port && address.address === to.address) this.endpoint.refuse(id, datagram.length);
+      if (address?.port === to.port && address.address === to.address)
+        this.endpoint.onDatagramTooLarge(id, datagram.length);
     }
     this.flushSoon();
   }
@@ -196,21 +197,21 @@ export class UdpTransport implements Transport {
   private flush(): void {
     if (this.closed || this.socket === null) return;
     const now = performance.now();
-    this.partFrom(now);
-    const next = this.endpoint.flush(now, this.leave);
+    this.dropRemovedPeers(now);
+    const next = this.endpoint.flush(now, this.transmit);
     this.wakeAt(Math.min(next, ...this.leaving.values()), performance.now());
   }
 
-  private partFrom(now: number): void {
+  private dropRemovedPeers(now: number): void {
     for (const [id, untilMs] of this.leaving) {
       if (now < untilMs) continue;
       this.leaving.delete(id);
-      this.leave(id, this.endpoint.removePeer(id, now));
+      this.transmit(id, this.endpoint.removePeer(id, now));
       this.peers.delete(id);
     }
   }
 
-  private readonly leave: Leave = (to, datagrams) => {
+  private readonly transmit: SendDatagrams = (to, datagrams) => {
     const packets: UdpPacket[] = [];
     this.pack(to, datagrams, packets);
     if (packets.length > 0) this.socket?.send(packets);
@@ -242,21 +243,25 @@ export class UdpTransport implements Transport {
     );
   }
 
-  /** Resolves the address of `peer`, with at most one lookup in {@link lookupMs}. */
+  /** Resolves the address of `peer`, with at most one lookup in {@link lookupIntervalMs}. */
   private resolve(peer: Peer): void {
-    const { place } = peer;
+    const { target } = peer;
     const now = performance.now();
-    if (isIP(place.host) !== 0) {
-      peer.address = this.addressOf(place.host, place);
+    if (isIP(target.host) !== 0) {
+      peer.address = this.addressOf(target.host, target);
       return;
     }
-    if (now < peer.lookedUpAt + lookupMs) return;
+    if (now < peer.lookedUpAt + lookupIntervalMs) return;
     peer.lookedUpAt = now;
     const family = this.socket?.isIpv6 === true ? 0 : 4;
-    lookup(place.host, { family }, (error, address) => {
-      if (error === null) peer.address = this.addressOf(address, place);
+    lookup(target.host, { family }, (error, address) => {
+      if (error === null) peer.address = this.addressOf(address, target);
       else
-        this.options.logger.log("debug", "peer not found", { peer: place.id, host: place.host, reason: error.message });
+        this.options.logger.log("debug", "peer not found", {
+          peer: target.id,
+          host: target.host,
+          reason: error.message,
+        });
     });
   }
 

@@ -1,30 +1,31 @@
 /** The actions for the selected node or link. Each action shows its command and its effect before it runs. */
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { type Answer, base, failureText, orderDemo, placeOf, transferLeader } from "./api.ts";
+import { type ApiResponse, base, failureText, runDemoCommand, baseUrlOf, transferLeader } from "./api.ts";
 import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
-import { noteOrder } from "./events.ts";
-import { healAll, leaderOrders, linkOrders, nodeOrders, type Order } from "./orders.ts";
-import { demoAccess, latest, moment, selected } from "./state.ts";
+import { recordUserAction } from "./events.ts";
+import { healAll, leaderActions, linkActions, nodeActions, type Action } from "./action_definitions.ts";
+import { demoAccess, latest, displayedTime, selected } from "./state.ts";
 import { CommandLine } from "./command_line.tsx";
 
 /** The command of the action that was last hovered or focused. */
-const considered = signal<string | null>(null);
-const underway = signal<string | null>(null);
+const previewedCommand = signal<string | null>(null);
+const runningCommand = signal<string | null>(null);
 const failure = signal<string | null>(null);
 
 export function ActionsPanel({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
-  const chosen = selected.value;
-  const node = chosen !== null && "node" in chosen ? cluster.nodes.find(({ id }) => id === chosen.node) : undefined;
+  const selection = selected.value;
+  const node =
+    selection !== null && "node" in selection ? cluster.nodes.find(({ id }) => id === selection.node) : undefined;
   const link =
-    chosen !== null && "link" in chosen
-      ? cluster.links.find(({ a, b }) => a === chosen.link[0] && b === chosen.link[1])
+    selection !== null && "link" in selection
+      ? cluster.links.find(({ a, b }) => a === selection.link[0] && b === selection.link[1])
       : undefined;
-  const isBroken =
+  const hasFaults =
     cluster.links.some(({ fault }) => fault !== "") || cluster.nodes.some(({ state }) => state === "paused");
   const isOpen = demoAccess.value === "open";
-  const orders = ordersFor({ node, link, cluster, isOpen });
-  const all = isOpen && isBroken ? [...orders, healAll] : orders;
+  const actions = actionsFor({ node, link, cluster, isOpen });
+  const all = isOpen && hasFaults ? [...actions, healAll] : actions;
   return (
     <div class="actions">
       <div class="row">
@@ -34,29 +35,31 @@ export function ActionsPanel({ cluster }: { readonly cluster: ClusterView }): JS
         <span class="grow" />
         {node !== undefined && <LinkButtons node={node} cluster={cluster} />}
       </div>
-      {moment.value === null && <Orders orders={all} />}
-      {moment.value !== null && all.length > 0 && <p class="small dim">Actions are available in the live view.</p>}
-      <Access />
+      {displayedTime.value === null && <ActionButtons actions={all} />}
+      {displayedTime.value !== null && all.length > 0 && (
+        <p class="small dim">Actions are available in the live view.</p>
+      )}
+      <AccessNotice />
     </div>
   );
 }
 
-interface Chosen {
+interface ActionTarget {
   readonly node: NodeView | undefined;
   readonly link: LinkView | undefined;
 }
 
-function ordersFor({
+function actionsFor({
   node,
   link,
   cluster,
   isOpen,
-}: Chosen & { readonly cluster: ClusterView; readonly isOpen: boolean }): readonly Order[] {
-  if (node !== undefined) return isOpen ? nodeOrders(node, cluster) : leaderOrders(node, cluster);
-  return link !== undefined && isOpen ? linkOrders(link, cluster) : [];
+}: ActionTarget & { readonly cluster: ClusterView; readonly isOpen: boolean }): readonly Action[] {
+  if (node !== undefined) return isOpen ? nodeActions(node, cluster) : leaderActions(node, cluster);
+  return link !== undefined && isOpen ? linkActions(link, cluster) : [];
 }
 
-function Title({ node, link }: Chosen): JSX.Element {
+function Title({ node, link }: ActionTarget): JSX.Element {
   if (node !== undefined) {
     return (
       <>
@@ -96,33 +99,33 @@ function LinkButtons({ node, cluster }: { readonly node: NodeView; readonly clus
   );
 }
 
-function Orders({ orders }: { readonly orders: readonly Order[] }): JSX.Element | null {
-  const shown = orders.find(({ command }) => command === considered.value) ?? orders[0];
+function ActionButtons({ actions }: { readonly actions: readonly Action[] }): JSX.Element | null {
+  const shown = actions.find(({ command }) => command === previewedCommand.value) ?? actions[0];
   if (shown === undefined) return null;
-  const consider = (order: Order) => (): void => {
-    considered.value = order.command;
+  const preview = (action: Action) => (): void => {
+    previewedCommand.value = action.command;
   };
   return (
     <>
       <div class="row">
-        {orders.map((order) => (
+        {actions.map((action) => (
           <button
-            key={order.command}
+            key={action.command}
             type="button"
-            class={order.isCure === true ? "main" : ""}
-            disabled={underway.value !== null}
-            data-command={order.command}
-            onMouseEnter={consider(order)}
-            onFocus={consider(order)}
-            onClick={() => void give(order)}
+            class={action.isRepair === true ? "main" : ""}
+            disabled={runningCommand.value !== null}
+            data-command={action.command}
+            onMouseEnter={preview(action)}
+            onFocus={preview(action)}
+            onClick={() => void runAction(action)}
           >
-            {order.title}
+            {action.title}
           </button>
         ))}
       </div>
       <p class="row small consequence" aria-live="polite">
         <CommandLine text={`proa ${shown.command}`} />
-        <span>{underway.value === shown.command ? "Running…" : shown.effect}</span>
+        <span>{runningCommand.value === shown.command ? "Running…" : shown.effect}</span>
       </p>
       {failure.value !== null && (
         <p class="small error" role="alert">
@@ -133,33 +136,33 @@ function Orders({ orders }: { readonly orders: readonly Order[] }): JSX.Element 
   );
 }
 
-async function give(order: Order): Promise<void> {
-  underway.value = order.command;
+async function runAction(action: Action): Promise<void> {
+  runningCommand.value = action.command;
   failure.value = null;
-  noteOrder(`proa ${order.command}`);
-  const answer = await carryOut(order);
-  underway.value = null;
+  recordUserAction(`proa ${action.command}`);
+  const response = await sendAction(action);
+  runningCommand.value = null;
   // A node that was asked to kill itself cannot respond, so that is not a failure.
-  const isSilentByOrder = !answer.ok && answer.status === 0 && order.spares !== undefined;
-  if (!answer.ok && !isSilentByOrder) failure.value = failureText(answer);
+  const isExpectedDisconnect = !response.ok && response.status === 0 && action.avoidNode !== undefined;
+  if (!response.ok && !isExpectedDisconnect) failure.value = failureText(response);
 }
 
-function carryOut({ command, spares }: Order): Promise<Answer<unknown>> {
+function sendAction({ command, avoidNode }: Action): Promise<ApiResponse<unknown>> {
   const [, to] = /^leader transfer .*--to (\d+)$/.exec(command) ?? [];
   if (to !== undefined) return transferLeader(Number(to));
-  return orderDemo(command.replace(/^demo /, ""), placeWithout(spares));
+  return runDemoCommand(command.replace(/^demo /, ""), urlAvoiding(avoidNode));
 }
 
 /** The URL for an action that affects node `id`: that of another node, if one responds. */
-function placeWithout(id: number | undefined): string {
+function urlAvoiding(id: number | undefined): string {
   const sample = latest.value;
   if (sample === null || id === undefined || sample.asked !== id) return base.value;
   const other = sample.nodes.find((node) => node.id !== id && node.status !== null);
-  return other === undefined ? base.value : (placeOf(other) ?? base.value);
+  return other === undefined ? base.value : (baseUrlOf(other) ?? base.value);
 }
 
 /** Explains why fault injection is locked on a demo cluster. */
-function Access(): JSX.Element | null {
+function AccessNotice(): JSX.Element | null {
   if (demoAccess.value !== "locked") return null;
   return (
     <p class="row small dim">

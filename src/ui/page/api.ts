@@ -3,11 +3,11 @@
  */
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
-import { begin, session, sessionHeaders } from "./session.ts";
-import type { DemoState, KeyItem, Members, NodesAnswer, Permission, Version } from "./shapes.ts";
+import { setSession, session, sessionHeaders } from "./session.ts";
+import type { DemoState, KeyItem, Members, NodesResponse, Permission, Version } from "./shapes.ts";
 import { pathInSpace } from "./space.ts";
 
-export type Answer<T> =
+export type ApiResponse<T> =
   | { readonly ok: true; readonly value: T }
   /** `message` is shown to the user; `status` is 0 if no node responded. */
   | {
@@ -18,12 +18,12 @@ export type Answer<T> =
       readonly hint: string;
     };
 
-interface Call {
+interface RequestOptions {
   readonly method?: "GET" | "PUT" | "POST" | "DELETE";
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit;
   /** The timeout. Milliseconds. */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
   /** How many keys and ranges it reads. */
   readonly reads?: number;
 }
@@ -43,18 +43,18 @@ export const homeUrl = location.origin + proxyPrefix;
 /** Behind a proxy, the members' own addresses may lead the browser to other servers, so the page does not use them. */
 export const isProxied = proxyPrefix !== "";
 
-async function ask<T>(path: string, call: Call = {}, at = base.value): Promise<Answer<T>> {
-  const { method = "GET", headers = {}, body = null, patienceMs = 5000, reads = 0 } = call;
-  const sentAs = session.peek();
+async function request<T>(path: string, options: RequestOptions = {}, at = base.value): Promise<ApiResponse<T>> {
+  const { method = "GET", headers = {}, body = null, timeoutMs = 5000, reads = 0 } = options;
+  const requestSession = session.peek();
   try {
     const response = await fetch((at || homeUrl) + path, {
       method,
       headers: { accept: "application/json", ...sessionHeaders(), ...headers },
       body,
       cache: "no-store",
-      signal: AbortSignal.timeout(patienceMs + 500),
+      signal: AbortSignal.timeout(timeoutMs + 500),
     });
-    if (response.status === 401 && path !== tokenPath && sentAs === session.peek()) begin(null);
+    if (response.status === 401 && path !== tokenPath && requestSession === session.peek()) setSession(null);
     const text = await response.text();
     ownReads += reads;
     // The API defines this shape.
@@ -68,18 +68,18 @@ async function ask<T>(path: string, call: Call = {}, at = base.value): Promise<A
 }
 
 /** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
-export function placeOf({ id, service }: { readonly id: number; readonly service: string }): string | null {
-  if (home === id) return "";
+export function baseUrlOf({ id, service }: { readonly id: number; readonly service: string }): string | null {
+  if (homeNodeId === id) return "";
   return isProxied ? null : `${location.protocol}//${service}`;
 }
 
 /** The message of a failed request, with its hint. */
-export function failureText({ message, hint }: Answer<unknown> & { readonly ok: false }): string {
+export function failureText({ message, hint }: ApiResponse<unknown> & { readonly ok: false }): string {
   return hint === "" ? message : `${message} (${hint})`;
 }
 
 /** The id of the node that served the page; null until it has responded. */
-let home: number | null = null;
+let homeNodeId: number | null = null;
 
 /** Reads server-sent events until the stream ends or fails. `seen` is the id of the last event received. */
 export async function follow(
@@ -102,8 +102,8 @@ export async function follow(
     if (!ok || body === null) return;
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();
     let rest = "";
-    for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-      const events = (rest + piece.value).split("\n\n");
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      const events = (rest + chunk.value).split("\n\n");
       rest = events.pop() ?? "";
       for (const event of events) {
         const data = /^data: (.*)$/m.exec(event)?.[1];
@@ -121,72 +121,73 @@ const tokenPath = "/v1/auth/token";
 export function signIn(
   user: string,
   password: string,
-): Promise<Answer<{ readonly user: string; readonly token: string }>> {
-  return ask(tokenPath, json({ user, password, ttl: "12h" }));
+): Promise<ApiResponse<{ readonly user: string; readonly token: string }>> {
+  return request(tokenPath, json({ user, password, ttl: "12h" }));
 }
 
 /** Needs no user, so a 401 means that the node requires a client certificate. */
-export function getAuth(): Promise<Answer<{ readonly enabled: boolean; readonly roles: readonly string[] }>> {
-  return ask("/v1/auth");
+export function getAuth(): Promise<ApiResponse<{ readonly enabled: boolean; readonly roles: readonly string[] }>> {
+  return request("/v1/auth");
 }
 
 /** The permissions of the current user; null if access is unrestricted. */
-export async function getPermissions(): Promise<Answer<readonly Permission[] | null>> {
+export async function getPermissions(): Promise<ApiResponse<readonly Permission[] | null>> {
   const auth = await getAuth();
   if (!auth.ok) return auth;
   const { enabled, roles } = auth.value;
   if (!enabled || roles.includes("root")) return { ok: true, value: null };
-  const answers = await Promise.all(
-    roles.map((role) => ask<{ readonly rights: readonly Permission[] }>(`/v1/roles/${encodeURIComponent(role)}`)),
+  const responses = await Promise.all(
+    roles.map((role) => request<{ readonly rights: readonly Permission[] }>(`/v1/roles/${encodeURIComponent(role)}`)),
   );
-  const value = answers.flatMap((answer) => (answer.ok ? answer.value.rights : []));
-  return answers.find((answer) => !answer.ok) ?? { ok: true, value };
+  const value = responses.flatMap((response) => (response.ok ? response.value.rights : []));
+  return responses.find((response) => !response.ok) ?? { ok: true, value };
 }
 
 /** The number of keys and ranges that this page has read. The charts subtract them from the load. */
 export let ownReads = 0;
 
-const json = (value: unknown): Pick<Call, "method" | "body"> => ({ method: "POST", body: JSON.stringify(value) });
+const json = (value: unknown): Pick<RequestOptions, "method" | "body"> => ({
+  method: "POST",
+  body: JSON.stringify(value),
+});
 
 /** The timeout of a status poll. Milliseconds. */
-const lookMs = 1500;
+const pollTimeoutMs = 1500;
 
-export async function getNodes(at = base.value): Promise<Answer<NodesAnswer>> {
-  const answer = await ask<NodesAnswer>(pathInSpace("nodes"), { patienceMs: lookMs }, at);
-  if (answer.ok && at === "") home = answer.value.asked;
-  return answer;
+export async function getNodes(at = base.value): Promise<ApiResponse<NodesResponse>> {
+  const response = await request<NodesResponse>(pathInSpace("nodes"), { timeoutMs: pollTimeoutMs }, at);
+  if (response.ok && at === "") homeNodeId = response.value.asked;
+  return response;
 }
 
 /** Fails over to the first node in `services` that responds. Returns false if none does. */
-export async function moveOn(services: readonly string[]): Promise<boolean> {
+export async function failOver(services: readonly string[]): Promise<boolean> {
   if (isProxied) return false;
-  const places = ["", ...services.map((service) => `${location.protocol}//${service}`)].filter(
-    (at) => at !== base.value,
-  );
-  const tries = places.map(async (at) => {
-    const answer = await getNodes(at);
-    if (!answer.ok) throw new Error(answer.message);
+  const urls = ["", ...services.map((service) => `${location.protocol}//${service}`)].filter((at) => at !== base.value);
+  const attempts = urls.map(async (at) => {
+    const response = await getNodes(at);
+    if (!response.ok) throw new Error(response.message);
     return at;
   });
-  const found = await Promise.any(tries).catch(() => null);
+  const found = await Promise.any(attempts).catch(() => null);
   if (found !== null) base.value = found;
   return found !== null;
 }
 
 /** The state of a demo's nodes and links. 404 means that this is not a demo, and 403 that the secret is missing. */
-export function getDemo(): Promise<Answer<DemoState>> {
-  return ask("/v1/demo", { headers: secretHeader, patienceMs: lookMs });
+export function getDemo(): Promise<ApiResponse<DemoState>> {
+  return request("/v1/demo", { headers: secretHeader, timeoutMs: pollTimeoutMs });
 }
 
 /** Runs `proa demo <command>` on the host of the node at `at`. */
-export function orderDemo(command: string, at: string): Promise<Answer<unknown>> {
-  return ask("/v1/demo", { ...json({ command }), headers: secretHeader, patienceMs: 30_000 }, at);
+export function runDemoCommand(command: string, at: string): Promise<ApiResponse<unknown>> {
+  return request("/v1/demo", { ...json({ command }), headers: secretHeader, timeoutMs: 30_000 }, at);
 }
 
 const secretHeader: Readonly<Record<string, string>> = { "x-proa-secret": secret ?? "" };
 
-export function transferLeader(to: number): Promise<Answer<unknown>> {
-  return ask(pathInSpace("leader/transfer"), json({ to }));
+export function transferLeader(to: number): Promise<ApiResponse<unknown>> {
+  return request(pathInSpace("leader/transfer"), json({ to }));
 }
 
 export type MemberChange =
@@ -203,8 +204,8 @@ export interface MemberOutcome {
 export function changeMembers(
   change: MemberChange,
   { plan }: { readonly plan: boolean },
-): Promise<Answer<MemberOutcome>> {
-  return ask("/v1/members", { ...json(plan ? { ...change, plan } : change), patienceMs: 10_000 });
+): Promise<ApiResponse<MemberOutcome>> {
+  return request("/v1/members", { ...json(plan ? { ...change, plan } : change), timeoutMs: 10_000 });
 }
 
 export interface Space {
@@ -218,8 +219,8 @@ export interface Space {
 }
 
 /** Older builds do not support spaces. */
-export function getSpaces(): Promise<Answer<{ readonly spaces: readonly Space[] }>> {
-  return ask("/v1/spaces");
+export function getSpaces(): Promise<ApiResponse<{ readonly spaces: readonly Space[] }>> {
+  return request("/v1/spaces");
 }
 
 export interface Page {
@@ -233,9 +234,9 @@ export function listKeys(range: {
   readonly start: Bytes;
   readonly end: Bytes | null;
   readonly limit: number;
-}): Promise<Answer<Page>> {
+}): Promise<ApiResponse<Page>> {
   const end = range.end === null ? "" : `&end=${percentEncoded(range.end)}`;
-  return ask(
+  return request(
     pathInSpace(
       `kv?start=${percentEncoded(range.start)}${end}&limit=${String(range.limit)}&keys_only=true&consistency=stale`,
     ),
@@ -252,9 +253,9 @@ export interface History {
 }
 
 /** The versions of a key, newest first. With `below`, only versions older than that revision. */
-export function getHistory(key: Bytes, limit: number, below: number | null = null): Promise<Answer<History>> {
+export function getHistory(key: Bytes, limit: number, below: number | null = null): Promise<ApiResponse<History>> {
   const older = below === null ? "" : `&below=${String(below)}`;
-  return ask(pathInSpace(`history?key=${percentEncoded(key)}&limit=${String(limit)}${older}&consistency=stale`), {
+  return request(pathInSpace(`history?key=${percentEncoded(key)}&limit=${String(limit)}${older}&consistency=stale`), {
     reads: 1,
   });
 }
@@ -262,8 +263,8 @@ export function getHistory(key: Bytes, limit: number, below: number | null = nul
 /** The values of `keys`, in the same order. */
 export function getValues(
   keys: readonly Bytes[],
-): Promise<Answer<{ readonly results: readonly (KeyItem & { readonly ok: boolean })[] }>> {
-  return ask(pathInSpace("batch"), {
+): Promise<ApiResponse<{ readonly results: readonly (KeyItem & { readonly ok: boolean })[] }>> {
+  return request(pathInSpace("batch"), {
     ...json({ ops: keys.map((key) => ({ op: "get", key_b64: btoa(key) })) }),
     reads: keys.length,
   });
@@ -275,35 +276,39 @@ export interface Lease {
   readonly remaining_ms: number;
 }
 
-export function getLeases(): Promise<Answer<{ readonly leases: readonly Lease[] }>> {
-  return ask(pathInSpace("leases?limit=2000"));
+export function getLeases(): Promise<ApiResponse<{ readonly leases: readonly Lease[] }>> {
+  return request(pathInSpace("leases?limit=2000"));
 }
 
 /** The mod revision that the key must have. Null: the key must not exist. Undefined: no condition. */
-export type Expected = number | null | undefined;
+export type ExpectedRevision = number | null | undefined;
 
-function condition(expected: Expected): Readonly<Record<string, string>> {
+function condition(expected: ExpectedRevision): Readonly<Record<string, string>> {
   if (expected === undefined) return {};
   return expected === null ? { "if-none-match": "*" } : { "if-match": `"${String(expected)}"` };
 }
 
 /** The lease of a put: a TTL such as `30s`, an existing lease, or none. */
-export type Hold = { readonly ttl: string } | { readonly lease: number } | null;
+export type LeaseChoice = { readonly ttl: string } | { readonly lease: number } | null;
 
 export function putKey(
   key: Bytes,
   value: Uint8Array<ArrayBuffer>,
-  { expected, hold }: { readonly expected: Expected; readonly hold: Hold },
-): Promise<Answer<{ readonly revision: number }>> {
-  const held =
-    hold === null ? "" : "ttl" in hold ? `&ttl=${encodeURIComponent(hold.ttl)}` : `&lease=${String(hold.lease)}`;
-  return ask(pathInSpace(`kv?key=${percentEncoded(key)}${held}`), {
+  { expected, leaseChoice }: { readonly expected: ExpectedRevision; readonly leaseChoice: LeaseChoice },
+): Promise<ApiResponse<{ readonly revision: number }>> {
+  const leaseQuery =
+    leaseChoice === null
+      ? ""
+      : "ttl" in leaseChoice
+        ? `&ttl=${encodeURIComponent(leaseChoice.ttl)}`
+        : `&lease=${String(leaseChoice.lease)}`;
+  return request(pathInSpace(`kv?key=${percentEncoded(key)}${leaseQuery}`), {
     method: "PUT",
     headers: condition(expected),
     body: value,
   });
 }
 
-export function deleteKey(key: Bytes, expected: Expected): Promise<Answer<{ readonly deleted: number }>> {
-  return ask(pathInSpace(`kv?key=${percentEncoded(key)}`), { method: "DELETE", headers: condition(expected) });
+export function deleteKey(key: Bytes, expected: ExpectedRevision): Promise<ApiResponse<{ readonly deleted: number }>> {
+  return request(pathInSpace(`kv?key=${percentEncoded(key)}`), { method: "DELETE", headers: condition(expected) });
 }

@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { ActionsPanel } from "./actions.tsx";
 import { Charts } from "./charts.tsx";
-import { Cure } from "./cure.tsx";
+import { OutageHint } from "./outage_hint.tsx";
 import { Header } from "./header.tsx";
 import { KeysPanel } from "./keys_panel.tsx";
 import { MembersPanel } from "./members_panel.tsx";
@@ -12,16 +12,16 @@ import { isSignInNeeded } from "./session.ts";
 import { SignIn } from "./sign_in.tsx";
 import { spaces } from "./spaces.ts";
 import { MissingSpace, SpacesPanel } from "./spaces_panel.tsx";
-import { demoAccess, lostSince, spaceProblem, view } from "./state.ts";
+import { demoAccess, disconnectedSince, spaceError, view } from "./state.ts";
 import { Timeline } from "./timeline.tsx";
 
 export function App(): JSX.Element {
   const cluster = view.value;
   if (isSignInNeeded.value) return <SignIn />;
-  if (spaceProblem.value !== null) return <MissingSpace />;
-  if (cluster === null) return <p class="opening">{lostSince.value === null ? "Connecting…" : <Cure />}</p>;
-  const invitation =
-    demoAccess.value === "open" ? "Select a node or link to inject faults" : "Select a node for details";
+  if (spaceError.value !== null) return <MissingSpace />;
+  if (cluster === null)
+    return <p class="opening">{disconnectedSince.value === null ? "Connecting…" : <OutageHint />}</p>;
+  const hint = demoAccess.value === "open" ? "Select a node or link to inject faults" : "Select a node for details";
   return (
     <>
       <Header cluster={cluster} />
@@ -36,7 +36,7 @@ export function App(): JSX.Element {
         <section id="cluster" class="panel" aria-label="Nodes and links">
           <div class="head">
             <h2>Nodes and links</h2>
-            <span class="dim small">{invitation}</span>
+            <span class="dim small">{hint}</span>
           </div>
           <div class="cluster">
             <Ring cluster={cluster} />

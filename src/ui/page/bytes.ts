@@ -9,7 +9,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 
 export function bytesOfText(text: string): Bytes {
-  return packed(encoder.encode(text));
+  return fromUint8Array(encoder.encode(text));
 }
 
 /** Decodes UTF-8; null for invalid input. */
@@ -21,12 +21,12 @@ export function textOf(bytes: Uint8Array): string | null {
   }
 }
 
-export function unpacked(bytes: Bytes): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(bytes, (letter) => letter.charCodeAt(0));
+export function toUint8Array(bytes: Bytes): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(bytes, (character) => character.charCodeAt(0));
 }
 
 /** Converts in chunks, because a call accepts a limited number of arguments. */
-export function packed(bytes: Uint8Array): Bytes {
+export function fromUint8Array(bytes: Uint8Array): Bytes {
   let text = "";
   for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
   return text;
@@ -37,29 +37,29 @@ export function keyOf({ key, key_b64: coded }: KeyItem): Bytes {
 }
 
 export function valueOf({ value, value_b64: coded }: Version): Uint8Array<ArrayBuffer> {
-  return value === undefined ? unpacked(atob(coded ?? "")) : encoder.encode(value);
+  return value === undefined ? toUint8Array(atob(coded ?? "")) : encoder.encode(value);
 }
 
 /** Encodes bytes for a URL query. */
 export function percentEncoded(bytes: Bytes): string {
   return bytes.replaceAll(
     /[^\w.~-]/g,
-    (letter) => `%${letter.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
+    (character) => `%${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`,
   );
 }
 
-const named: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
+const namedEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
 /** Formats bytes for one line. Control characters and invalid UTF-8 are escaped, as in `\x1F`. */
-export function shownText(bytes: Bytes): string {
-  const text = textOf(unpacked(bytes));
-  const escaped = (letter: string): string =>
-    named[letter] ?? `\\x${letter.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
+export function displayText(bytes: Bytes): string {
+  const text = textOf(toUint8Array(bytes));
+  const escaped = (character: string): string =>
+    namedEscapes[character] ?? `\\x${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
   return text === null ? bytes.replaceAll(/[^ -~]/g, escaped) : text.replaceAll(/[\0-\x1F\x7F]/g, escaped);
 }
 
 /** The first key after all keys that begin with `prefix`; null if there is none. */
-export function afterPrefix(prefix: Bytes): Bytes | null {
+export function prefixEnd(prefix: Bytes): Bytes | null {
   const kept = prefix.replace(/\xFF+$/, "");
   if (kept === "") return null;
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
@@ -71,7 +71,7 @@ export function hexDump(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length; at += 8) {
     const row = bytes.subarray(at, at + 8);
     const hex = Array.from(row, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const text = packed(row).replaceAll(/[^ -~]/g, "·");
+    const text = fromUint8Array(row).replaceAll(/[^ -~]/g, "·");
     lines.push(`${at.toString(16).padStart(6, "0")}  ${hex.padEnd(23)}  ${text}`);
   }
   return lines.join("\n");

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { type Load, loadBetween } from "./load.ts";
-import { latest, lostSince, moment, sampleAt, samples } from "./state.ts";
+import { latest, disconnectedSince, displayedTime, sampleAt, samples } from "./state.ts";
 import type { Sample } from "./shapes.ts";
 import { compact, duration, integer } from "./texts.ts";
 import { range } from "./timeline.tsx";
@@ -17,8 +17,8 @@ const loads = new WeakMap<Sample, Load>();
 function loadAt(index: number): Load | null {
   const now = samples[index];
   if (now === undefined) return null;
-  const known = loads.get(now);
-  if (known !== undefined) return known;
+  const cached = loads.get(now);
+  if (cached !== undefined) return cached;
   let first = index;
   while (first > 0 && now.at - (samples[first]?.at ?? 0) < windowMs) first--;
   const before = samples[first];
@@ -29,11 +29,11 @@ function loadAt(index: number): Load | null {
 }
 
 /** The number of redraws while a line crosses its chart. */
-const stepsShown = 40;
+const redrawSteps = 40;
 
 export function Charts(): JSX.Element {
-  const live = lostSince.value === null ? latest.value : null;
-  const shown = moment.value === null ? live : (sampleAt(moment.value) ?? null);
+  const live = disconnectedSince.value === null ? latest.value : null;
+  const shown = displayedTime.value === null ? live : (sampleAt(displayedTime.value) ?? null);
   const load = shown === null ? null : loadAt(samples.lastIndexOf(shown));
   const latency = load?.median ?? null;
   const slow = load?.slow ?? null;
@@ -82,33 +82,33 @@ interface ChartProps {
 }
 
 function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.Element {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot | null>(null);
   const { start, end } = range.value;
-  const at = moment.value;
+  const at = displayedTime.value;
   useEffect(() => {
-    const { current: box } = place;
+    const { current: box } = container;
     if (box === null) return undefined;
-    const made = newPlot(box, { lines: series.length, format, topMin });
-    plot.current = made;
+    const newChart = newPlot(box, { lines: series.length, format, topMin });
+    plot.current = newChart;
     const observer = new ResizeObserver(() => {
-      made.setSize({ width: box.clientWidth, height: box.clientHeight });
+      newChart.setSize({ width: box.clientWidth, height: box.clientHeight });
     });
     observer.observe(box);
     // The canvas keeps its colours, so it is redrawn when the colour scheme changes.
     const dark = matchMedia("(prefers-color-scheme: dark)");
     const redraw = (): void => {
-      made.redraw(false, false);
+      newChart.redraw(false, false);
     };
     dark.addEventListener("change", redraw);
     return () => {
       dark.removeEventListener("change", redraw);
       observer.disconnect();
-      made.destroy();
+      newChart.destroy();
     };
   }, []);
   // More frequent redraws would move the line imperceptibly.
-  const drawnUntil = at === null ? Math.floor(end / ((end - start) / stepsShown)) : end;
+  const drawnUntil = at === null ? Math.floor(end / ((end - start) / redrawSteps)) : end;
   useEffect(() => {
     plot.current?.setData(dataOf(series, start, end), false);
     plot.current?.setScale("x", { min: start / 1000, max: end / 1000 });
@@ -119,7 +119,7 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
       <p class="value">
         {value} <span class="small dim">{unit}</span>
       </p>
-      <div class="plot" ref={place} aria-hidden="true">
+      <div class="plot" ref={container} aria-hidden="true">
         {at !== null && <u style={{ left: `${String(((at - start) / (end - start)) * 100)}%` }} />}
       </div>
     </section>
@@ -139,18 +139,18 @@ function dataOf(series: ChartProps["series"], start: number, end: number): uPlot
 }
 
 function newPlot(
-  place: HTMLElement,
+  container: HTMLElement,
   { lines, format, topMin }: Pick<ChartProps, "format" | "topMin"> & { readonly lines: number },
 ): uPlot {
-  const colour = (name: string) => (): string => getComputedStyle(place).getPropertyValue(name);
+  const colour = (name: string) => (): string => getComputedStyle(container).getPropertyValue(name);
   const styles: readonly uPlot.Series[] = [
     { stroke: colour("--ink"), width: 1.5, points: { show: false }, ...(lines === 1 && { fill: colour("--sunk") }) },
     { stroke: colour("--dim"), width: 1.5, dash: [3, 3], points: { show: false } },
   ];
   return new uPlot(
     {
-      width: place.clientWidth || 200,
-      height: place.clientHeight || 80,
+      width: container.clientWidth || 200,
+      height: container.clientHeight || 80,
       legend: { show: false },
       cursor: { show: false },
       padding: [8, 0, 2, 0],
@@ -175,7 +175,7 @@ function newPlot(
       series: [{}, ...styles.slice(0, lines)],
     },
     [[], ...Array.from({ length: lines }, () => [])],
-    place,
+    container,
   );
 }
 

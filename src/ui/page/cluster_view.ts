@@ -1,12 +1,12 @@
 /** Derives the state of each node and link, and the cluster's health, from a sample. Pure, for testing. */
 import { type Alarm, stopsNode } from "../../lib/alarms.ts";
 import {
-  assess,
-  type Assessment,
-  replicating,
+  assessHealth,
+  type HealthAssessment,
+  replicatingNodes,
   spareVoters,
   unavailableText,
-  type Verdict,
+  type HealthState,
 } from "../../api/cluster_health.ts";
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
@@ -70,26 +70,26 @@ export interface ClusterView {
 export function viewOf(sample: Sample, silentSince: (id: number) => number | null = () => null): ClusterView {
   const all = sample.nodes.flatMap(({ status }) => status ?? []);
   const statuses = all.filter(({ role }) => role !== "none");
-  const assessment = assess(all);
-  const leading = assessment.leader;
+  const assessment = assessHealth(all);
+  const leaderStatus = assessment.leader;
   const newest = assessment.authority ?? all[0] ?? null;
   const voters = newest?.members.voters ?? sample.nodes.map(({ id }) => id);
   const ids = new Set([...voters, ...(newest?.members.learners ?? []), ...(newest?.members.outgoing ?? [])]);
   const replies = sample.nodes.filter(({ id, status }) => ids.has(id) || (status !== null && status.role !== "none"));
   const nodes = replies.map((reply) =>
-    withAlarms(nodeOf(reply, { sample, leading, voters, silentSince }), assessment.alarms),
+    withAlarms(nodeOf(reply, { sample, leaderStatus, voters, silentSince }), assessment.alarms),
   );
   const up = assessment.activeVoters.length;
   const quorum = Math.floor(voters.length / 2) + 1;
   const links = linksOf(nodes, sample.demo?.links ?? []);
-  const isLed = leading !== null && assessment.verdict !== "no_quorum";
+  const hasLeader = leaderStatus !== null && assessment.verdict !== "no_quorum";
   return {
     space: sample.space,
     name: newest?.cluster ?? "proa",
     version: newest?.version.replace(/\+.*/, "") ?? "",
     nodes,
     links,
-    leader: isLed ? leading.node_id : null,
+    leader: hasLeader ? leaderStatus.node_id : null,
     term: Math.max(0, ...statuses.map(({ term }) => term)),
     voters,
     quorum,
@@ -101,7 +101,7 @@ export function viewOf(sample: Sample, silentSince: (id: number) => number | nul
 }
 
 /** The view while no node responds: the last reported states are discarded as outdated. */
-export function silenced(view: ClusterView): ClusterView {
+export function asUnreachable(view: ClusterView): ClusterView {
   const nodes = view.nodes.map((node): NodeView => {
     if (node.status === null) return node;
     return {
@@ -119,12 +119,12 @@ export function silenced(view: ClusterView): ClusterView {
 
 /** Why a local read on the sampled node may return old data; null if the node replicates from a working leader. */
 export function staleReason({ nodes, asked }: Sample): string | null {
-  const { leader, verdict } = assess(nodes.flatMap(({ status }) => status ?? []));
+  const { leader, verdict } = assessHealth(nodes.flatMap(({ status }) => status ?? []));
   if (leader === null || verdict === "no_quorum") return "no leader is reachable";
   const peer = leader.peers.find(({ id }) => id === asked);
   if (peer === undefined) return null; // the leader itself, or a node that forwards requests for this space
   if (peer.state === "snapshot") return `node ${String(asked)} is catching up`;
-  return replicating(leader).includes(asked) ? null : `node ${String(asked)} does not replicate from the leader`;
+  return replicatingNodes(leader).includes(asked) ? null : `node ${String(asked)} does not replicate from the leader`;
 }
 
 function withAlarms(node: NodeView, alarms: readonly Alarm[]): NodeView {
@@ -139,63 +139,68 @@ function alarmText({ kind, message }: Alarm): string {
   return `Alarm ${kind}: ${message}.`;
 }
 
-interface Around {
+interface NodeContext {
   readonly sample: Sample;
-  readonly leading: NodeStatus | null;
+  readonly leaderStatus: NodeStatus | null;
   readonly voters: readonly number[];
   readonly silentSince: (id: number) => number | null;
 }
 
-function nodeOf(reply: NodeReply, { sample, leading, voters, silentSince }: Around): NodeView {
+function nodeOf(reply: NodeReply, { sample, leaderStatus, voters, silentSince }: NodeContext): NodeView {
   const { id, service, status } = reply;
   const isVoter = voters.includes(id);
-  const peer = leading?.peers.find((other) => other.id === id) ?? null;
+  const peer = leaderStatus?.peers.find((other) => other.id === id) ?? null;
   const shared = { id, service, isVoter, status, peer };
   if (status === null) {
     const process = sample.demo?.nodes.find((node) => node.id === id)?.state ?? null;
     if (process === "paused") return { ...shared, state: "paused", label: "paused", note: "The process is suspended." };
     const since = silentSince(id);
-    const heard = peer?.active === true ? " It still responds to the leader." : "";
+    const leaderContactNote = peer?.active === true ? " It still responds to the leader." : "";
     const ago = since === null ? "" : ` for ${texts.duration(sample.at - since)}`;
-    const why =
+    const reason =
       process === "stopped"
         ? since === null
           ? "Not running."
           : `Stopped${ago}.`
         : `No response from ${service}${ago}: ${reply.reason ?? "timed out"}.`;
-    return { ...shared, state: "gone", label: process === "stopped" ? "stopped" : "unreachable", note: why + heard };
+    return {
+      ...shared,
+      state: "gone",
+      label: process === "stopped" ? "stopped" : "unreachable",
+      note: reason + leaderContactNote,
+    };
   }
   if (status.removed)
     return { ...shared, state: "removed", label: "removed", note: "Removed from the cluster. Stop the process." };
-  if (status.role === "leader") return leaderOf(status, leading, shared);
+  if (status.role === "leader") return leaderOf(status, leaderStatus, shared);
   if (status.role === "candidate" || status.role === "preCandidate") {
-    const hears = leading === null ? "" : ` Leader ${String(leading.node_id)} cannot reach it.`;
+    const leaderNote = leaderStatus === null ? "" : ` Leader ${String(leaderStatus.node_id)} cannot reach it.`;
     const note =
       status.role === "candidate"
-        ? `Requesting votes for term ${String(status.term)}.${hears}`
-        : `Requesting pre-votes for term ${String(status.term + 1)}.${hears}`;
+        ? `Requesting votes for term ${String(status.term)}.${leaderNote}`
+        : `Requesting pre-votes for term ${String(status.term + 1)}.${leaderNote}`;
     return { ...shared, state: "candidate", label: status.role === "candidate" ? "candidate" : "pre-candidate", note };
   }
   if (status.role === "none")
     return { ...shared, state: "learner", label: "joining", note: "Does not host the space yet." };
   if (!isVoter) return { ...shared, state: "learner", label: "learner", note: null };
-  return { ...shared, state: "follower", label: "follower", note: peer === null ? null : troubleOf(peer) };
+  return { ...shared, state: "follower", label: "follower", note: peer === null ? null : peerWarningOf(peer) };
 }
 
 function leaderOf(
   status: NodeStatus,
-  leading: NodeStatus | null,
+  leaderStatus: NodeStatus | null,
   shared: Pick<NodeView, "id" | "service" | "isVoter" | "status" | "peer">,
 ): NodeView {
-  if (leading === null || leading.node_id === status.node_id)
+  if (leaderStatus === null || leaderStatus.node_id === status.node_id)
     return { ...shared, state: "leader", label: "leader", note: null };
   const own = status.last_index - status.commit_index;
   const uncommitted = own > 0 ? ` Uncommitted entries: ${texts.integer(own)}.` : "";
-  const note = `Still acts as leader of term ${String(status.term)}, but node ${String(leading.node_id)} has replaced it.${uncommitted}`;
+  const note = `Still acts as leader of term ${String(status.term)}, but node ${String(leaderStatus.node_id)} has replaced it.${uncommitted}`;
   return { ...shared, state: "stale", label: "stale leader", note };
 }
 
-function troubleOf({ state, active }: Peer): string | null {
+function peerWarningOf({ state, active }: Peer): string | null {
   if (state === "snapshot") return "Receiving a snapshot from the leader.";
   if (state === "reverted") return "Lost entries that it had acknowledged: replace it.";
   if (state === "refused") return "Its data directory is not the one that joined the cluster: replace the node.";
@@ -206,14 +211,14 @@ function troubleOf({ state, active }: Peer): string | null {
 function linksOf(nodes: readonly NodeView[], faults: readonly LinkFault[]): readonly LinkView[] {
   return nodes.flatMap((one, at) =>
     nodes.slice(at + 1).map((other): LinkView => {
-      const [there, back] = [directionOf(faults, one.id, other.id), directionOf(faults, other.id, one.id)];
+      const [forward, reverse] = [directionOf(faults, one.id, other.id), directionOf(faults, other.id, one.id)];
       const follower = one.state === "leader" ? other : other.state === "leader" ? one : null;
       const isActive = follower?.peer?.active === true;
       return {
         a: one.id,
         b: other.id,
-        fault: faultText(there, back, [one.id, other.id]),
-        isCut: there?.cut === true || back?.cut === true,
+        fault: faultText(forward, reverse, [one.id, other.id]),
+        isCut: forward?.cut === true || reverse?.cut === true,
         isActive,
         rttMs: isActive ? follower.peer.rtt_ms : null,
       };
@@ -225,15 +230,15 @@ function directionOf(faults: readonly LinkFault[], from: number, to: number): Li
   return faults.find((fault) => fault.from === from && fault.to === to) ?? null;
 }
 
-function faultText(there: LinkFault | null, back: LinkFault | null, [a, b]: readonly [number, number]): string {
-  const [one, other] = [troubleText(there), troubleText(back)];
+function faultText(forward: LinkFault | null, reverse: LinkFault | null, [a, b]: readonly [number, number]): string {
+  const [one, other] = [impairmentText(forward), impairmentText(reverse)];
   if (one === other) return one;
   if (other === "") return `${String(a)}→${String(b)} ${one}`;
   if (one === "") return `${String(b)}→${String(a)} ${other}`;
   return `${one} / ${other}`;
 }
 
-function troubleText(fault: LinkFault | null): string {
+function impairmentText(fault: LinkFault | null): string {
   if (fault === null) return "";
   if (fault.cut) return "✕ cut";
   const parts = [];
@@ -242,12 +247,12 @@ function troubleText(fault: LinkFault | null): string {
   return parts.join(" ");
 }
 
-interface Condition extends Pick<ClusterView, "nodes" | "voters" | "quorum" | "links"> {
+interface HealthContext extends Pick<ClusterView, "nodes" | "voters" | "quorum" | "links"> {
   readonly silentSince: (id: number) => number | null;
   readonly at: number;
 }
 
-const headings: Readonly<Record<Verdict, Omit<Health, "sentence">>> = {
+const headings: Readonly<Record<HealthState, Omit<Health, "sentence">>> = {
   healthy: { level: "ok", verdict: "Healthy" },
   degraded: { level: "warn", verdict: "Degraded" },
   read_only: { level: "bad", verdict: "Read-only" },
@@ -257,27 +262,27 @@ const headings: Readonly<Record<Verdict, Omit<Health, "sentence">>> = {
 };
 
 /** The verdict of the health model, with an explanation. */
-function healthOf(assessment: Assessment<NodeStatus>, condition: Condition): Health {
+function healthOf(assessment: HealthAssessment<NodeStatus>, context: HealthContext): Health {
   const { verdict, alarms, unavailableSpaces } = assessment;
-  const sentences = [...explanation(assessment, condition), ...alarms.map(alarmText)];
-  if (unavailableSpaces.length > 0) sentences.push(`${texts.capital(unavailableText(unavailableSpaces))}.`);
+  const sentences = [...explanation(assessment, context), ...alarms.map(alarmText)];
+  if (unavailableSpaces.length > 0) sentences.push(`${texts.capitalize(unavailableText(unavailableSpaces))}.`);
   return { ...headings[verdict], sentence: sentences.join(" ") };
 }
 
 function explanation(
-  { verdict, leader, activeVoters }: Assessment<NodeStatus>,
-  condition: Condition,
+  { verdict, leader, activeVoters }: HealthAssessment<NodeStatus>,
+  context: HealthContext,
 ): readonly string[] {
-  const { nodes, voters, quorum } = condition;
+  const { nodes, voters, quorum } = context;
   if (verdict === "unreachable") return ["No node that hosts this space responds."];
-  const problems = nodes.flatMap((node) => problemOf(node, leader, condition) ?? []);
+  const problems = nodes.flatMap((node) => problemOf(node, leader, context) ?? []);
   if (verdict === "no_quorum") {
     const count = `Active voters: ${String(activeVoters.length)} of ${String(voters.length)}; a quorum is ${String(quorum)}.`;
     return [count, "Writes and linearizable reads fail.", ...problems];
   }
-  if (leader === null) return [electionText(condition), ...problems];
+  if (leader === null) return [electionText(context), ...problems];
   if (verdict === "read_only") return ["Puts are rejected. Reads and deletes work.", ...problems];
-  const inService = replicating(leader).filter((id) => !voters.includes(id) || activeVoters.includes(id));
+  const inService = replicatingNodes(leader).filter((id) => !voters.includes(id) || activeVoters.includes(id));
   const spare = spareVoters(leader.members, inService);
   const tolerance =
     spare === 0
@@ -286,7 +291,7 @@ function explanation(
   return [`Node ${String(leader.node_id)} is the leader.`, ...problems, tolerance];
 }
 
-function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at }: Condition): string | null {
+function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at }: HealthContext): string | null {
   const { id, state, label, status, peer } = node;
   const name = `Node ${String(id)}`;
   if (status === null || state === "removed") {
@@ -297,10 +302,10 @@ function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at 
   if (leader === null || peer === null) return null;
   if (!peer.active) return `${name} is partitioned from the leader.`;
   if (peer.state === "snapshot") return `${name} is catching up.`;
-  return replicating(leader).includes(id) ? null : `${name} cannot replicate.`;
+  return replicatingNodes(leader).includes(id) ? null : `${name} cannot replicate.`;
 }
 
-function electionText({ nodes, voters, quorum, links }: Condition): string {
+function electionText({ nodes, voters, quorum, links }: HealthContext): string {
   const responding = nodes.filter(({ isVoter, status }) => isVoter && status !== null);
   if (!hasConnectedQuorum(responding, links, quorum)) return "No majority of the voters is connected. Heal the links.";
   const candidate = responding.find(({ state }) => state === "candidate");
@@ -309,10 +314,10 @@ function electionText({ nodes, voters, quorum, links }: Condition): string {
 }
 
 /** Whether some node reaches enough others to win an election. */
-function hasConnectedQuorum(answering: readonly NodeView[], links: readonly LinkView[], quorum: number): boolean {
+function hasConnectedQuorum(responding: readonly NodeView[], links: readonly LinkView[], quorum: number): boolean {
   const isCut = (a: number, b: number): boolean =>
     links.some((link) => link.isCut && [link.a, link.b].includes(a) && [link.a, link.b].includes(b));
-  return answering.some(
-    ({ id }) => answering.filter((other) => other.id === id || !isCut(id, other.id)).length >= quorum,
+  return responding.some(
+    ({ id }) => responding.filter((other) => other.id === id || !isCut(id, other.id)).length >= quorum,
   );
 }

@@ -1,14 +1,14 @@
 /** Collects the events of all nodes that the browser can reach, ordered by time. */
 import { computed, effect, signal } from "@preact/signals";
 import type { EventKind, topics } from "../../events/mod.ts";
-import { follow, placeOf } from "./api.ts";
+import { follow, baseUrlOf } from "./api.ts";
 import { isSignInNeeded } from "./session.ts";
 import { pathInSpace, space } from "./space.ts";
-import { isBusy, isHidden, latest, lookSoon } from "./state.ts";
+import { isBusy, isHidden, latest, pollNow } from "./state.ts";
 
 export type Topic = keyof typeof topics;
 
-export interface Happening {
+export interface TimelineEvent {
   /** Unique across all nodes. */
   readonly key: string;
   /** Milliseconds since 1970, by the clock of the node. */
@@ -21,9 +21,9 @@ export interface Happening {
   readonly kind: EventKind | null;
   /** A sentence whose subject is the node. */
   readonly text: string;
-  readonly isBig: boolean;
+  readonly isMajor: boolean;
   /** Whether only leaders emit this event. */
-  readonly isLeaders: boolean;
+  readonly isLeaderEvent: boolean;
   /** Whether this is a per-entry replication step. Of these steps, only the commit is shown by default. */
   readonly isStep: boolean;
 }
@@ -39,22 +39,22 @@ interface EventJson {
   readonly text: string;
 }
 
-export const happenings = signal<readonly Happening[]>([]);
+export const timelineEvents = signal<readonly TimelineEvent[]>([]);
 
 /** Whether the user wants to see every replication step. */
 export const wantsSteps = signal(false);
 
-const keptMax = 5000;
+const eventsMax = 5000;
 /** The maximum number of events to load from before the page was opened. */
-const earlierMax = 500;
+const backlogMax = 500;
 /**
  * Events are rendered in batches, because each change of the list costs a layout. Under load, a batch is rendered at
  * the next poll or after the longer delay. Milliseconds.
  */
-const gatherMs = 200;
-const busyGatherMs = 2000;
+const batchMs = 200;
+const busyBatchMs = 2000;
 
-const bigKinds = new Set<EventKind>(["elected", "stepped-down", "faults-set", "peer-lost", "removed", "tail-cut"]);
+const majorKinds = new Set<EventKind>(["elected", "stepped-down", "faults-set", "peer-lost", "removed", "tail-cut"]);
 
 const leaderKinds = new Set<EventKind>([
   ...([
@@ -84,11 +84,11 @@ const logKinds: Readonly<Record<keyof (typeof topics)["log"], "step" | "news">> 
   "snapshot-sent": "news",
   "snapshot-installed": "news",
 };
-const steps = new Set<string>(
+const stepKinds = new Set<string>(
   Object.keys(logKinds).filter((kind) => logKinds[kind as keyof typeof logKinds] === "step"),
 );
 const rareTopics: readonly Topic[] = ["election", "members", "peers", "faults", "node"];
-const news = [...rareTopics, ...Object.keys(logKinds).filter((kind) => !steps.has(kind))];
+const defaultKinds = [...rareTopics, ...Object.keys(logKinds).filter((kind) => !stepKinds.has(kind))];
 
 /**
  * The kinds of the smaller topics. Other kinds are election events if they match `electionKind`, otherwise log events.
@@ -105,14 +105,14 @@ const topicOf: Partial<Record<EventKind, Topic>> = {
 };
 const electionKind = /vote|elect|leader|stepped|transfer/;
 
-let gathered: Happening[] = [];
-let showing: ReturnType<typeof setTimeout> | undefined;
+let pendingEvents: TimelineEvent[] = [];
+let flushTimer: ReturnType<typeof setTimeout> | undefined;
 const followed = new Set<string>();
 
 /** The path and query of the event stream; null while the page is hidden. */
-const wanted = computed(() => {
-  const kinds = wantsSteps.value ? "" : `&kinds=${news.join()}`;
-  return isHidden.value ? null : pathInSpace(`events?last=${String(earlierMax)}${kinds}`);
+const streamPath = computed(() => {
+  const kinds = wantsSteps.value ? "" : `&kinds=${defaultKinds.join()}`;
+  return isHidden.value ? null : pathInSpace(`events?last=${String(backlogMax)}${kinds}`);
 });
 
 /** Subscribes to each node's events as soon as the node is known. */
@@ -125,41 +125,41 @@ export function watchEvents(): void {
     }
   });
   latest.subscribe(() => {
-    if (isBusy()) show();
+    if (isBusy()) flushEvents();
   });
   space.subscribe(() => {
-    gathered = [];
-    happenings.value = [];
+    pendingEvents = [];
+    timelineEvents.value = [];
   });
 }
 
 async function listenTo(node: number, service: string): Promise<void> {
   let seen = "";
-  let asked = wanted.value;
+  let requestedPath = streamPath.value;
   do {
-    const now = wanted.value;
-    if (now !== null && now !== asked) {
+    const currentPath = streamPath.value;
+    if (currentPath !== null && currentPath !== requestedPath) {
       seen = ""; // also fetch the events that the previous filter excluded
-      asked = now;
+      requestedPath = currentPath;
     }
     const changed = new AbortController();
-    const stopWatching = wanted.subscribe((next) => {
-      if (next !== now) changed.abort();
+    const stopWatching = streamPath.subscribe((next) => {
+      if (next !== currentPath) changed.abort();
     });
-    const at = placeOf({ id: node, service });
-    if (now !== null && at !== null && !isSignInNeeded.value) {
+    const at = baseUrlOf({ id: node, service });
+    if (currentPath !== null && at !== null && !isSignInNeeded.value) {
       const stream = { at, seen, signal: changed.signal };
       const take = (data: string): void => {
         const event = JSON.parse(data) as Partial<EventJson>; // the API defines this shape
         if (event.id === undefined || changed.signal.aborted) return; // a gap notice has no id
         seen = event.id;
-        gather(event as EventJson);
+        enqueueEvent(event as EventJson);
       };
       // Commits can fill the whole backlog of the live stream, so earlier elections need their own request.
       await follow(pathInSpace(`events?follow=false&kinds=${rareTopics.join()}`), { ...stream, take });
-      await follow(now, { ...stream, take });
+      await follow(currentPath, { ...stream, take });
     }
-    await pause(now === null ? Infinity : 1000, changed.signal);
+    await pause(currentPath === null ? Infinity : 1000, changed.signal);
     stopWatching();
   } while (latest.value?.nodes.some((known) => known.service === service) !== false);
   followed.delete(service);
@@ -176,11 +176,11 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-function gather({ id, time, node, term, kind, facts, text }: EventJson): void {
-  if (kind === "elected" || kind === "leader-followed") lookSoon();
-  if (gathered.length === 0) showing = setTimeout(show, isBusy() ? busyGatherMs : gatherMs);
+function enqueueEvent({ id, time, node, term, kind, facts, text }: EventJson): void {
+  if (kind === "elected" || kind === "leader-followed") pollNow();
+  if (pendingEvents.length === 0) flushTimer = setTimeout(flushEvents, isBusy() ? busyBatchMs : batchMs);
   const isCommit = kind === "committed" && Array.isArray(facts["stored_by"]) && facts["stored_by"].length > 0;
-  gathered.push({
+  pendingEvents.push({
     key: `${String(node)} ${id}`,
     at: Date.parse(time),
     node,
@@ -188,24 +188,24 @@ function gather({ id, time, node, term, kind, facts, text }: EventJson): void {
     kind,
     topic: topicOf[kind] ?? (electionKind.test(kind) ? "election" : "log"),
     text,
-    isBig: bigKinds.has(kind) && (kind !== "stepped-down" || facts["role"] === "leader"),
-    isLeaders: isCommit || leaderKinds.has(kind),
+    isMajor: majorKinds.has(kind) && (kind !== "stepped-down" || facts["role"] === "leader"),
+    isLeaderEvent: isCommit || leaderKinds.has(kind),
     // A follower's commit event only repeats the leader's.
-    isStep: steps.has(kind) || (kind === "committed" && !isCommit),
+    isStep: stepKinds.has(kind) || (kind === "committed" && !isCommit),
   });
 }
 
 /** Records an action that the user ran on this page. Nodes report only its effects. */
-export function noteOrder(command: string): void {
+export function recordUserAction(command: string): void {
   const at = Date.now();
-  const term = happenings.value.at(-1)?.term ?? 0;
-  const shared = { kind: null, topic: "faults", isBig: true, isLeaders: false, isStep: false } as const;
-  gathered.push({ key: `order ${String(at)}`, at, node: null, term, text: `You: ${command}`, ...shared });
-  show();
+  const term = timelineEvents.value.at(-1)?.term ?? 0;
+  const shared = { kind: null, topic: "faults", isMajor: true, isLeaderEvent: false, isStep: false } as const;
+  pendingEvents.push({ key: `order ${String(at)}`, at, node: null, term, text: `You: ${command}`, ...shared });
+  flushEvents();
 }
 
 /** Events that repeat without a leader or under load. Only the last of a run is shown. */
-const repeated = new Set<EventKind>([
+const repeatingKinds = new Set<EventKind>([
   "committed",
   "pre-votes-asked",
   "pre-vote-refused",
@@ -213,44 +213,44 @@ const repeated = new Set<EventKind>([
   "election-timeout",
 ]);
 
-function withoutRepetition(events: readonly Happening[]): readonly Happening[] {
+function withoutRepetition(events: readonly TimelineEvent[]): readonly TimelineEvent[] {
   /** For each node, the repeated kinds that occur later, before any other event of that node. */
   const later = new Map<number | null, Set<EventKind>>();
   const kept = events.toReversed().filter(({ node, kind, isStep }) => {
     if (isStep) return true;
-    const told = later.get(node);
-    if (kind === null || !repeated.has(kind)) return later.delete(node) || true;
-    if (told?.has(kind) === true) return false;
-    later.set(node, (told ?? new Set()).add(kind));
+    const laterKinds = later.get(node);
+    if (kind === null || !repeatingKinds.has(kind)) return later.delete(node) || true;
+    if (laterKinds?.has(kind) === true) return false;
+    later.set(node, (laterKinds ?? new Set()).add(kind));
     return true;
   });
   return kept.toReversed();
 }
 
-function show(): void {
-  clearTimeout(showing);
-  if (gathered.length === 0) return;
+function flushEvents(): void {
+  clearTimeout(flushTimer);
+  if (pendingEvents.length === 0) return;
   // Removes duplicates: a node that does not host the space relays the events of another node.
-  const each = new Map([...happenings.value, ...gathered].map((event) => [event.key, event]));
-  const all = [...each.values()].sort((a, b) => a.at - b.at);
-  gathered = [];
-  const distinct = withoutRepetition(withoutEchoes(all));
+  const byKey = new Map([...timelineEvents.value, ...pendingEvents].map((event) => [event.key, event]));
+  const all = [...byKey.values()].sort((a, b) => a.at - b.at);
+  pendingEvents = [];
+  const distinct = withoutRepetition(withoutDuplicateReports(all));
   // Log events have their own limit, so that write load does not evict elections.
-  const newest = (isLog: boolean): readonly Happening[] =>
-    distinct.filter(({ topic }) => (topic === "log") === isLog).slice(-keptMax);
+  const newest = (isLog: boolean): readonly TimelineEvent[] =>
+    distinct.filter(({ topic }) => (topic === "log") === isLog).slice(-eventsMax);
   const kept = new Set([...newest(true), ...newest(false)]);
-  happenings.value = distinct.filter((event) => kept.has(event));
+  timelineEvents.value = distinct.filter((event) => kept.has(event));
 }
 
 /** All nodes report the same fault or membership change, so only the first report is kept. */
-function withoutEchoes(events: readonly Happening[]): readonly Happening[] {
-  const toldAt = new Map<string, number>();
+function withoutDuplicateReports(events: readonly TimelineEvent[]): readonly TimelineEvent[] {
+  const reportedAt = new Map<string, number>();
   return events.filter(({ topic, text, at }) => {
     if (topic !== "faults" && topic !== "members") return true;
-    const isEcho = at - (toldAt.get(text) ?? -Infinity) < echoMs;
-    if (!isEcho) toldAt.set(text, at);
-    return !isEcho;
+    const isDuplicate = at - (reportedAt.get(text) ?? -Infinity) < duplicateWindowMs;
+    if (!isDuplicate) reportedAt.set(text, at);
+    return !isDuplicate;
   });
 }
 
-const echoMs = 2000;
+const duplicateWindowMs = 2000;

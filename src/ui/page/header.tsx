@@ -2,31 +2,31 @@
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { base } from "./api.ts";
-import { Cure } from "./cure.tsx";
+import { OutageHint } from "./outage_hint.tsx";
 import type { ClusterView, Level } from "./cluster_view.ts";
-import { begin, session } from "./session.ts";
+import { setSession, session } from "./session.ts";
 import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 import { defaultSpace } from "./space.ts";
-import { SpaceChoice } from "./spaces_panel.tsx";
-import { latest, lostSince, moment } from "./state.ts";
+import { SpaceSelector } from "./spaces_panel.tsx";
+import { latest, disconnectedSince, displayedTime } from "./state.ts";
 import { clock } from "./texts.ts";
 
-const signs: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
+const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
 export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const { health, leader, term, quorum, name, version } = cluster;
-  const isLost = lostSince.value !== null;
-  const { level, verdict, sentence } = isLost ? lost : health;
-  const place = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
+  const isLost = disconnectedSince.value !== null;
+  const { level, verdict, sentence } = isLost ? unreachableHealth : health;
+  const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
   useEffect(() => {
-    document.title = `${signs[level]} ${place}: ${verdict}`;
-  }, [level, place, verdict]);
+    document.title = `${levelIcons[level]} ${displayName}: ${verdict}`;
+  }, [level, displayName, verdict]);
   return (
     <header class={level}>
       <div class="top">
         <b>{name}</b>
         <span>proa {version}</span>
-        <SpaceChoice />
+        <SpaceSelector />
         <span class="grow" />
         <label class="switch" title="1 to 9 select a node, P pauses, / finds a key">
           <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} /> single-key shortcuts
@@ -36,21 +36,21 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
             type="button"
             class="chip"
             onClick={() => {
-              begin(null);
+              setSession(null);
             }}
           >
             Sign {session.value.user} out
           </button>
         )}
-        <span class="through">{throughText()}</span>
+        <span class="through">{connectionText()}</span>
       </div>
       <div class="health" role="status">
         <span class="sign" aria-hidden="true">
-          {signs[level]}
+          {levelIcons[level]}
         </span>
         <div>
           <h1>{verdict}</h1>
-          <p>{isLost ? <Cure /> : sentence}</p>
+          <p>{isLost ? <OutageHint /> : sentence}</p>
         </div>
       </div>
       <dl class="facts">
@@ -75,7 +75,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
   );
 }
 
-const lost = { level: "bad", verdict: "Unreachable", sentence: "" } as const;
+const unreachableHealth = { level: "bad", verdict: "Unreachable", sentence: "" } as const;
 
 /** One box for each voter. Those left of the line form a quorum; those right of it are spare. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
@@ -93,9 +93,9 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   );
 }
 
-function throughText(): string {
-  if (lostSince.value !== null) return "Not connected";
+function connectionText(): string {
+  if (disconnectedSince.value !== null) return "Not connected";
   const sample = latest.value;
-  if (moment.value !== null) return `Paused at ${clock(moment.value, { millis: false })}`;
+  if (displayedTime.value !== null) return `Paused at ${clock(displayedTime.value, { millis: false })}`;
   return `Connected to node ${String(sample?.asked ?? "")}${base.value === "" ? "" : " after failover"}`;
 }

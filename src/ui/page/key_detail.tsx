@@ -3,18 +3,27 @@ import * as api from "./api.ts";
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { type Bytes, bytesOfText, hexDump, packed, shownText, textOf, unpacked, valueOf } from "./bytes.ts";
-import { fetchLeases, leaseEnds, refresh, rows } from "./key_state.ts";
+import {
+  type Bytes,
+  bytesOfText,
+  hexDump,
+  fromUint8Array,
+  displayText,
+  textOf,
+  toUint8Array,
+  valueOf,
+} from "./bytes.ts";
+import { fetchLeases, leaseExpiries, refresh, rows } from "./key_state.ts";
 import type { KeyItem, Version } from "./shapes.ts";
 import { space } from "./space.ts";
 import { samples } from "./state.ts";
 import { bytes as sizeText, clock, duration, integer } from "./texts.ts";
 
-export const chosenKey = signal<{ readonly key: Bytes; readonly item: KeyItem } | null>(null);
+export const selectedKey = signal<{ readonly key: Bytes; readonly item: KeyItem } | null>(null);
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
-const historyPage = 10;
+const historyPageSize = 10;
 
 const mode = signal<"view" | "put" | "edit">("view");
 /** The version at the start of an edit, so that a concurrent change is not silently overwritten. */
@@ -23,37 +32,37 @@ const history = signal<{ readonly key: Bytes; readonly versions: readonly Versio
   null,
 );
 /** Whether edits and deletes fail if the key has changed since it was shown. */
-const isGuarded = signal(true);
-const problem = signal<string | null>(null);
+const isConditional = signal(true);
+const writeError = signal<string | null>(null);
 /** Why the last attempt to read the selected key failed. */
-const readProblem = signal<string | null>(null);
+const readError = signal<string | null>(null);
 /** The deleted version that could not be restored because its lease has ended. */
 const orphaned = signal<Version | null>(null);
 
 /** Clears the selected key when the space changes. */
-export function leaveKey(): void {
-  chosenKey.value = null;
+export function deselectKey(): void {
+  selectedKey.value = null;
   history.value = null;
-  problem.value = null;
+  writeError.value = null;
   mode.value = "view";
 }
 
 export function startPut(): void {
   mode.value = "put";
-  problem.value = null;
+  writeError.value = null;
 }
 
-export function KeyDetail({ isLed }: { readonly isLed: boolean }): JSX.Element {
-  const chosen = chosenKey.value;
-  const key = chosen?.key ?? null;
+export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.Element {
+  const selection = selectedKey.value;
+  const key = selection?.key ?? null;
   // The key can change while its folder is closed, so every listing reloads it.
   useEffect(() => {
     if (key !== null) void loadHistory(key);
   }, [key, rows.value]);
   useEffect(() => {
     mode.value = "view";
-    problem.value = null;
-  }, [chosen]);
+    writeError.value = null;
+  }, [selection]);
   if (mode.value === "put") {
     return (
       <div class="one">
@@ -66,46 +75,46 @@ export function KeyDetail({ isLed }: { readonly isLed: boolean }): JSX.Element {
   const newest = history.value?.key === key ? history.value.versions[0] : undefined;
   return (
     <div class="one">
-      <h3 class="mono">{shownText(key)}</h3>
-      {!isLed && <p class="small warning">Writes are disabled until a leader is elected.</p>}
-      {readProblem.value !== null && <p class="small error">{readProblem.value}</p>}
+      <h3 class="mono">{displayText(key)}</h3>
+      {!hasLeader && <p class="small warning">Writes are disabled until a leader is elected.</p>}
+      {readError.value !== null && <p class="small error">{readError.value}</p>}
       {newest === undefined ? (
         <p class="dim small">{history.value?.key === key ? "The key does not exist." : "Loading…"}</p>
       ) : (
-        <Current name={key} version={newest} isLed={isLed} />
+        <CurrentVersion name={key} version={newest} hasLeader={hasLeader} />
       )}
       <History name={key} />
     </div>
   );
 }
 
-function Current({
+function CurrentVersion({
   name,
   version,
-  isLed,
+  hasLeader,
 }: {
   readonly name: Bytes;
   readonly version: Version;
-  readonly isLed: boolean;
+  readonly hasLeader: boolean;
 }): JSX.Element {
-  const begun = mode.value === "edit" ? edited.value : null;
+  const editedVersion = mode.value === "edit" ? edited.value : null;
   const guard = (
     <label class="small row">
       <input
         type="checkbox"
-        checked={isGuarded.value}
+        checked={isConditional.value}
         onChange={() => {
-          isGuarded.value = !isGuarded.value;
+          isConditional.value = !isConditional.value;
         }}
       />
-      only if still at revision {integer((begun ?? version).mod_revision)}
+      only if still at revision {integer((editedVersion ?? version).mod_revision)}
     </label>
   );
-  if (begun !== null) return <KeyForm edited={{ key: name, version: begun }} guard={guard} />;
-  if (version.deleted === true) return <Deleted name={name} revision={version.mod_revision} />;
+  if (editedVersion !== null) return <KeyForm edited={{ key: name, version: editedVersion }} guard={guard} />;
+  if (version.deleted === true) return <DeletedVersion name={name} revision={version.mod_revision} />;
   const remove = async (): Promise<void> => {
-    const answer = await api.deleteKey(name, isGuarded.value ? version.mod_revision : undefined);
-    problem.value = answer.ok ? null : explained(answer);
+    const response = await api.deleteKey(name, isConditional.value ? version.mod_revision : undefined);
+    writeError.value = response.ok ? null : writeErrorText(response);
     await refresh();
   };
   return (
@@ -123,34 +132,37 @@ function Current({
       <div class="row">
         <button
           type="button"
-          disabled={!isLed}
+          disabled={!hasLeader}
           onClick={() => {
-            problem.value = null;
+            writeError.value = null;
             edited.value = version;
             mode.value = "edit";
           }}
         >
           Edit
         </button>
-        <button type="button" disabled={!isLed} onClick={() => void remove()}>
+        <button type="button" disabled={!hasLeader} onClick={() => void remove()}>
           Delete
         </button>
         {guard}
       </div>
-      <Problem />
+      <ErrorNotice />
     </>
   );
 }
 
 /** Offers to write the previous version again, unless the key has been created since. */
-function Deleted({ name, revision }: { readonly name: Bytes; readonly revision: number }): JSX.Element {
+function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly revision: number }): JSX.Element {
   const previous = history.value?.versions[1];
   const isOrphaned = orphaned.value === previous;
   const restore = async (version: Version): Promise<void> => {
     const lease = isOrphaned ? 0 : (version.lease ?? 0);
-    const answer = await api.putKey(name, valueOf(version), { expected: null, hold: lease === 0 ? null : { lease } });
-    if (!answer.ok && answer.code === "LEASE_NOT_FOUND") orphaned.value = version;
-    else problem.value = answer.ok ? null : explained(answer);
+    const response = await api.putKey(name, valueOf(version), {
+      expected: null,
+      leaseChoice: lease === 0 ? null : { lease },
+    });
+    if (!response.ok && response.code === "LEASE_NOT_FOUND") orphaned.value = version;
+    else writeError.value = response.ok ? null : writeErrorText(response);
     await refresh();
   };
   return (
@@ -166,23 +178,23 @@ function Deleted({ name, revision }: { readonly name: Bytes; readonly revision: 
           </button>
         )}
       </div>
-      <Problem />
+      <ErrorNotice />
     </>
   );
 }
 
-function Problem(): JSX.Element | null {
-  return problem.value === null ? null : (
+function ErrorNotice(): JSX.Element | null {
+  return writeError.value === null ? null : (
     <p class="small error" role="alert">
-      {problem.value}
+      {writeError.value}
     </p>
   );
 }
 
-function explained(answer: api.Answer<unknown> & { readonly ok: false }): string {
-  if (answer.code === "PRECONDITION_FAILED")
+function writeErrorText(response: api.ApiResponse<unknown> & { readonly ok: false }): string {
+  if (response.code === "PRECONDITION_FAILED")
     return "Nothing was changed: another client modified the key. Review the current value and try again.";
-  return api.failureText(answer);
+  return api.failureText(response);
 }
 
 function Value({ version }: { readonly version: Version }): JSX.Element {
@@ -219,7 +231,7 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
 
 function leaseText(lease: number): string {
   if (lease === 0) return "none";
-  const end = leaseEnds.value.get(lease);
+  const end = leaseExpiries.value.get(lease);
   if (end === undefined || end <= Date.now()) return `lease ${String(lease)}`;
   return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000)).replace(".0", "")} unless renewed`;
 }
@@ -236,7 +248,7 @@ function History({ name }: { readonly name: Bytes }): JSX.Element | null {
             <span class="num">{integer(version.mod_revision)}</span>
             <span class="dim">{timeOf(version.mod_revision)}</span>
             <span class={version.deleted === true ? "dim" : "mono"}>
-              {version.deleted === true ? "deleted" : shownText(packed(valueOf(version).subarray(0, 200)))}
+              {version.deleted === true ? "deleted" : displayText(fromUint8Array(valueOf(version).subarray(0, 200)))}
             </span>
           </li>
         ))}
@@ -259,25 +271,25 @@ function timeOf(revision: number): string {
 
 async function loadHistory(key: Bytes, below: number | null = null): Promise<void> {
   const { value: asked } = space;
-  const isWanted = (): boolean => asked === space.value && key === chosenKey.value?.key;
+  const isStillSelected = (): boolean => asked === space.value && key === selectedKey.value?.key;
   if (below === null && history.value?.key === key) {
     // A listing omits the values, which may be large.
     const listed = await api.listKeys({ start: key, end: `${key}\0`, limit: 1 });
-    if (!isWanted()) return;
+    if (!isStillSelected()) return;
     if (listed.ok && isShown(listed.value.kvs[0])) {
-      readProblem.value = null;
+      readError.value = null;
       return;
     }
   }
-  const answer = await api.getHistory(key, historyPage, below);
-  if (!isWanted()) return;
-  readProblem.value = answer.ok ? null : `The value could not be refreshed. ${answer.message}`;
-  if (!answer.ok) return;
-  const newest = answer.value.versions[0];
+  const response = await api.getHistory(key, historyPageSize, below);
+  if (!isStillSelected()) return;
+  readError.value = response.ok ? null : `The value could not be refreshed. ${response.message}`;
+  if (!response.ok) return;
+  const newest = response.value.versions[0];
   if ((newest?.lease ?? 0) !== 0) void fetchLeases();
   if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
   const before = below === null ? [] : (history.value?.versions ?? []);
-  history.value = { key, versions: [...before, ...answer.value.versions], more: answer.value.more };
+  history.value = { key, versions: [...before, ...response.value.versions], more: response.value.more };
 }
 
 function isShown(version: Version | undefined): boolean {
@@ -286,27 +298,33 @@ function isShown(version: Version | undefined): boolean {
 
 type Encoding = "text" | "base64" | "file";
 
-interface Edited {
+interface EditTarget {
   readonly key: Bytes;
   readonly version: Version;
 }
 
-const encodingChosen = signal<Encoding | null>(null);
+const selectedEncoding = signal<Encoding | null>(null);
 
 /** Puts a new key, or edits an existing one. */
-export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly guard?: JSX.Element }): JSX.Element {
+export function KeyForm({
+  edited,
+  guard,
+}: {
+  readonly edited?: EditTarget;
+  readonly guard?: JSX.Element;
+}): JSX.Element {
   const value = edited === undefined ? new Uint8Array() : valueOf(edited.version);
   const text = textOf(value);
   useEffect(() => {
-    encodingChosen.value = null;
+    selectedEncoding.value = null;
   }, [edited?.key]);
-  const encoding = encodingChosen.value ?? (text === null ? "base64" : "text");
+  const encoding = selectedEncoding.value ?? (text === null ? "base64" : "text");
   const lease = edited?.version.lease ?? 0;
   const send = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
     const { currentTarget: form } = event;
     if (!(form instanceof HTMLFormElement)) return;
-    problem.value = await put(new FormData(form), { edited, encoding });
+    writeError.value = await put(new FormData(form), { edited, encoding });
   };
   return (
     <form class="form" onSubmit={(event) => void send(event)}>
@@ -326,7 +344,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
             rows={3}
             spellcheck={false}
             class="mono"
-            defaultValue={encoding === "text" ? (text ?? "") : btoa(packed(value))}
+            defaultValue={encoding === "text" ? (text ?? "") : btoa(fromUint8Array(value))}
             placeholder={edited === undefined ? "hello" : ""}
           />
         )}
@@ -337,7 +355,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
           <select
             value={encoding}
             onChange={(event) => {
-              encodingChosen.value = event.currentTarget.value as Encoding; // the options below
+              selectedEncoding.value = event.currentTarget.value as Encoding; // the options below
             }}
           >
             <option value="text">text</option>
@@ -358,7 +376,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
       </div>
       <div class="row">
         <button class="main">{edited === undefined ? "Put" : "Save"}</button>
-        {chosenKey.value !== null && (
+        {selectedKey.value !== null && (
           <button
             type="button"
             onClick={() => {
@@ -374,7 +392,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
           </label>
         )}
       </div>
-      <Problem />
+      <ErrorNotice />
     </form>
   );
 }
@@ -382,7 +400,7 @@ export function KeyForm({ edited, guard }: { readonly edited?: Edited; readonly 
 /** Returns an error message, or null on success. */
 async function put(
   form: FormData,
-  { edited, encoding }: { readonly edited: Edited | undefined; readonly encoding: Encoding },
+  { edited, encoding }: { readonly edited: EditTarget | undefined; readonly encoding: Encoding },
 ): Promise<string | null> {
   const field = (name: string): string => {
     const found = form.get(name);
@@ -393,23 +411,23 @@ async function put(
   const key = edited?.key ?? bytesOfText(field("key"));
   const ttl = field("ttl").trim();
   const lease = edited?.version.lease ?? 0;
-  const hold = ttl !== "" ? { ttl } : lease === 0 ? null : { lease };
+  const leaseChoice = ttl !== "" ? { ttl } : lease === 0 ? null : { lease };
   const expected =
     edited === undefined
       ? form.has("absent")
         ? null
         : undefined
-      : isGuarded.value
+      : isConditional.value
         ? edited.version.mod_revision
         : undefined;
-  const answer = await api.putKey(key, value, { expected, hold });
-  if (!answer.ok)
-    return edited === undefined && answer.code === "PRECONDITION_FAILED"
+  const response = await api.putKey(key, value, { expected, leaseChoice });
+  if (!response.ok)
+    return edited === undefined && response.code === "PRECONDITION_FAILED"
       ? "Nothing was changed: the key already exists"
-      : explained(answer);
+      : writeErrorText(response);
   await refresh();
   mode.value = "view";
-  chosenKey.value = { key, item: { mod_revision: answer.value.revision } };
+  selectedKey.value = { key, item: { mod_revision: response.value.revision } };
   await loadHistory(key);
   return null;
 }
@@ -419,9 +437,9 @@ async function valueIn(form: FormData, encoding: Encoding, original: string): Pr
   if (encoding === "file") return file instanceof File ? new Uint8Array(await file.arrayBuffer()) : null;
   const text = form.get("value");
   const typed = typeof text === "string" ? withLineEndings(text, original) : "";
-  if (encoding === "text") return unpacked(bytesOfText(typed));
+  if (encoding === "text") return toUint8Array(bytesOfText(typed));
   try {
-    return unpacked(atob(typed.replaceAll(/\s/g, "")));
+    return toUint8Array(atob(typed.replaceAll(/\s/g, "")));
   } catch {
     return null;
   }

@@ -2,13 +2,13 @@
  * Presents keys as a tree with `/` as the separator. A level is listed without reading all keys below it: if a folder
  * extends past a page, the next page starts after that folder. Pure except for the source of the pages.
  */
-import { afterPrefix, type Bytes, keyOf } from "./bytes.ts";
+import { prefixEnd, type Bytes, keyOf } from "./bytes.ts";
 import type { KeyItem } from "./shapes.ts";
 
 export type Entry =
   | { readonly kind: "key"; readonly key: Bytes; readonly item: KeyItem }
-  /** `path` ends with the slash. `isMore`: there may be more keys than were counted. */
-  | { readonly kind: "folder"; readonly path: Bytes; readonly count: number; readonly isMore: boolean };
+  /** `path` ends with the slash. `hasMore`: there may be more keys than were counted. */
+  | { readonly kind: "folder"; readonly path: Bytes; readonly count: number; readonly hasMore: boolean };
 
 export interface Level {
   readonly entries: readonly Entry[];
@@ -26,7 +26,7 @@ const pageMax = 200;
 
 /** The entries directly below `prefix`, up to about `entriesMax`. */
 export async function levelBelow(source: Source, prefix: Bytes, entriesMax: number): Promise<Level> {
-  const end = afterPrefix(prefix);
+  const end = prefixEnd(prefix);
   const entries: Entry[] = [];
   let start = prefix;
   for (;;) {
@@ -35,8 +35,8 @@ export async function levelBelow(source: Source, prefix: Bytes, entriesMax: numb
     const last = entries.at(-1);
     if (!more || last === undefined) return { entries, more: false };
     if (last.kind === "folder") {
-      entries[entries.length - 1] = { ...last, isMore: true };
-      const next = afterPrefix(last.path);
+      entries[entries.length - 1] = { ...last, hasMore: true };
+      const next = prefixEnd(last.path);
       if (next === null) return { entries, more: false };
       start = next;
     } else start = `${last.key}\0`;
@@ -54,7 +54,7 @@ function add(entries: Entry[], prefix: Bytes, item: KeyItem): void {
   const path = key.slice(0, slash + 1);
   const last = entries.at(-1);
   if (last?.kind === "folder" && last.path === path) entries[entries.length - 1] = { ...last, count: last.count + 1 };
-  else entries.push({ kind: "folder", path, count: 1, isMore: false });
+  else entries.push({ kind: "folder", path, count: 1, hasMore: false });
 }
 
 /** A source that pages through keys in memory. */

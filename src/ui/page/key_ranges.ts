@@ -1,5 +1,5 @@
 /** Limits key listings to the ranges that a user may read, because a node rejects a listing that exceeds them. */
-import { afterPrefix, type Bytes, bytesOfText } from "./bytes.ts";
+import { prefixEnd, type Bytes, bytesOfText } from "./bytes.ts";
 import type { Source } from "./key_levels.ts";
 import type { KeyItem, Permission, RangeField } from "./shapes.ts";
 
@@ -25,7 +25,7 @@ function rangeOf(permission: Permission): KeyRange {
   };
   const [key, prefix] = [field("key"), field("prefix")];
   if (key !== null) return { start: key, end: `${key}\0` };
-  if (prefix !== null) return { start: prefix, end: afterPrefix(prefix) };
+  if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
   return { start: field("start") ?? "", end: field("end") };
 }
 

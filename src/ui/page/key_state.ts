@@ -1,7 +1,7 @@
 /** The state of the key browser: open folders, changes since the page was opened, and the values of visible rows. */
 import { effect, signal } from "@preact/signals";
 import * as api from "./api.ts";
-import { afterPrefix, type Bytes, bytesOfText, shownText, textOf, valueOf } from "./bytes.ts";
+import { prefixEnd, type Bytes, bytesOfText, displayText, textOf, valueOf } from "./bytes.ts";
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
 import { limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
@@ -24,25 +24,25 @@ export const rows = signal<readonly Row[]>([]);
 /** The revision of the listing; null before the first response. */
 export const listedRevision = signal<number | null>(null);
 /** Only keys that begin with this. */
-export const wantedPrefix = signal<Bytes>("");
-export const listProblem = signal<string | null>(null);
+export const prefixFilter = signal<Bytes>("");
+export const listError = signal<string | null>(null);
 /** Why the values of the listed keys could not be read. */
-export const previewProblem = signal<string | null>(null);
+export const previewError = signal<string | null>(null);
 /** The user's permissions; null if access is unrestricted. */
 export const permissions = signal<readonly Permission[] | null>(null);
 /** When the permissions were read, on the clock of `performance.now()`. */
 let permissionsAt = -Infinity;
 
 /** Up to this many keys are fetched in one request. With more, each open folder is fetched separately. */
-const wholeMax = 1000;
+const singleFetchKeysMax = 1000;
 /** Up to this many keys, all folders are initially open. */
-const openMax = 200;
+const expandedKeysMax = 200;
 const levelEntries = 500;
 
 /** Folders that the user has toggled from their initial state. */
 const toggled = new Set<Bytes>();
 /** The entry limit of each folder for which the user requested more. */
-const wantedEntries = new Map<Bytes, number>();
+const entryLimits = new Map<Bytes, number>();
 
 /** For each key that changed while the page was open: its revision, and when that was first seen. */
 export const changes = new Map<Bytes, { readonly revision: number; readonly at: number }>();
@@ -54,26 +54,26 @@ export function toggleFolder(path: Bytes): void {
 }
 
 export function showMore(path: Bytes): void {
-  wantedEntries.set(path, (wantedEntries.get(path) ?? levelEntries) + levelEntries);
+  entryLimits.set(path, (entryLimits.get(path) ?? levelEntries) + levelEntries);
   void refresh();
 }
 
 export function findPrefix(text: Bytes): void {
-  wantedPrefix.value = text;
+  prefixFilter.value = text;
   void refresh();
 }
 
 /** Resets the state when the space changes. */
-export function forgetKeys(): void {
-  for (const known of [toggled, wantedEntries, changes]) known.clear();
+export function resetKeys(): void {
+  for (const known of [toggled, entryLimits, changes]) known.clear();
   revisionAtStart = null;
-  permissions.value = previewProblem.value = null;
+  permissions.value = previewError.value = null;
   permissionsAt = -Infinity;
   rows.value = [];
   listedRevision.value = null;
-  listProblem.value = null;
+  listError.value = null;
   previews.value = new Map();
-  leaseEnds.value = new Map();
+  leaseExpiries.value = new Map();
   void refresh();
 }
 
@@ -89,99 +89,104 @@ export function watchKeys(): () => void {
     const revision = Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.revision ?? 0) ?? []));
     if (latest.value === null || document.hidden) return;
     // Permissions and leases change without a new revision.
-    if (performance.now() < dueAt + (revision === listedRevision.peek() ? refreshSlowlyMs : 0)) return;
+    if (performance.now() < dueAt + (revision === listedRevision.peek() ? slowRefreshMs : 0)) return;
     const startedAt = performance.now();
     dueAt = Infinity;
     void refresh().finally(() => {
       const now = performance.now();
-      const pauseMs = isBusy() ? refreshSlowlyMs : Math.max(refreshEveryMs, 10 * (now - startedAt));
-      dueAt = now + Math.min(refreshSlowlyMs, pauseMs);
+      const pauseMs = isBusy() ? slowRefreshMs : Math.max(refreshIntervalMs, 10 * (now - startedAt));
+      dueAt = now + Math.min(slowRefreshMs, pauseMs);
     });
   });
 }
 
 /** The longest refresh interval, used while the cluster is busy or responds slowly. Milliseconds. */
-const refreshSlowlyMs = 5000;
-const refreshEveryMs = 1000;
+const slowRefreshMs = 5000;
+const refreshIntervalMs = 1000;
 
 let newestRefresh = 0;
 
 export async function refresh(): Promise<void> {
   const number = ++newestRefresh;
-  const prefix = wantedPrefix.value;
+  const prefix = prefixFilter.value;
   let revision = 0;
   const unlimited: Source = async (range) => {
-    const answer = await api.listKeys(range);
-    if (!answer.ok) throw new Error(api.failureText(answer));
-    revision = Math.max(revision, answer.value.revision);
-    return answer.value;
+    const response = await api.listKeys(range);
+    if (!response.ok) throw new Error(api.failureText(response));
+    revision = Math.max(revision, response.value.revision);
+    return response.value;
   };
   await refreshPermissions();
   const granted = permissions.value;
   const source = granted === null ? unlimited : limitedTo(readableRanges(granted, space.value), unlimited);
   try {
-    const first = mayBeWhole(prefix)
-      ? await source({ start: prefix, end: afterPrefix(prefix), limit: wholeMax })
+    const first = mayFitOneFetch(prefix)
+      ? await source({ start: prefix, end: prefixEnd(prefix), limit: singleFetchKeysMax })
       : null;
-    const isWhole = first !== null && !first.more;
-    const isOpenAtFirst = isWhole && first.kvs.length <= openMax;
+    const isComplete = first !== null && !first.more;
+    const isOpenByDefault = isComplete && first.kvs.length <= expandedKeysMax;
     const found: Row[] = [];
-    await addLevel(found, { path: prefix, depth: 0, source: isWhole ? sourceOf(first.kvs) : source, isOpenAtFirst });
+    await addLevel(found, {
+      path: prefix,
+      depth: 0,
+      source: isComplete ? sourceOf(first.kvs) : source,
+      isOpenByDefault,
+    });
     if (number !== newestRefresh) return;
-    if (revision > 0) noteChanges(found, revision); // 0: the user may read nothing under this prefix
+    if (revision > 0) recordChanges(found, revision); // 0: the user may read nothing under this prefix
     rows.value = found;
     listedRevision.value = revision;
-    listProblem.value = null;
+    listError.value = null;
   } catch (error) {
-    if (number === newestRefresh) listProblem.value = error instanceof Error ? error.message : String(error);
+    if (number === newestRefresh) listError.value = error instanceof Error ? error.message : String(error);
   }
 }
 
 /** Keeps the known permissions if they cannot be read, as during an election. */
 async function refreshPermissions(): Promise<void> {
-  if (performance.now() < permissionsAt + refreshSlowlyMs) return;
-  const answer = await api.getPermissions();
+  if (performance.now() < permissionsAt + slowRefreshMs) return;
+  const response = await api.getPermissions();
   permissionsAt = performance.now();
-  if (answer.ok) permissions.value = answer.value;
+  if (response.ok) permissions.value = response.value;
 }
 
 /** Whether it is worth asking for all keys that begin with `prefix`. */
-function mayBeWhole(prefix: Bytes): boolean {
-  return prefix !== "" || permissions.value !== null || keyCount() <= wholeMax;
+function mayFitOneFetch(prefix: Bytes): boolean {
+  return prefix !== "" || permissions.value !== null || keyCount() <= singleFetchKeysMax;
 }
 
-interface Below {
+interface LevelOptions {
   readonly path: Bytes;
   readonly depth: number;
   readonly source: Source;
-  readonly isOpenAtFirst: boolean;
+  readonly isOpenByDefault: boolean;
 }
 
-async function addLevel(found: Row[], { path, depth, source, isOpenAtFirst }: Below): Promise<void> {
-  const level: Level = await levelBelow(source, path, wantedEntries.get(path) ?? levelEntries);
+async function addLevel(found: Row[], { path, depth, source, isOpenByDefault }: LevelOptions): Promise<void> {
+  const level: Level = await levelBelow(source, path, entryLimits.get(path) ?? levelEntries);
   for (const entry of level.entries) {
-    found.push(rowOf(entry, depth, isOpenAtFirst));
-    if (entry.kind === "folder" && toggled.has(entry.path) !== isOpenAtFirst) {
-      await addLevel(found, { path: entry.path, depth: depth + 1, source, isOpenAtFirst });
+    found.push(rowOf(entry, depth, isOpenByDefault));
+    if (entry.kind === "folder" && toggled.has(entry.path) !== isOpenByDefault) {
+      await addLevel(found, { path: entry.path, depth: depth + 1, source, isOpenByDefault });
     }
   }
   if (level.more) found.push({ kind: "more", depth, path });
 }
 
-function rowOf(entry: Entry, depth: number, isOpenAtFirst: boolean): Row {
+function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
   if (entry.kind === "key") return { kind: "key", depth, key: entry.key, item: entry.item };
-  const { path, count, isMore } = entry;
-  const isOpen = toggled.has(path) !== isOpenAtFirst;
+  const { path, count, hasMore } = entry;
+  const isOpen = toggled.has(path) !== isOpenByDefault;
   return {
     kind: "folder",
     depth,
     path,
     isOpen,
-    count: `${String(count)}${isMore ? "+" : ""} key${count === 1 ? "" : "s"}`,
+    count: `${String(count)}${hasMore ? "+" : ""} key${count === 1 ? "" : "s"}`,
   };
 }
 
-function noteChanges(found: readonly Row[], revision: number): void {
+function recordChanges(found: readonly Row[], revision: number): void {
   revisionAtStart ??= revision;
   for (const row of found) {
     if (row.kind !== "key") continue;
@@ -195,9 +200,9 @@ function noteChanges(found: readonly Row[], revision: number): void {
 /** The first characters of each key's value, with its revision. */
 export const previews = signal<ReadonlyMap<Bytes, { readonly revision: number; readonly text: string }>>(new Map());
 /** When leases end, on the clock of the browser. */
-export const leaseEnds = signal<ReadonlyMap<number, number>>(new Map());
+export const leaseExpiries = signal<ReadonlyMap<number, number>>(new Map());
 
-const previewLetters = 200;
+const previewLength = 200;
 const previewsMax = 2000;
 let isFetching = false;
 /** The rows that came into view during a fetch. */
@@ -205,12 +210,12 @@ let queued: readonly Row[] | null = null;
 let leasesAt = -Infinity;
 
 /** Fetches the missing values and leases of the visible rows. */
-export async function fetchPreviews(inSight: readonly Row[]): Promise<void> {
-  queued = isFetching ? inSight : null;
+export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> {
+  queued = isFetching ? visibleRows : null;
   if (isFetching) return;
-  const keys = inSight.flatMap((row) => (row.kind === "key" ? [row] : []));
+  const keys = visibleRows.flatMap((row) => (row.kind === "key" ? [row] : []));
   const missing = keys.filter(({ key, item }) => previews.value.get(key)?.revision !== item.mod_revision).slice(0, 50);
-  const leased = performance.now() > leasesAt + refreshEveryMs && keys.some(({ item }) => (item.lease ?? 0) !== 0);
+  const leased = performance.now() > leasesAt + refreshIntervalMs && keys.some(({ item }) => (item.lease ?? 0) !== 0);
   if (missing.length === 0 && !leased) return;
   isFetching = true;
   await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases() : null]);
@@ -219,12 +224,12 @@ export async function fetchPreviews(inSight: readonly Row[]): Promise<void> {
 }
 
 async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
-  const asked = space.value;
-  const answer = await api.getValues(missing.map(({ key }) => key));
-  previewProblem.value = answer.ok ? null : api.failureText(answer);
-  if (!answer.ok || asked !== space.value) return;
+  const requestedSpace = space.value;
+  const response = await api.getValues(missing.map(({ key }) => key));
+  previewError.value = response.ok ? null : api.failureText(response);
+  if (!response.ok || requestedSpace !== space.value) return;
   const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
-  answer.value.results.forEach((result, at) => {
+  response.value.results.forEach((result, at) => {
     const row = missing[at];
     if (row !== undefined)
       known.set(row.key, { revision: row.item.mod_revision, text: result.ok ? preview(result) : "" });
@@ -235,13 +240,13 @@ async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[])
 function preview(item: KeyItem): string {
   const value = valueOf(item);
   const text = textOf(value);
-  return text === null ? `${sizeText(value.length)}, binary` : shownText(bytesOfText(text.slice(0, previewLetters)));
+  return text === null ? `${sizeText(value.length)}, binary` : displayText(bytesOfText(text.slice(0, previewLength)));
 }
 
 export async function fetchLeases(): Promise<void> {
-  const asked = space.value;
-  const answer = await api.getLeases();
+  const requestedSpace = space.value;
+  const response = await api.getLeases();
   leasesAt = performance.now();
-  if (!answer.ok || asked !== space.value) return;
-  leaseEnds.value = new Map(answer.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
+  if (!response.ok || requestedSpace !== space.value) return;
+  leaseExpiries.value = new Map(response.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
 }

@@ -2,8 +2,8 @@
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
-import { type Bytes, bytesOfText, shownText } from "./bytes.ts";
-import { chosenKey, KeyDetail, KeyForm, leaveKey, startPut } from "./key_detail.tsx";
+import { type Bytes, bytesOfText, displayText } from "./bytes.ts";
+import { selectedKey, KeyDetail, KeyForm, deselectKey, startPut } from "./key_detail.tsx";
 import * as keys from "./key_state.ts";
 import { space } from "./space.ts";
 import { latest, staleness, view } from "./state.ts";
@@ -12,29 +12,29 @@ import { duration, integer, plural, spaceFlag } from "./texts.ts";
 const rowHeight = 28;
 const boxHeight = 448;
 /** The number of extra rows rendered above and below the visible ones. */
-const margin = 8;
+const overscanRows = 8;
 
 /** The current second since 1970. Rows that show an age or a remaining TTL are redrawn when it changes. */
-const secondNow = computed(() => Math.floor((latest.value?.at ?? 0) / 1000));
+const currentSecond = computed(() => Math.floor((latest.value?.at ?? 0) / 1000));
 
-const scrolled = signal(0);
+const scrollOffset = signal(0);
 /** The row that arrow keys move from. */
-const active = signal(0);
+const activeRow = signal(0);
 
 export function KeysPanel(): JSX.Element {
   useEffect(keys.watchKeys, []);
   useEffect(() => {
-    leaveKey();
-    scrolled.value = 0;
-    keys.forgetKeys();
+    deselectKey();
+    scrollOffset.value = 0;
+    keys.resetKeys();
   }, [space.value]);
   const count = Math.max(keys.keyCount(), keys.rows.value.filter(({ kind }) => kind === "key").length);
   const revision = keys.listedRevision.value;
   const isLimited = keys.permissions.value !== null;
-  const isUnfiltered = keys.wantedPrefix.value === "" && chosenKey.value === null;
+  const isUnfiltered = keys.prefixFilter.value === "" && selectedKey.value === null;
   const isEmpty = revision !== null && count === 0 && keys.rows.value.length === 0 && isUnfiltered;
   const summary = isLimited ? "that you may read" : `${plural(count, "key")} at revision ${integer(revision)}`;
-  const problem = keys.listProblem.value ?? keys.previewProblem.value;
+  const error = keys.listError.value ?? keys.previewError.value;
   return (
     <section id="keys" class="panel" aria-label="Keys">
       <div class="head">
@@ -44,13 +44,13 @@ export function KeysPanel(): JSX.Element {
         <input
           id="find"
           type="search"
-          defaultValue={shownText(keys.wantedPrefix.peek())}
+          defaultValue={displayText(keys.prefixFilter.peek())}
           placeholder="Find by prefix"
           aria-label="Find keys by prefix"
           autocomplete="off"
           spellcheck={false}
           onInput={(event) => {
-            scrolled.value = 0;
+            scrollOffset.value = 0;
             keys.findPrefix(bytesOfText(event.currentTarget.value));
           }}
         />
@@ -59,9 +59,9 @@ export function KeysPanel(): JSX.Element {
         </button>
       </div>
       {staleness.value !== null && <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>}
-      {staleness.value === null && problem !== null && (
+      {staleness.value === null && error !== null && (
         <p class="small error inset" role="alert">
-          {problem}
+          {error}
         </p>
       )}
       {isEmpty ? (
@@ -75,7 +75,7 @@ export function KeysPanel(): JSX.Element {
       ) : (
         <div class="kv">
           <Tree />
-          <KeyDetail isLed={view.value?.leader !== null} />
+          <KeyDetail hasLeader={view.value?.leader !== null} />
         </div>
       )}
     </section>
@@ -85,13 +85,13 @@ export function KeysPanel(): JSX.Element {
 function Tree(): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const rows = keys.rows.value;
-  const first = Math.max(0, Math.floor(scrolled.value / rowHeight) - margin);
-  const inSight = rows.slice(first, first + Math.ceil(boxHeight / rowHeight) + 2 * margin);
-  useEffect(() => void keys.fetchPreviews(inSight), [rows, first]);
+  const first = Math.max(0, Math.floor(scrollOffset.value / rowHeight) - overscanRows);
+  const visibleRows = rows.slice(first, first + Math.ceil(boxHeight / rowHeight) + 2 * overscanRows);
+  useEffect(() => void keys.fetchPreviews(visibleRows), [rows, first]);
   const move = (to: number): void => {
-    const place = Math.min(rows.length - 1, Math.max(0, to));
-    active.value = place;
-    const top = place * rowHeight;
+    const index = Math.min(rows.length - 1, Math.max(0, to));
+    activeRow.value = index;
+    const top = index * rowHeight;
     const { current } = box;
     if (current === null) return;
     if (top < current.scrollTop) current.scrollTop = top;
@@ -99,7 +99,7 @@ function Tree(): JSX.Element {
       current.scrollTop = top + rowHeight - current.clientHeight;
   };
   const onKeyDown = (event: KeyboardEvent): void => {
-    const row = rows[active.value];
+    const row = rows[activeRow.value];
     const steps: Readonly<Record<string, number>> = {
       ArrowDown: 1,
       ArrowUp: -1,
@@ -109,9 +109,9 @@ function Tree(): JSX.Element {
       End: Infinity,
     };
     const step = steps[event.key];
-    if (step !== undefined) move(active.value + step);
-    else if (row !== undefined && (event.key === "Enter" || event.key === " ")) choose(row);
-    else if (row?.kind === "folder" && event.key === (row.isOpen ? "ArrowLeft" : "ArrowRight")) choose(row);
+    if (step !== undefined) move(activeRow.value + step);
+    else if (row !== undefined && (event.key === "Enter" || event.key === " ")) activateRow(row);
+    else if (row?.kind === "folder" && event.key === (row.isOpen ? "ArrowLeft" : "ArrowRight")) activateRow(row);
     else return;
     event.preventDefault();
   };
@@ -129,17 +129,17 @@ function Tree(): JSX.Element {
         role="tree"
         tabIndex={0}
         aria-label="Keys"
-        aria-activedescendant={`key-row-${String(active.value)}`}
+        aria-activedescendant={`key-row-${String(activeRow.value)}`}
         style={{ maxHeight: `${String(boxHeight)}px` }}
         onScroll={({ currentTarget }) => {
-          scrolled.value = currentTarget.scrollTop;
+          scrollOffset.value = currentTarget.scrollTop;
         }}
         onKeyDown={onKeyDown}
       >
         <div style={{ height: `${String(rows.length * rowHeight)}px` }}>
           <div style={{ transform: `translateY(${String(first * rowHeight)}px)` }}>
-            {inSight.map((row, at) => (
-              <RowLine key={nameOf(row)} row={row} index={first + at} isActive={first + at === active.value} />
+            {visibleRows.map((row, at) => (
+              <RowLine key={nameOf(row)} row={row} index={first + at} isActive={first + at === activeRow.value} />
             ))}
           </div>
         </div>
@@ -153,10 +153,10 @@ function nameOf(row: keys.Row): string {
   return row.kind === "key" ? `k${row.key}` : `${row.kind}${row.path}`;
 }
 
-function choose(row: keys.Row): void {
+function activateRow(row: keys.Row): void {
   if (row.kind === "folder") keys.toggleFolder(row.path);
   else if (row.kind === "more") keys.showMore(row.path);
-  else chosenKey.value = { key: row.key, item: row.item };
+  else selectedKey.value = { key: row.key, item: row.item };
 }
 
 function RowLine({
@@ -174,8 +174,8 @@ function RowLine({
     "aria-level": row.depth + 1,
     style: { height: `${String(rowHeight)}px` },
     onClick: () => {
-      active.value = index;
-      choose(row);
+      activeRow.value = index;
+      activateRow(row);
     },
   } as const;
   const indent = { paddingLeft: `${String(row.depth * 16)}px` };
@@ -201,7 +201,7 @@ function RowLine({
   }
   const change = keys.changes.get(row.key);
   const isTimed = change !== undefined || (row.item.lease ?? 0) !== 0;
-  const now = isTimed ? secondNow.value * 1000 : 0;
+  const now = isTimed ? currentSecond.value * 1000 : 0;
   const ago = change === undefined ? null : Math.max(0, now - change.at);
   const isNew = ago !== null && ago < 60_000;
   const preview = keys.previews.value.get(row.key);
@@ -209,10 +209,10 @@ function RowLine({
     <div
       {...shared}
       class={`${at} ${isNew ? "new" : ""}`}
-      aria-selected={chosenKey.value?.key === row.key}
-      data-key={shownText(row.key)}
+      aria-selected={selectedKey.value?.key === row.key}
+      data-key={displayText(row.key)}
     >
-      <span class="mono name" style={indent} title={shownText(row.key)}>
+      <span class="mono name" style={indent} title={displayText(row.key)}>
         {lastPart(row.key)}
       </span>
       <span class="mono dim">{preview?.revision === row.item.mod_revision ? preview.text : "…"}</span>
@@ -225,12 +225,12 @@ function RowLine({
 /** The last segment of a key or folder, including a trailing slash. */
 function lastPart(key: Bytes): string {
   const part = key.slice(key.lastIndexOf("/", key.length - 2) + 1);
-  return part === "" ? "(empty)" : shownText(part);
+  return part === "" ? "(empty)" : displayText(part);
 }
 
 function leaseText(lease: number | undefined, now: number): string {
   if (lease === undefined || lease === 0) return "";
-  const end = keys.leaseEnds.value.get(lease);
+  const end = keys.leaseExpiries.value.get(lease);
   return end === undefined || end - now < 1000
     ? "has a lease"
     : `${duration(Math.max(0, Math.round((end - now) / 1000) * 1000)).replace(".0", "")} left`;

@@ -45,7 +45,7 @@ function getsOf(pairs: readonly Pair[]): number {
   );
 }
 
-interface Dated {
+interface TimedReply {
   readonly reply: NodeReply;
   readonly at: number;
 }
@@ -59,7 +59,7 @@ interface Pair {
 }
 
 /** A node's status at two times; null if either is missing, or if the node restarted in between. */
-function pairOf(before: Dated, now: Dated): Pair | null {
+function pairOf(before: TimedReply, now: TimedReply): Pair | null {
   const [from, to] = [before.reply.status, now.reply.status];
   if (from === null || to === null || to.uptime_ms <= from.uptime_ms) return null;
   return { from, to, ms: to.uptime_ms - from.uptime_ms };
@@ -76,12 +76,12 @@ function difference(before: readonly number[] | undefined, now: readonly number[
 }
 
 /** Interpolates linearly within the bucket. */
-function percentile(cumulative: readonly number[], share: number): number | null {
+function percentile(cumulative: readonly number[], quantile: number): number | null {
   const total = cumulative.at(-1) ?? 0;
   if (total <= 0) return null;
-  const wanted = share * total;
-  const at = cumulative.findIndex((count) => count >= wanted);
+  const rank = quantile * total;
+  const at = cumulative.findIndex((count) => count >= rank);
   const [low, high] = [at === 0 ? 0 : (bounds[at - 1] ?? 0), bounds[at] ?? bounds.at(-1) ?? 0];
   const [below, within] = [cumulative[at - 1] ?? 0, (cumulative[at] ?? 0) - (cumulative[at - 1] ?? 0)];
-  return low + ((high - low) * (wanted - below)) / Math.max(1, within);
+  return low + ((high - low) * (rank - below)) / Math.max(1, within);
 }

@@ -46,7 +46,7 @@ export function LogBar({ node, window }: { readonly node: NodeView; readonly win
     status === null
       ? "unknown"
       : `ends at ${integer(status.last_index)}, committed up to ${integer(status.commit_index)}`;
-  const terms = roomyTerms(status?.terms ?? [], window);
+  const terms = labelledTerms(status?.terms ?? [], window);
   return (
     <div class="bar" role="img" aria-label={`Log ${label}`}>
       {window.hasSnapshots && <i class={status !== null && status.snapshot_index > 0 ? "snapshot" : "snapshot none"} />}
@@ -85,7 +85,7 @@ export function LogBar({ node, window }: { readonly node: NodeView; readonly win
 type TermStart = NonNullable<NonNullable<NodeView["status"]>["terms"]>[number];
 
 /** The terms that begin in the window, without those whose labels would cover the next one. */
-function roomyTerms(terms: readonly TermStart[], { first, last }: LogWindow): readonly TermStart[] {
-  const room = (last - first + 1) / 8;
-  return terms.filter(({ index }, at) => index >= first && (terms[at + 1]?.index ?? Infinity) - index >= room);
+function labelledTerms(terms: readonly TermStart[], { first, last }: LogWindow): readonly TermStart[] {
+  const gapMin = (last - first + 1) / 8;
+  return terms.filter(({ index }, at) => index >= first && (terms[at + 1]?.index ?? Infinity) - index >= gapMin);
 }

@@ -6,8 +6,8 @@ import { listenToKeys } from "./shortcuts.ts";
 import { watchSpaces } from "./spaces.ts";
 import { watchCluster } from "./state.ts";
 
-const place = document.getElementById("app");
-if (place !== null) render(<App />, place);
+const container = document.getElementById("app");
+if (container !== null) render(<App />, container);
 listenToKeys();
 void watchCluster();
 watchEvents();

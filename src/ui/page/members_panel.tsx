@@ -13,7 +13,7 @@ interface Plan {
   readonly change: api.MemberChange;
   readonly command: string;
   /** The planned membership, or why the change is not possible. */
-  readonly outcome: api.Answer<api.MemberOutcome>;
+  readonly outcome: api.ApiResponse<api.MemberOutcome>;
 }
 
 const plan = signal<Plan | null>(null);
@@ -91,7 +91,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
                   type="button"
                   class="chip"
                   disabled={isBusy.value}
-                  onClick={() => void consider({ promote: id }, `promote ${String(id)}`)}
+                  onClick={() => void previewChange({ promote: id }, `promote ${String(id)}`)}
                 >
                   Promote
                 </button>
@@ -100,7 +100,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
                 type="button"
                 class="chip"
                 disabled={isBusy.value}
-                onClick={() => void consider({ remove: id }, `remove ${String(id)}`)}
+                onClick={() => void previewChange({ remove: id }, `remove ${String(id)}`)}
               >
                 Remove
               </button>
@@ -120,14 +120,14 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
   );
 }
 
-async function consider(change: api.MemberChange, words: string): Promise<void> {
+async function previewChange(change: api.MemberChange, words: string): Promise<void> {
   isBusy.value = true;
   nextStep.value = null;
   plan.value = { change, command: `proa cluster ${words}`, outcome: await api.changeMembers(change, { plan: true }) };
   isBusy.value = false;
 }
 
-async function carryOut({ change }: Plan): Promise<void> {
+async function applyChange({ change }: Plan): Promise<void> {
   isBusy.value = true;
   const outcome = await api.changeMembers(change, { plan: false });
   isBusy.value = false;
@@ -151,7 +151,7 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
       </p>
       <div class="row">
         {outcome.ok && (
-          <button type="button" class="main" disabled={isBusy.value} onClick={() => void carryOut(shown)}>
+          <button type="button" class="main" disabled={isBusy.value} onClick={() => void applyChange(shown)}>
             {isBusy.value ? "Applying…" : "Apply"}
           </button>
         )}
@@ -187,8 +187,8 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
       return typeof value === "string" ? value.trim() : "";
     };
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
-    const add = { id, replicate, service: service === "" ? servicePlace(replicate) : service };
-    void consider({ add }, `add ${String(id)} ${replicate} --learner`);
+    const add = { id, replicate, service: service === "" ? defaultServiceAddress(replicate) : service };
+    void previewChange({ add }, `add ${String(id)} ${replicate} --learner`);
   };
   return (
     <form class="form inset" onSubmit={send}>
@@ -215,6 +215,6 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
 }
 
 /** The default service address: the peer port plus 1,000. */
-function servicePlace(replicate: string): string {
+function defaultServiceAddress(replicate: string): string {
   return replicate.replace(/\d+$/, (port) => String(Number(port) + 1000));
 }

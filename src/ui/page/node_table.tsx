@@ -40,23 +40,23 @@ export function NodeTable({ cluster }: { readonly cluster: ClusterView }): JSX.E
 
 function Row({ node, window }: { readonly node: NodeView; readonly window: LogWindow }): JSX.Element {
   const { id, state, label, status, peer, note } = node;
-  const chosen = selected.value;
-  const isOn = chosen !== null && "node" in chosen && chosen.node === id;
-  const choose = (): void => {
-    selected.value = isOn ? null : { node: id };
+  const selection = selected.value;
+  const isSelected = selection !== null && "node" in selection && selection.node === id;
+  const select = (): void => {
+    selected.value = isSelected ? null : { node: id };
   };
-  const trip = peer?.active === true && peer.rtt_ms !== null ? duration(peer.rtt_ms) : "–";
+  const rttText = peer?.active === true && peer.rtt_ms !== null ? duration(peer.rtt_ms) : "–";
   return (
     <>
-      <tr class={isOn ? `on ${state}` : state} onClick={choose} data-row={id}>
+      <tr class={isSelected ? `on ${state}` : state} onClick={select} data-row={id}>
         <td class="who">
           <button
             type="button"
-            aria-pressed={isOn}
+            aria-pressed={isSelected}
             aria-label={`Node ${String(id)}, ${label}`}
             onClick={(event) => {
               event.stopPropagation();
-              choose();
+              select();
             }}
           >
             <Badge id={id} state={state} />
@@ -65,7 +65,7 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
         </td>
         <Cell label="term" value={integer(status?.term)} />
         <Cell label="vote" value={integer(status?.vote)} />
-        <Cell label="rtt" value={trip} />
+        <Cell label="rtt" value={rttText} />
         <td class="log">
           <LogBar node={node} window={window} />
         </td>

@@ -20,15 +20,15 @@ export function Ring({ cluster }: { readonly cluster: ClusterView }): JSX.Elemen
   const isMany = nodes.length > 5;
   const discRadius = isMany ? 17 : 23;
   const ringRadius = nodes.length === 1 ? 0 : isMany ? 122 : 100;
-  const places = new Map(nodes.map(({ id }, at) => [id, placeOf(at, nodes.length, ringRadius)]));
-  const at = (id: number): Point => places.get(id) ?? { x: middle, y: middle };
-  const heights = [...places.values()].map(({ y }) => y);
-  const rim = discRadius + (isMany ? 12 : 26);
-  const [top, bottom] = [Math.min(...heights) - rim, Math.max(...heights) + rim];
+  const positions = new Map(nodes.map(({ id }, at) => [id, positionOf(at, nodes.length, ringRadius)]));
+  const at = (id: number): Point => positions.get(id) ?? { x: middle, y: middle };
+  const heights = [...positions.values()].map(({ y }) => y);
+  const padding = discRadius + (isMany ? 12 : 26);
+  const [top, bottom] = [Math.min(...heights) - padding, Math.max(...heights) + padding];
   const leader = cluster.leader;
   // Many labels would cover each other: then only the chosen link has one.
   const isCrowded = links.filter(({ fault }) => fault !== "").length > 6;
-  const ends = (link: LinkView): Ends => ({ link, from: at(link.a), to: at(link.b), discRadius });
+  const geometryOf = (link: LinkView): LinkGeometry => ({ link, from: at(link.a), to: at(link.b), discRadius });
   return (
     <svg
       class={isMany ? "ring many" : "ring"}
@@ -36,11 +36,11 @@ export function Ring({ cluster }: { readonly cluster: ClusterView }): JSX.Elemen
       aria-hidden="true"
     >
       {links.map((link) => (
-        <Link key={`${String(link.a)}-${String(link.b)}`} {...ends(link)} />
+        <Link key={`${String(link.a)}-${String(link.b)}`} {...geometryOf(link)} />
       ))}
       {links.map((link) =>
         link.isActive && link.fault === "" && leader !== null ? (
-          <Beat
+          <Heartbeat
             key={`${String(link.a)}-${String(link.b)}`}
             from={at(leader)}
             to={at(link.a === leader ? link.b : link.a)}
@@ -50,8 +50,8 @@ export function Ring({ cluster }: { readonly cluster: ClusterView }): JSX.Elemen
       {links.map((link) => (
         <Label
           key={`${String(link.a)}-${String(link.b)}`}
-          {...ends(link)}
-          isShown={!isCrowded || isChosen(link)}
+          {...geometryOf(link)}
+          isShown={!isCrowded || isSelected(link)}
           hasTimes={!isMany}
         />
       ))}
@@ -62,32 +62,32 @@ export function Ring({ cluster }: { readonly cluster: ClusterView }): JSX.Elemen
   );
 }
 
-interface Ends {
+interface LinkGeometry {
   readonly link: LinkView;
   readonly from: Point;
   readonly to: Point;
   readonly discRadius: number;
 }
 
-function placeOf(at: number, count: number, radius: number): Point {
+function positionOf(at: number, count: number, radius: number): Point {
   const angle = (2 * Math.PI * at) / count - Math.PI / 2;
   return { x: middle + radius * Math.cos(angle), y: middle + radius * Math.sin(angle) };
 }
 
-function isChosen({ a, b }: LinkView): boolean {
-  const chosen = selected.value;
-  return chosen !== null && "link" in chosen && chosen.link[0] === a && chosen.link[1] === b;
+function isSelected({ a, b }: LinkView): boolean {
+  const selection = selected.value;
+  return selection !== null && "link" in selection && selection.link[0] === a && selection.link[1] === b;
 }
 
-function Link({ link, from, to }: Ends): JSX.Element {
+function Link({ link, from, to }: LinkGeometry): JSX.Element {
   const line = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
   const kind = link.isCut ? "cut" : link.fault === "" ? (link.isActive ? "active" : "idle") : "slow";
-  const choose = (): void => {
+  const select = (): void => {
     selected.value = { link: [link.a, link.b] };
   };
   return (
-    <g class="link" data-link={`${String(link.a)}-${String(link.b)}`} data-kind={kind} onClick={choose}>
-      <line class={isChosen(link) ? "hit chosen" : "hit"} {...line} />
+    <g class="link" data-link={`${String(link.a)}-${String(link.b)}`} data-kind={kind} onClick={select}>
+      <line class={isSelected(link) ? "hit chosen" : "hit"} {...line} />
       <line class={kind} {...line} />
     </g>
   );
@@ -97,12 +97,14 @@ function Link({ link, from, to }: Ends): JSX.Element {
  * A dot that moves from the leader to an active peer, one step for each poll. An animation would look smoother, but
  * would take a tenth of a core from a cluster on the same machine.
  */
-function Beat({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
-  const share = ((samples.length % beatSteps) + 2) / (beatSteps + 3);
-  return <circle class="beat" cx={from.x + (to.x - from.x) * share} cy={from.y + (to.y - from.y) * share} r="3" />;
+function Heartbeat({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
+  const progress = ((samples.length % heartbeatSteps) + 2) / (heartbeatSteps + 3);
+  return (
+    <circle class="beat" cx={from.x + (to.x - from.x) * progress} cy={from.y + (to.y - from.y) * progress} r="3" />
+  );
 }
 
-const beatSteps = 5;
+const heartbeatSteps = 5;
 
 /** A link's fault or round-trip time. It is placed beside the line if the line is too short for the text. */
 function Label({
@@ -112,14 +114,15 @@ function Label({
   discRadius,
   isShown,
   hasTimes,
-}: Ends & { readonly isShown: boolean; readonly hasTimes: boolean }): JSX.Element | null {
+}: LinkGeometry & { readonly isShown: boolean; readonly hasTimes: boolean }): JSX.Element | null {
   const text = link.fault === "" ? (hasTimes && link.rttMs !== null ? duration(link.rttMs) : "") : link.fault;
   if (text === "" || !isShown) return null;
   const width = text.length * 6.4 + 8;
-  const room = Math.hypot(to.x - from.x, to.y - from.y) - 2 * discRadius;
+  const available = Math.hypot(to.x - from.x, to.y - from.y) - 2 * discRadius;
   const centre = { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 };
-  const isFlat = Math.abs(to.y - from.y) < Math.abs(to.x - from.x) / 2;
-  const outward = room < (isFlat ? width : 22) ? away(centre, isFlat ? 16 : width / 2 + 8) : centre;
+  const isHorizontal = Math.abs(to.y - from.y) < Math.abs(to.x - from.x) / 2;
+  const outward =
+    available < (isHorizontal ? width : 22) ? moveOutward(centre, isHorizontal ? 16 : width / 2 + 8) : centre;
   const x = Math.min(size - width / 2, Math.max(width / 2, outward.x));
   return (
     <g class={link.isCut ? "label broken" : link.fault === "" ? "label" : "label fault"}>
@@ -132,7 +135,7 @@ function Label({
 }
 
 /** `point`, moved away from the middle of the ring. */
-function away(point: Point, distance: number): Point {
+function moveOutward(point: Point, distance: number): Point {
   const length = Math.hypot(point.x - middle, point.y - middle) || 1;
   return {
     x: point.x + ((point.x - middle) / length) * distance,
@@ -152,16 +155,16 @@ function Disc({
   readonly hasLabel: boolean;
 }): JSX.Element {
   const { id, state, label } = node;
-  const chosen = selected.value;
+  const selection = selected.value;
   const isSquare = state === "gone" || state === "candidate" || state === "paused";
   const side = 2 * radius - 2;
-  const choose = (): void => {
+  const select = (): void => {
     selected.value = { node: id };
   };
   const below = at.y >= middle;
   return (
-    <g class={`node ${state}`} data-node={id} onClick={choose}>
-      {chosen !== null && "node" in chosen && chosen.node === id && (
+    <g class={`node ${state}`} data-node={id} onClick={select}>
+      {selection !== null && "node" in selection && selection.node === id && (
         <circle class="chosen" cx={at.x} cy={at.y} r={radius + 7} />
       )}
       {isSquare ? (

@@ -6,20 +6,20 @@ export interface Session {
   readonly token: string;
 }
 
-const place = "proa.session";
+const storageKey = "proa.session";
 
 /** Null without authentication, and before sign-in. */
-export const session = signal<Session | null>(remembered());
+export const session = signal<Session | null>(loadSession());
 
 /** Whether a request was rejected as unauthenticated. */
 export const isSignInNeeded = signal(false);
 
-export function begin(begun: Session | null): void {
-  session.value = begun;
-  isSignInNeeded.value = begun === null;
+export function setSession(newSession: Session | null): void {
+  session.value = newSession;
+  isSignInNeeded.value = newSession === null;
   try {
-    if (begun === null) sessionStorage.removeItem(place);
-    else sessionStorage.setItem(place, JSON.stringify(begun));
+    if (newSession === null) sessionStorage.removeItem(storageKey);
+    else sessionStorage.setItem(storageKey, JSON.stringify(newSession));
   } catch {
     // Storage is unavailable, so the user must sign in again after a reload.
   }
@@ -29,9 +29,9 @@ export function sessionHeaders(): Readonly<Record<string, string>> {
   return session.value === null ? {} : { authorization: `Bearer ${session.value.token}` };
 }
 
-function remembered(): Session | null {
+function loadSession(): Session | null {
   try {
-    return JSON.parse(sessionStorage.getItem(place) ?? "null") as Session | null; // what `begin` wrote
+    return JSON.parse(sessionStorage.getItem(storageKey) ?? "null") as Session | null; // what `setSession` wrote
   } catch {
     return null;
   }

@@ -61,7 +61,7 @@ export interface NodeReply {
   readonly age_ms: number;
 }
 
-export interface NodesAnswer {
+export interface NodesResponse {
   readonly asked: number;
   readonly nodes: readonly NodeReply[];
 }

@@ -5,14 +5,14 @@
 import { signal } from "@preact/signals";
 import { selected, togglePause, view } from "./state.ts";
 
-const setting = "proa.shortcuts";
+const storageKey = "proa.shortcuts";
 
-export const shortcutsAreOn = signal(remembered() !== "off");
+export const shortcutsAreOn = signal(loadSetting() !== "off");
 
 export function toggleShortcuts(): void {
   shortcutsAreOn.value = !shortcutsAreOn.value;
   try {
-    localStorage.setItem(setting, shortcutsAreOn.value ? "on" : "off");
+    localStorage.setItem(storageKey, shortcutsAreOn.value ? "on" : "off");
   } catch {
     // Storage is unavailable, so the setting lasts only until the page is closed.
   }
@@ -34,9 +34,9 @@ export function listenToKeys(): void {
   });
 }
 
-function remembered(): string | null {
+function loadSetting(): string | null {
   try {
-    return localStorage.getItem(setting);
+    return localStorage.getItem(storageKey);
   } catch {
     return null;
   }

@@ -4,9 +4,9 @@ import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { failureText, getAuth, secret, signIn } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
-import { begin } from "./session.ts";
+import { setSession } from "./session.ts";
 
-const problem = signal<string | null>(null);
+const signInError = signal<string | null>(null);
 const isBusy = signal(false);
 
 /** Why the node rejects this browser regardless of any password; null if a password is enough. */
@@ -14,8 +14,8 @@ const rejection = signal<string | null>(null);
 
 export function SignIn(): JSX.Element {
   useEffect(() => {
-    void getAuth().then((answer) => {
-      rejection.value = !answer.ok && answer.status === 401 ? answer.message : null;
+    void getAuth().then((response) => {
+      rejection.value = !response.ok && response.status === 401 ? response.message : null;
     });
   }, []);
   return rejection.value === null ? <PasswordForm /> : <CertificateSteps reason={rejection.value} />;
@@ -55,10 +55,10 @@ function PasswordForm(): JSX.Element {
     const [user, password] = [form.get("user"), form.get("password")];
     if (typeof user !== "string" || typeof password !== "string") return;
     isBusy.value = true;
-    const answer = await signIn(user, password);
+    const response = await signIn(user, password);
     isBusy.value = false;
-    problem.value = answer.ok ? null : failureText(answer);
-    if (answer.ok) begin({ user: answer.value.user, token: answer.value.token });
+    signInError.value = response.ok ? null : failureText(response);
+    if (response.ok) setSession({ user: response.value.user, token: response.value.token });
   };
   return (
     <form class="panel form sign-in" onSubmit={(event) => void send(event)}>
@@ -74,9 +74,9 @@ function PasswordForm(): JSX.Element {
         Password
         <input name="password" type="password" required autocomplete="current-password" />
       </label>
-      {problem.value !== null && (
+      {signInError.value !== null && (
         <p class="small error" role="alert">
-          {problem.value}
+          {signInError.value}
         </p>
       )}
       <button class="main" disabled={isBusy.value}>

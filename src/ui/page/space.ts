@@ -5,7 +5,7 @@ export const defaultSpace = "default";
 
 const parameter = "space";
 
-export const space = signal(named());
+export const space = signal(spaceFromUrl());
 
 /** Switches to another space. The browser's Back button returns to the previous one. */
 export function enterSpace(name: string): void {
@@ -24,10 +24,10 @@ export function pathInSpace(path: string): string {
 }
 
 addEventListener("popstate", () => {
-  space.value = named();
+  space.value = spaceFromUrl();
 });
 
-function named(): string {
+function spaceFromUrl(): string {
   const name = new URLSearchParams(location.search).get(parameter) ?? "";
   return name === "" ? defaultSpace : name;
 }

@@ -7,9 +7,9 @@ import { latest } from "./state.ts";
 export const spaces = signal<readonly Space[]>([]);
 
 /** The poll interval. It is longer with many spaces, because the response is large. Milliseconds. */
-const everyMs = 5000;
-const manyEveryMs = 30_000;
-const many = 500;
+const pollIntervalMs = 5000;
+const slowPollIntervalMs = 30_000;
+const slowPollSpacesMin = 500;
 
 /** Polls the spaces while the page is visible and a node responds. */
 export function watchSpaces(): void {
@@ -26,11 +26,13 @@ export function watchSpaces(): void {
     }
     if (performance.now() < dueAt) return;
     dueAt = Infinity;
-    void getSpaces().then((answer) => {
-      const list = answer.ok ? answer.value.spaces : spaces.value.map(withoutStatus);
+    void getSpaces().then((response) => {
+      const list = response.ok ? response.value.spaces : spaces.value.map(withoutStatus);
       const isCurrent = current === leaders;
       spaces.value = isCurrent ? list : list.map(withoutLeader);
-      dueAt = isCurrent ? performance.now() + (list.length > many ? manyEveryMs : everyMs) : 0;
+      dueAt = isCurrent
+        ? performance.now() + (list.length > slowPollSpacesMin ? slowPollIntervalMs : pollIntervalMs)
+        : 0;
     });
   });
 }

@@ -5,20 +5,20 @@ import type { Space } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { defaultSpace, enterSpace, space } from "./space.ts";
 import { spaces, withoutStatus } from "./spaces.ts";
-import { lostSince, spaceProblem } from "./state.ts";
+import { disconnectedSince, spaceError } from "./state.ts";
 import { bytes, integer, plural } from "./texts.ts";
 
 /** The maximum number of rows in the table. */
 const shownMax = 100;
 /** With at least this many spaces, a search field is shown. */
-const searchedMin = 10;
+const searchSpacesMin = 10;
 /** A space is highlighted when it uses at least this share of its quota. */
-const nearlyFull = 0.9;
+const quotaWarningRatio = 0.9;
 
-const wanted = signal("");
+const searchText = signal("");
 
 /** The selector in the header. Hidden if there is only one space. */
-export function SpaceChoice(): JSX.Element | null {
+export function SpaceSelector(): JSX.Element | null {
   const names = spaces.value.map(({ name }) => name);
   if (names.length < 2 && space.value === defaultSpace) return null;
   const all = names.includes(space.value) ? names : [...names, space.value];
@@ -43,9 +43,9 @@ export function SpaceChoice(): JSX.Element | null {
 }
 
 export function SpacesPanel(): JSX.Element | null {
-  const all = spaces.value.map((one) => (lostSince.value === null ? one : withoutStatus(one)));
+  const all = spaces.value.map((entry) => (disconnectedSince.value === null ? entry : withoutStatus(entry)));
   if (all.length < 2) return null;
-  const found = all.filter(({ name }) => name.includes(wanted.value));
+  const found = all.filter(({ name }) => name.includes(searchText.value));
   const shown = found.slice(0, shownMax);
   return (
     <section id="spaces" class="panel" aria-label="Spaces">
@@ -53,7 +53,7 @@ export function SpacesPanel(): JSX.Element | null {
         <h2>Spaces</h2>
         <span class="dim small">{integer(all.length)}, each with its own keys and leader</span>
         <span class="grow" />
-        {all.length >= searchedMin && (
+        {all.length >= searchSpacesMin && (
           <input
             type="search"
             placeholder="Find by name"
@@ -61,7 +61,7 @@ export function SpacesPanel(): JSX.Element | null {
             autocomplete="off"
             spellcheck={false}
             onInput={(event) => {
-              wanted.value = event.currentTarget.value.trim().toLowerCase();
+              searchText.value = event.currentTarget.value.trim().toLowerCase();
             }}
           />
         )}
@@ -78,8 +78,8 @@ export function SpacesPanel(): JSX.Element | null {
             </tr>
           </thead>
           <tbody>
-            {shown.map((one) => (
-              <Row key={one.name} one={one} />
+            {shown.map((entry) => (
+              <Row key={entry.name} entry={entry} />
             ))}
           </tbody>
         </table>
@@ -92,17 +92,17 @@ export function SpacesPanel(): JSX.Element | null {
   );
 }
 
-function Row({ one }: { readonly one: Space }): JSX.Element {
-  const { name, leader, keys, bytes: size, quota_bytes: quota } = one;
-  const isOn = space.value === name;
-  const choose = (): void => {
+function Row({ entry }: { readonly entry: Space }): JSX.Element {
+  const { name, leader, keys, bytes: size, quota_bytes: quota } = entry;
+  const isSelected = space.value === name;
+  const select = (): void => {
     enterSpace(name);
   };
-  const share = quota === null || size === null ? 0 : size / quota;
+  const usage = quota === null || size === null ? 0 : size / quota;
   return (
-    <tr class={isOn ? "on" : ""} onClick={choose} data-space={name}>
+    <tr class={isSelected ? "on" : ""} onClick={select} data-space={name}>
       <td class="who">
-        <button type="button" aria-pressed={isOn}>
+        <button type="button" aria-pressed={isSelected}>
           {name}
         </button>
       </td>
@@ -111,8 +111,8 @@ function Row({ one }: { readonly one: Space }): JSX.Element {
       <Cell label="size" value={size === null ? "–" : bytes(size)} />
       <Cell
         label="quota"
-        value={quota === null ? "none" : `${bytes(quota)}, ${String(Math.floor(share * 100))} % used`}
-        isWarning={share >= nearlyFull}
+        value={quota === null ? "none" : `${bytes(quota)}, ${String(Math.floor(usage * 100))} % used`}
+        isWarning={usage >= quotaWarningRatio}
       />
     </tr>
   );
@@ -136,7 +136,7 @@ function Cell({ label, value, isWarning = false }: CellProps): JSX.Element {
 export function MissingSpace(): JSX.Element {
   return (
     <div class="opening missing">
-      <p role="alert">{spaceProblem.value}</p>
+      <p role="alert">{spaceError.value}</p>
       <p class="row">
         <button
           type="button"
@@ -147,7 +147,7 @@ export function MissingSpace(): JSX.Element {
         >
           Show default
         </button>
-        <SpaceChoice />
+        <SpaceSelector />
       </p>
       <p class="row small">
         <span>List the spaces with</span> <CommandLine text="proa space ls" />

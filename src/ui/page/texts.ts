@@ -1,16 +1,16 @@
 /** Formats numbers, times and lists for the dashboard. */
 
-const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
-const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
+const integerFormat = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+const compactFormat = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** `1,042`, or a dash for a missing value. */
 export function integer(value: number | null | undefined): string {
-  return value === null || value === undefined ? "–" : whole.format(value);
+  return value === null || value === undefined ? "–" : integerFormat.format(value);
 }
 
 /** `12K`. */
 export function compact(value: number): string {
-  return short.format(value);
+  return compactFormat.format(value);
 }
 
 /** `0.6 ms`, `38 ms`, `2.4 s`, `2 min 14 s`, `3 h 5 min`. */
@@ -27,8 +27,8 @@ export function duration(ms: number): string {
 /** `14:03:04.219`, by the clock of the browser. */
 export function clock(at: number, { millis = true } = {}): string {
   const date = new Date(at);
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const time = `${two(date.getHours())}:${two(date.getMinutes())}:${two(date.getSeconds())}`;
+  const twoDigits = (value: number): string => String(value).padStart(2, "0");
+  const time = `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}:${twoDigits(date.getSeconds())}`;
   return millis ? `${time}.${String(date.getMilliseconds()).padStart(3, "0")}` : time;
 }
 
@@ -42,7 +42,7 @@ export function nodes(ids: readonly number[], word = "and"): string {
   return `${ids.length === 1 || word === "or" ? "node" : "nodes"} ${list(ids, word)}`;
 }
 
-export function capital(text: string): string {
+export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 

@@ -2,9 +2,9 @@
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { type Happening, happenings, type Topic, wantsSteps } from "./events.ts";
+import { type TimelineEvent, timelineEvents, type Topic, wantsSteps } from "./events.ts";
 import { Badge } from "./node_table.tsx";
-import { goTo, latest, memoryMs, moment, samples, stillEnd, togglePause, view } from "./state.ts";
+import { seekTo, latest, retentionMs, displayedTime, samples, pausedEnd, togglePause, view } from "./state.ts";
 import { clock, duration } from "./texts.ts";
 import type { Sample } from "./shapes.ts";
 
@@ -27,7 +27,7 @@ export const spanMs = signal(60_000);
 
 /** The times that lanes and charts show. */
 export const range = computed(() => {
-  const end = stillEnd.value ?? latest.value?.at ?? 0;
+  const end = pausedEnd.value ?? latest.value?.at ?? 0;
   return { start: end - spanMs.value, end };
 });
 
@@ -36,7 +36,7 @@ const shownMin = 150;
 const shownCount = signal(shownMin);
 
 export function Timeline(): JSX.Element {
-  const isStill = moment.value !== null;
+  const isPaused = displayedTime.value !== null;
   return (
     <section id="events" class="panel" aria-label="What happened">
       <div class="head">
@@ -56,8 +56,8 @@ export function Timeline(): JSX.Element {
             </option>
           ))}
         </select>
-        <button type="button" aria-pressed={isStill} onClick={togglePause}>
-          {isStill ? "Resume" : "Pause"}
+        <button type="button" aria-pressed={isPaused} onClick={togglePause}>
+          {isPaused ? "Resume" : "Pause"}
         </button>
       </div>
       <Lanes />
@@ -71,7 +71,7 @@ function Lanes(): JSX.Element {
   const nodes = view.value?.nodes ?? [];
   const lanes = lanesOf(samples, { ids: nodes.map(({ id }) => id), start, end });
   const percent = (at: number): string => `${String(((Math.max(start, at) - start) / (end - start)) * 100)}%`;
-  const at = moment.value ?? end;
+  const at = displayedTime.value ?? end;
   return (
     <>
       <div class={nodes.length > 5 ? "lanes many" : "lanes"}>
@@ -98,9 +98,9 @@ function Lanes(): JSX.Element {
           step={100}
           value={at}
           aria-label="Displayed time"
-          aria-valuetext={moment.value === null ? "now" : clock(at)}
+          aria-valuetext={displayedTime.value === null ? "now" : clock(at)}
           onInput={(event) => {
-            goTo(Number(event.currentTarget.value));
+            seekTo(Number(event.currentTarget.value));
           }}
         />
       </div>
@@ -110,35 +110,35 @@ function Lanes(): JSX.Element {
           class="chip"
           title="Change the time range"
           onClick={() => {
-            spanMs.value = spanMs.value === 60_000 ? memoryMs : 60_000;
+            spanMs.value = spanMs.value === 60_000 ? retentionMs : 60_000;
           }}
         >
           {spanMs.value === 60_000 ? "1 minute" : "10 minutes"} ago
         </button>
-        {moment.value !== null && (
+        {displayedTime.value !== null && (
           <button type="button" class="chip main" onClick={togglePause}>
             Back to live
           </button>
         )}
-        <span>{moment.value === null ? "now" : `${duration((latest.value?.at ?? at) - at)} ago`}</span>
+        <span>{displayedTime.value === null ? "now" : `${duration((latest.value?.at ?? at) - at)} ago`}</span>
       </div>
     </>
   );
 }
 
 function List(): JSX.Element {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const isAtEnd = useRef(true);
-  const at = moment.value;
-  const wanted = filter.value;
-  const all = happenings.value.filter(
-    ({ topic, isStep }) => wanted === "steps" || (!isStep && (wanted === "all" || topic === wanted)),
+  const at = displayedTime.value;
+  const activeFilter = filter.value;
+  const all = timelineEvents.value.filter(
+    ({ topic, isStep }) => activeFilter === "steps" || (!isStep && (activeFilter === "all" || topic === activeFilter)),
   );
   const current = at === null ? -1 : all.findLastIndex((event) => event.at <= at);
   const last = at === null ? all.length : Math.min(all.length, current + shownMin / 2);
   const shown = all.slice(Math.max(0, last - shownCount.value), last);
   useLayoutEffect(() => {
-    const { current: box } = place;
+    const { current: box } = container;
     if (box === null) return;
     const marked = box.querySelector(".at");
     if (marked !== null) marked.scrollIntoView({ block: "nearest" });
@@ -147,7 +147,7 @@ function List(): JSX.Element {
   return (
     <div
       class="list"
-      ref={place}
+      ref={container}
       tabIndex={0}
       role="log"
       aria-label="Events, oldest first"
@@ -178,16 +178,16 @@ function List(): JSX.Element {
   );
 }
 
-function Entry({ event, mark }: { readonly event: Happening; readonly mark: string }): JSX.Element {
-  const { at, node, text, isBig, isLeaders } = event;
+function Entry({ event, mark }: { readonly event: TimelineEvent; readonly mark: string }): JSX.Element {
+  const { at, node, text, isMajor, isLeaderEvent } = event;
   const [time = "", millis = ""] = clock(at).split(".");
   return (
-    <li class={`${mark} ${isBig ? "big" : ""}`}>
+    <li class={`${mark} ${isMajor ? "big" : ""}`}>
       <time>
         {time}
         <span>.{millis}</span>
       </time>
-      <Badge id={node ?? "!"} state={node === null ? "you" : isLeaders ? "leader" : "follower"} />
+      <Badge id={node ?? "!"} state={node === null ? "you" : isLeaderEvent ? "leader" : "follower"} />
       <span>
         <span class="sr">{node === null ? "" : `Node ${String(node)} `}</span>
         {text}
@@ -198,9 +198,9 @@ function Entry({ event, mark }: { readonly event: Happening; readonly mark: stri
 
 /** Groups consecutive events by term. */
 function groupsOf(
-  events: readonly Happening[],
-): readonly { readonly key: string; readonly term: number; readonly events: readonly Happening[] }[] {
-  const groups: { key: string; term: number; events: Happening[] }[] = [];
+  events: readonly TimelineEvent[],
+): readonly { readonly key: string; readonly term: number; readonly events: readonly TimelineEvent[] }[] {
+  const groups: { key: string; term: number; events: TimelineEvent[] }[] = [];
   for (const event of events) {
     const last = groups.at(-1);
     // Late events of an old leader are listed under the newer term.

@@ -94,8 +94,8 @@ test("ports share one budget, and only peers may use its reserve", async () => {
   const connectionLimit: ConnectionLimit = {
     connectionsMax: () => 1,
     idleMsMin: 0,
-    refuse: () => new ServerResponse(null, { status: 503 }),
-    closedIdle: ignore,
+    rejectionResponse: () => new ServerResponse(null, { status: 503 }),
+    onIdleClosed: ignore,
     reserve: { size: () => 1, isPeer: ({ headers }) => headers.has("peer") },
   };
   await withServer({ connectionLimit }, (first) =>
@@ -136,7 +136,13 @@ for (const [clients, outputLimit] of Object.entries(outputLimits)) {
         fetch,
         limits,
       }),
-      connectionLimit: { connectionsMax: () => 10, idleMsMin: 0, refuse, closedIdle: ignore, output },
+      connectionLimit: {
+        connectionsMax: () => 10,
+        idleMsMin: 0,
+        rejectionResponse: refuse,
+        onIdleClosed: ignore,
+        output,
+      },
     };
     await withServer(options, async (server) => {
       const idle = new RawClient(server.port);

@@ -100,8 +100,8 @@ async function withServer(
     connectionLimit: {
       connectionsMax: () => 10,
       idleMsMin: 0,
-      refuse: () => new ServerResponse(null),
-      closedIdle: ignore,
+      rejectionResponse: () => new ServerResponse(null),
+      onIdleClosed: ignore,
       input,
     },
     ...more,
@@ -144,8 +144,8 @@ test("a body of many small chunks is processed in time slices", () => {
   while (!slice.isSpent());
   const input = new InputBuffer();
   input.push(concat("1\r\na\r\n".repeat(10)));
-  const body = new RequestBody("chunked", { wanted: ignore, pause: ignore, resume: ignore });
-  expect([body.take(input, slice), body.waitingBytes]).toEqual([false, 1]);
+  const body = new RequestBody("chunked", { onFirstRead: ignore, pause: ignore, resume: ignore });
+  expect([body.take(input, slice), body.bufferedBytes]).toEqual([false, 1]);
 });
 
 const stalls = {

@@ -156,8 +156,8 @@ test("a full server closes the longest-idle connection, and rejects a client onl
     connectionLimit: {
       connectionsMax: () => 2,
       idleMsMin: 0,
-      refuse: () => (told.refused++, new ServerResponse("no room", { status: 503 })),
-      closedIdle: () => {
+      rejectionResponse: () => (told.refused++, new ServerResponse("no room", { status: 503 })),
+      onIdleClosed: () => {
         told.closed++;
       },
     },

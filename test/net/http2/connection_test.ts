@@ -1,23 +1,23 @@
 /** Frame handling on one connection: flow control, cancelled requests and protocol violations. */
 import { expect, test } from "bun:test";
-import type { AnswerStream, Http2Handler } from "../../../src/net/http2/types.ts";
-import { AnswerFrames } from "../../../src/net/http2/answer_frames.ts";
+import type { ResponseStream, Http2Handler } from "../../../src/net/http2/types.ts";
+import { ResponseFrames } from "../../../src/net/http2/response_frames.ts";
 import { defaultTimeouts } from "../../../src/net/http/limits.ts";
 import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
 import { until } from "../../helpers/until.ts";
 import { FakeSocket } from "./fake_socket.ts";
 
 const none = new Uint8Array(0);
-const empty = new AnswerFrames(none, none);
+const empty = new ResponseFrames(none, none);
 const u32 = (value: number): Uint8Array => new Uint8Array(Buffer.from(value.toString(16).padStart(8, "0"), "hex"));
 
 /** Keeps what it is given, for the test to answer. */
 class Recorder implements Http2Handler {
-  readonly streams: AnswerStream[] = [];
+  readonly streams: ResponseStream[] = [];
   readonly seen: string[] = [];
   works = false;
 
-  request(stream: AnswerStream): ReturnType<Http2Handler["request"]> {
+  request(stream: ResponseStream): ReturnType<Http2Handler["request"]> {
     const number = this.streams.push(stream);
     return {
       data: (bytes, isLast) => void this.seen.push(`${number}: ${bytes.length}${isLast ? "!" : ""}`),
@@ -42,7 +42,7 @@ test("a response is limited by both the stream window and the connection window"
   const { socket, handler } = await connected();
   socket.send("settings", 0, 0, new Uint8Array([0, 4, ...u32(20_000)]));
   socket.request(1);
-  handler.streams[0]?.answer(empty, new Uint8Array(90_000));
+  handler.streams[0]?.respond(empty, new Uint8Array(90_000));
   expect(await socket.sent()).toEqual(["settings 0 0", "headers 1 0", "data 1 16384", "data 1 3616"]);
   socket.send("windowUpdate", 1, 0, u32(100_000));
   expect(await socket.sent()).toEqual(["data 1 16384", "data 1 16384", "data 1 12767"]); // 65,535 in all
@@ -83,9 +83,9 @@ test("a cancelled request counts toward the stream limit until its handler finis
   socket.send("reset", 1, 0, u32(8));
   socket.request(3);
   expect(await socket.sent()).toEqual(["reset 3 7"]);
-  handler.streams[0]?.answer(empty, none);
+  handler.streams[0]?.respond(empty, none);
   socket.request(5);
-  handler.streams[1]?.answer(empty, none);
+  handler.streams[1]?.respond(empty, none);
   expect(await socket.sent()).toEqual(["headers 5 0", "data 5 0", "headers 5 0!"]);
 });
 
@@ -101,7 +101,7 @@ test("during a request, a PING ack is sent with the next frame or after a short 
   socket.request(1);
   socket.send("ping", 0, 0, new Uint8Array(8));
   expect(await socket.sent()).toEqual([]);
-  handler.streams[0]?.answer(empty, none);
+  handler.streams[0]?.respond(empty, none);
   expect(await socket.sent()).toEqual(["ping 0 8", "headers 1 0", "data 1 0", "headers 1 0!"]);
   socket.request(3);
   socket.send("ping", 0, 0, new Uint8Array(8));
@@ -166,7 +166,7 @@ test("only the first header block after a new table size starts with a size upda
   const { socket, handler } = await connected();
   socket.send("settings", 0, 0, Uint8Array.of(0, 1, ...u32(0)));
   socket.request(1);
-  handler.streams[0]?.answer(empty, none);
+  handler.streams[0]?.respond(empty, none);
   expect(await socket.sent()).toEqual(["settings 0 0", "headers 1 1", "headers 1 0!"]);
 });
 

@@ -73,7 +73,7 @@ test("the decoder rejects malformed header blocks", () => {
 });
 
 test("header blocks that differ only in an ignored header decode to the same cached list", () => {
-  const connection = new HpackDecoder({ tableBytes: 4096, listBytesMax: 4096, unread: "grpc-timeout" });
+  const connection = new HpackDecoder({ tableBytes: 4096, listBytesMax: 4096, ignoredField: "grpc-timeout" });
   const timeout = Buffer.from("grpc-timeout").toString("hex");
   const lists = ["82 40 03 61 62 63 01 78", "82 bf", "82 c0"].map((start, i) => {
     const plain = `${start} 40 0c ${timeout} 02 ${i === 2 ? "3253" : "3153"}`; // each is kept in the table, and shifts what is there

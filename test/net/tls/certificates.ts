@@ -1,6 +1,6 @@
 /** Certificates for tests: an authority, what it signs, and one that a stranger has signed. Made once for each test file. */
 import type { TlsCredentials, TlsMaterial } from "../../../src/net/tls/credentials.ts";
-import { issueCertificate, makeAuthority, type KeyPair, type Subject } from "../../../src/net/tls/issue.ts";
+import { issueCertificate, createCa, type KeyPair, type Subject } from "../../../src/net/tls/issue.ts";
 
 const dayMs = 24 * 3600_000;
 
@@ -13,7 +13,7 @@ export class TestAuthority {
   private constructor(readonly pair: KeyPair) {}
 
   static async make(name = "test authority"): Promise<TestAuthority> {
-    return new TestAuthority(await makeAuthority(name, days(-60, 60)));
+    return new TestAuthority(await createCa(name, days(-60, 60)));
   }
 
   /** What one end of a connection needs, with a certificate that this authority has signed. */

@@ -70,7 +70,7 @@ test("a handler receives the client's address and certificate", async () => {
   await withServer(async ({ server, clients }) => {
     expect(String(await post(server, { cert: ada.cert, key: ada.key }))).toBe("hello");
     const [client] = clients;
-    expect([client?.address, client?.isEncrypted, client?.certificateProblem]).toEqual(["127.0.0.1", true, null]);
+    expect([client?.address, client?.isEncrypted, client?.certificateError]).toEqual(["127.0.0.1", true, null]);
     const { commonName, organizations, alternativeNames } = client?.certificate ?? {};
     expect([commonName, organizations, alternativeNames]).toEqual(["ada", ["readers"], ["DNS:ada.example.org"]]);
   });
@@ -82,7 +82,7 @@ test("a client with an untrusted certificate, or without a certificate, is anony
     await post(server, { cert: mallory.cert, key: mallory.key });
     await post(server, {});
     expect(clients.map(({ certificate }) => certificate)).toEqual([null, null]);
-    expect(clients.map(({ certificateProblem }) => certificateProblem === null)).toEqual([false, true]);
+    expect(clients.map(({ certificateError }) => certificateError === null)).toEqual([false, true]);
   });
 });
 

@@ -77,10 +77,10 @@ class Site {
   /** The status of the response of node 1; 0 if it does not respond. */
   async ask(files: Site["tls"], path: string, json?: object): Promise<number> {
     const body = json && { method: "POST" as const, body: new TextEncoder().encode(JSON.stringify(json)) };
-    const limits = { beginWithinMs: 30_000, endWithinMs: 30_000 };
+    const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
     const request = { method: "GET", path, ...body } as const;
     const result = await exchange(this.server(1).service, request, limits, new ClientFiles(files));
-    return result.kind === "answered" ? result.answer.status : 0;
+    return result.kind === "answered" ? result.response.status : 0;
   }
 
   /** Repeats a request that may meet an election. */

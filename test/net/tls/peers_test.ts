@@ -153,7 +153,7 @@ describe("nodes with TLS", () => {
 
   test("an open connection is closed when its peer moves to another host or is removed", async () => {
     for (const after of [[{ id: 1, host: "127.0.0.2", port: await freePort() }], []]) {
-      const two = { tls: tlsOf(), limits: { farewellMs: 0, drainTimeoutMs: 200 } };
+      const two = { tls: tlsOf(), limits: { removalGraceMs: 0, drainTimeoutMs: 200 } };
       await withPair({ 1: { tls: tlsOf() }, 2: two }, async (_one, two, ports) => {
         const socket = sendAs(node, ports[2]);
         await until(() => two.counters.messagesReceived === 1);

@@ -7,7 +7,7 @@ import { TxnResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { encodeInSlices, jsonTextInSlices } from "../../../src/protocols/etcd/proto/large_messages.ts";
 import { RangeReader } from "../../../src/protocols/etcd/ranges.ts";
 import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
-import { stranger } from "../../../src/service/access/caller.ts";
+import { anonymousCaller } from "../../../src/service/access/caller.ts";
 import { jsonInSlices, sortInSlices } from "../../../src/service/slices.ts";
 import { writePut } from "../../../src/wire/mod.ts";
 import type { ServiceCluster } from "../../service/service_cluster.ts";
@@ -53,7 +53,7 @@ test("incremental sorting is stable", async () => {
 const keyAt = (at: number): string => `k${String(at).padStart(4, "0")}`;
 
 async function storeWithKeys(cluster: ServiceCluster, count: number): Promise<StoreAccess> {
-  const store = new StoreAccess(cluster.one.service.context, stranger, { revision: 0 });
+  const store = new StoreAccess(cluster.one.service.context, anonymousCaller, { revision: 0 });
   await store.runAll((writer) => {
     for (const at of numbers(count)) writePut(writer, { key: bytes(keyAt(at)), value: bytes("1"), ifRevision: null });
   }, count);

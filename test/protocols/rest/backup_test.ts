@@ -1,11 +1,11 @@
 /** Backups of a cluster with spaces and users over HTTP, and their file format. */
 import { expect, test } from "bun:test";
 import { CorruptError } from "../../../src/lib/errors.ts";
-import { BackupFile, type FileBytes, SavedSnapshot } from "../../../src/storage/mod.ts";
+import { BackupFile, type RandomAccessFile, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers, send } from "../../service/users.ts";
 
-function fileOf(bytes: Uint8Array): FileBytes {
+function fileOf(bytes: Uint8Array): RandomAccessFile {
   return {
     size: bytes.length,
     read({ position, length }) {

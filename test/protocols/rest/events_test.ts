@@ -70,15 +70,15 @@ test("events that occur close together are sent in one chunk", async () => {
     const clock = new VirtualClock();
     const streams = new EventStreams({ node: one.node, clock, limits: defaultServiceLimits });
     const kinds = new Set<EventKind>(["faults-set"]);
-    const reader = streams.open({ kinds, seen: null, last: null, follows: true }).getReader();
+    const reader = streams.open({ kinds, lastSeen: null, last: null, follows: true }).getReader();
     const countOf = async (piece: Promise<{ readonly value?: Uint8Array }>): Promise<number> =>
       new TextDecoder().decode((await piece).value).split("data: ").length - 1;
-    one.node.tell(sampleOf("faults-set"));
+    one.node.emit(sampleOf("faults-set"));
     expect(await countOf(reader.read())).toBe(1); // at once
 
     const next = reader.read();
     for (let told = 0; told < 3; told++) {
-      one.node.tell(sampleOf("faults-set"));
+      one.node.emit(sampleOf("faults-set"));
       await new Promise((resolve) => setTimeout(resolve));
     }
     clock.advance(100, () => undefined);

@@ -2,9 +2,15 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type ErrorCode, exitOfCode, ProaError } from "../../../src/lib/errors.ts";
-import type { RefusalReason } from "../../../src/store/groups/mod.ts";
+import type { RejectionReason } from "../../../src/store/groups/mod.ts";
 import { statusOf } from "../../../src/protocols/rest/request/http_errors.ts";
-import { heldError, readTimeoutError, refusalError, transferError, unknownError } from "../../../src/service/errors.ts";
+import {
+  heldError,
+  readTimeoutError,
+  rejectionError,
+  transferError,
+  unknownError,
+} from "../../../src/service/errors.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
 
 test("the HTTP status of each error code matches the documentation", () => {
@@ -25,7 +31,7 @@ test("the HTTP status of each error code matches the documentation", () => {
 
 test("every rejection reports that the request was not applied", () => {
   const node = new TestCluster({ nodes: 3 }).node(1);
-  const reasons: readonly RefusalReason[] = [
+  const reasons: readonly RejectionReason[] = [
     "notLeader",
     "noLeader",
     "transferring",
@@ -35,15 +41,15 @@ test("every rejection reports that the request was not applied", () => {
   ];
   for (const kind of ["write", "read", "transfer", "members"] as const) {
     for (const reason of reasons) {
-      const error = refusalError(kind, { reason, leader: 2 }, node);
+      const error = rejectionError(kind, { reason, leader: 2 }, node);
       expect([error.applied, error.exit, statusOf(error)]).toEqual(["no", 3, 503]);
       expect(error.message).toMatch(/^Cannot (write|read|transfer leadership|change the members): [^.]+[^.]$/);
     }
   }
-  expect(refusalError("write", { reason: "notLeader", leader: 2 }, node).hint).toBe(
+  expect(rejectionError("write", { reason: "notLeader", leader: 2 }, node).hint).toBe(
     "send the request to the leader, node 2",
   );
-  expect(refusalError("write", { reason: "removed", leader: null }, node).hint).toBe(
+  expect(rejectionError("write", { reason: "removed", leader: null }, node).hint).toBe(
     "ask 127.0.0.1:5002,127.0.0.1:5003",
   );
 });
@@ -52,7 +58,7 @@ test("only a proposed write has an unknown outcome", () => {
   for (const kind of ["leadershipLost", "stopping"] as const) expect(unknownError({ kind }).applied).toBe("unknown");
   expect(unknownError({ kind: "timeout", timeoutMs: 7 }).exit).toBe(4);
   expect(heldError("write", { kind: "refused", reason: "notLeader" }, 7).applied).toBe("no");
-  expect(heldError("write", { kind: "unreachable", leader: 2, why: "refused" }, 7).message).toContain(
+  expect(heldError("write", { kind: "unreachable", leader: 2, detail: "refused" }, 7).message).toContain(
     "node 2, could not be reached within 7 ms (refused)",
   );
 });

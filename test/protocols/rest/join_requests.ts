@@ -5,7 +5,7 @@ import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { newAuthority } from "../../../src/server/managed/pki_directory.ts";
 import { caRecord } from "../../../src/service/join/join_records.ts";
 import { parseJoinToken } from "../../../src/auth/join_token.ts";
-import { levelOf, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
+import { featureLevels, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
 import type { DescribedApi } from "./described_api.ts";
 import { type ServiceCluster, until } from "../../service/service_cluster.ts";
 
@@ -29,7 +29,7 @@ export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promi
   };
   await ask("POST /v1/join/tokens", 400, {});
   const writer = new ByteWriter();
-  writeLevel(writer, levelOf.records);
+  writeLevel(writer, featureLevels.records);
   writeRecordChanges(writer, [{ name: caRecord, value: JSON.stringify(await newAuthority("test")) }]);
   await new Promise((resolve) => node.write(0, { commands: writer.take(), count: 2, stamp: 0 }, resolve));
 

@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Store } from "../../../src/store/mod.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { openFileBytes, SavedSnapshot, type SavedFacts } from "../../../src/storage/mod.ts";
-import { readRangeAnswer, writeRange } from "../../../src/wire/mod.ts";
+import { openRandomAccessFile, SavedSnapshot, type SavedSnapshotMetadata } from "../../../src/storage/mod.ts";
+import { readRangeResponse, writeRange } from "../../../src/wire/mod.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { read } from "../../store/driver.ts";
 import { errorOf, withCluster } from "../../service/service_cluster.ts";
@@ -15,19 +15,19 @@ import type { ClusterNode } from "../../service/service_cluster.ts";
 function contentOf(store: Store): Readonly<Record<string, string>> {
   const query = new ByteWriter();
   writeRange(query, { start: new Uint8Array(0), end: null, limit: 1000, keysOnly: false });
-  const { items } = readRangeAnswer(read(store, query.take()));
+  const { items } = readRangeResponse(read(store, query.take()));
   const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes.subarray(0, 20));
   return Object.fromEntries(items.map(({ key, state }) => [text(key), text(state.value)]));
 }
 
 /** The store that a saved snapshot holds, and what the file says about it. */
-async function restored(bytes: Uint8Array): Promise<{ readonly store: Store; readonly facts: SavedFacts }> {
+async function restored(bytes: Uint8Array): Promise<{ readonly store: Store; readonly facts: SavedSnapshotMetadata }> {
   const store = new Store();
-  const found: SavedFacts[] = [];
+  const found: SavedSnapshotMetadata[] = [];
   await inTempDirectory((directory) => {
     const path = join(directory, "file");
     writeFileSync(path, bytes);
-    const saved = new SavedSnapshot(openFileBytes(path));
+    const saved = new SavedSnapshot(openRandomAccessFile(path));
     saved.verify();
     found.push(saved.facts);
     const sink = store.restore(saved.meta.index);

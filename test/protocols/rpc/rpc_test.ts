@@ -10,7 +10,7 @@ import { seededRandom } from "../../../src/lib/random.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 import {
   decodeResponse,
-  readGetAnswer,
+  readGetResponse,
   readResult,
   writeGet,
   writePut,
@@ -117,8 +117,8 @@ test("batches are written and read on any node, with one result for each command
         const read = await ask(connection, gets(["b", "missing"]));
         assert(read.kind === "done", "the read was not done");
         const answers = new ByteReader(read.response.body);
-        expect(readGetAnswer(answers).state?.modRevision).toBe(3 * node.id);
-        expect(readGetAnswer(answers).state).toBeNull();
+        expect(readGetResponse(answers).state?.modRevision).toBe(3 * node.id);
+        expect(readGetResponse(answers).state).toBeNull();
         expect(read.response.leader).toBe((await cluster.leader()).id);
       });
     }
@@ -135,7 +135,7 @@ test("concurrent requests on one connection each get their own response", () =>
         keys.map(async (key, position) => {
           const outcome = await ask(connection, gets([key], position % 2 === 0 ? "lease" : "linearizable"));
           assert(outcome.kind === "done", "the read was not done");
-          return new TextDecoder().decode(readGetAnswer(new ByteReader(outcome.response.body)).state?.value);
+          return new TextDecoder().decode(readGetResponse(new ByteReader(outcome.response.body)).state?.value);
         }),
       );
       expect(values).toEqual(keys);

@@ -65,25 +65,25 @@ function afterRestart(changes: Partial<Incarnation>): Incarnations {
 
 test("a restart raises no alarm, even if a report from the old process arrives late", () => {
   const seen = afterRestart({});
-  expect([seen.repeatedBoot, seen.shortLogs]).toEqual([null, []]);
+  expect([seen.repeatedBoot, seen.truncatedLogs]).toEqual([null, []]);
   seen.add(first, 9000);
-  expect([seen.repeatedBoot, seen.shortLogs, seen.isCloned(9000)]).toEqual([null, [], false]);
+  expect([seen.repeatedBoot, seen.truncatedLogs, seen.isCloned(9000)]).toEqual([null, [], false]);
 });
 
 test("a repeated boot count or a shorter log indicates a rollback", () => {
   expect(afterRestart({ boot: 5 }).repeatedBoot).toBe(5);
-  expect(afterRestart({ logs: [[0, 39, 39]] }).shortLogs).toEqual([{ group: 0, isRefilled: false }]);
+  expect(afterRestart({ logs: [[0, 39, 39]] }).truncatedLogs).toEqual([{ group: 0, isRecovered: false }]);
 });
 
 test("a shorter log in any space indicates a rollback until it is refilled or the node is repaired", () => {
   const seen = afterRestart({ logs: [[0, 40, 40]] });
   const report = (changes: Partial<Incarnation>) => {
     seen.add({ ...first, process: 2, boot: 6, ...changes }, 3000);
-    return seen.shortLogs;
+    return seen.truncatedLogs;
   };
-  expect(report({ logs: [[7, 8, 8]] })).toEqual([{ group: 7, isRefilled: false }]);
-  expect(report({ logs: [[0, 40, 41]] })).toEqual([{ group: 7, isRefilled: false }]);
-  expect(report({ logs: [[7, 8, 9]] })).toEqual([{ group: 7, isRefilled: true }]);
+  expect(report({ logs: [[7, 8, 8]] })).toEqual([{ group: 7, isRecovered: false }]);
+  expect(report({ logs: [[0, 40, 41]] })).toEqual([{ group: 7, isRecovered: false }]);
+  expect(report({ logs: [[7, 8, 9]] })).toEqual([{ group: 7, isRecovered: true }]);
   expect(report({ process: 3, boot: 1007, logs: [[7, 8, 8]] })).toEqual([]);
 });
 

@@ -9,8 +9,8 @@ const burden = { bytes: mebibyte / 4, count: 1 };
 /** Lets in as many as there is room for, then lets all of them go after `waitedMs`; how many there were. */
 function fill(admission: Admission, now: number, waitedMs: number): number {
   let admitted = 0;
-  for (; admission.admits(burden); admitted++) admission.enter(burden);
-  for (let i = 0; i < admitted; i++) admission.leaveApplied(burden, { enteredAt: now, now: now + waitedMs });
+  for (; admission.admits(burden); admitted++) admission.acquire(burden);
+  for (let i = 0; i < admitted; i++) admission.releaseApplied(burden, { admittedAt: now, now: now + waitedMs });
   return admitted;
 }
 
@@ -33,8 +33,8 @@ test("a single request is always admitted, and a failed request releases its cap
   const admission = new Admission({ ...limits, waitingBytesMax: 10, waitingWritesMax: 1 });
   const large = { bytes: 1000, count: 50 };
   expect(admission.admits(large)).toBe(true);
-  admission.enter(large);
+  admission.acquire(large);
   expect(admission.admits({ bytes: 1, count: 1 })).toBe(false);
-  admission.leave(large);
+  admission.release(large);
   expect(admission.admits(large)).toBe(true);
 });

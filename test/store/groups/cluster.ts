@@ -21,8 +21,8 @@ import { MemorySnapshots, MemoryStorage } from "../../../src/storage/mod.ts";
 import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
 import {
   type CommandResult,
-  type GetAnswer,
-  readGetAnswer,
+  type GetResponse,
+  readGetResponse,
   readResult,
   writeGet,
   writePut,
@@ -38,7 +38,7 @@ export type WriteEnd =
   | { readonly kind: "applied"; readonly result: CommandResult }
   | Exclude<WriteOutcome, { kind: "applied" }>;
 export type ReadEnd =
-  | { readonly kind: "answered"; readonly answer: GetAnswer }
+  | { readonly kind: "answered"; readonly answer: GetResponse }
   | Exclude<ReadOutcome, { kind: "answered" }>;
 
 export class TestCluster {
@@ -260,7 +260,7 @@ export class TestCluster {
       assert(waiting.end === null, "a read ended twice");
       waiting.end =
         outcome.kind === "answered"
-          ? { kind: "answered", answer: readGetAnswer(new ByteReader(outcome.answers.slice())) }
+          ? { kind: "answered", answer: readGetResponse(new ByteReader(outcome.responses.slice())) }
           : outcome;
     });
     return waiting;

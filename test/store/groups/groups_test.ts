@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../../src/store/groups/mod.ts";
 import type { GroupId, NodeId } from "../../../src/raft/mod.ts";
-import { levelOf, type SpaceChange, writeLevel, writeSpaceChange } from "../../../src/wire/mod.ts";
+import { featureLevels, type SpaceChange, writeLevel, writeSpaceChange } from "../../../src/wire/mod.ts";
 import { serverOf, TestCluster, textOf } from "./cluster.ts";
 
 class SpacesCluster extends TestCluster {
@@ -16,7 +16,7 @@ class SpacesCluster extends TestCluster {
     const [level, space] = writers;
     if (level === undefined || space === undefined) return;
     if (!this.hasLevel) {
-      writeLevel(level, levelOf.spaces);
+      writeLevel(level, featureLevels.spaces);
       this.write(leader, level.take());
       this.hasLevel = true;
     }
@@ -50,7 +50,7 @@ class SpacesCluster extends TestCluster {
     const outcomes: GuardedOutcome[] = [];
     const surveys: ((voters: SpaceVoters) => void)[] = [];
     const change = { request: { kind: "remove", id }, plan: false } as const;
-    this.leader().changeClusterMembers({ ...change, survey: (done) => surveys.push(done) }, (end) =>
+    this.leader().changeClusterMembers({ ...change, collectVoters: (done) => surveys.push(done) }, (end) =>
       outcomes.push(end),
     );
     this.until(() => surveys.length > 0);
@@ -147,7 +147,7 @@ test("a new space is hosted only on its founding nodes", () => {
   cluster.putIn(group, "key", "value");
   cluster.advance(1000);
   expect(cluster.hostsOf(group)).toEqual([1, 2]);
-  expect(cluster.node(3).whereIs(group).toSorted()).toEqual([1, 2]);
+  expect(cluster.node(3).locate(group).toSorted()).toEqual([1, 2]);
 });
 
 test("a snapshot of the default group applies the space creations and removals a node missed", () => {
@@ -216,9 +216,9 @@ describe("quiescence of idle spaces (rule G3)", () => {
   const restingCluster = (count: number) => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const groups = Array.from({ length: count }, (_, at) => cluster.create(`s${at}`));
-    const rests = (group: GroupId): boolean => cluster.nodes.every((node) => node.inspect(group).rests);
+    const rests = (group: GroupId): boolean => cluster.nodes.every((node) => node.inspect(group).quiescent);
     cluster.until(() => cluster.hostsOf(groups.at(-1) ?? 0).length === 3 && groups.every(rests));
-    return { cluster, groups, rests };
+    return { cluster, groups, quiescent: rests };
   };
 
   test("a late heartbeat from a crashed leader does not make followers quiesce", () => {
@@ -226,22 +226,29 @@ describe("quiescence of idle spaces (rule G3)", () => {
     const [group = 0] = groups;
     const leader = cluster.leader(group);
     const { log, term } = leader.inspect(group);
-    const heartbeat = { kind: "Heartbeat", group, from: leader.id, directory: leader.id, term, rests: true } as const;
+    const heartbeat = {
+      kind: "Heartbeat",
+      group,
+      from: leader.id,
+      directory: leader.id,
+      term,
+      quiescent: true,
+    } as const;
     cluster.crash(leader.id);
-    cluster.until(() => cluster.nodes.every((node) => !node.inspect(group).rests));
+    cluster.until(() => cluster.nodes.every((node) => !node.inspect(group).quiescent));
     for (const { id: to } of cluster.nodes)
       cluster.transports.get(to)?.onMessage({ ...heartbeat, to, commitIndex: log.commitIndex, round: 1, session: 1 });
     cluster.putIn(group, "key", "value");
   });
 
   test("a quiescent space keeps its leader without heartbeats and wakes on a request", () => {
-    const { cluster, groups, rests } = restingCluster(3);
+    const { cluster, groups, quiescent } = restingCluster(3);
     const terms = groups.map((group) => cluster.leader(group).view(group).term);
     const sent = (): number => cluster.nodes.reduce((sum, node) => sum + node.status(0).transport.messagesSent, 0);
     const before = sent();
     cluster.advance(20_000);
     expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
-    expect(groups.every(rests)).toBe(true);
+    expect(groups.every(quiescent)).toBe(true);
     // Each 120 ms the heartbeats of `default` and their answers, and a pulse from each node to each.
     expect(sent() - before).toBeLessThan((20_000 / 120) * (4 + 6) * 1.1);
     const [first = 0, second = 0] = groups;
@@ -250,7 +257,7 @@ describe("quiescence of idle spaces (rule G3)", () => {
     const get = cluster.get(reader, "key", "linearizable", second);
     cluster.until(() => get.end !== null);
     expect(textOf(get)).toBeNull();
-    cluster.until(() => groups.every(rests));
+    cluster.until(() => groups.every(quiescent));
     expect(groups.map((group) => cluster.leader(group).view(group).term)).toEqual(terms);
   });
 
@@ -267,7 +274,7 @@ describe("quiescence of idle spaces (rule G3)", () => {
     for (const group of led) expect(cluster.nodes.some((node) => node.view(group).role === "leader")).toBe(true);
     expect(others.map(termOf)).toEqual(terms);
     cluster.start(dead);
-    cluster.until(() => groups.every((group) => cluster.nodes.every((node) => node.inspect(group).rests)));
+    cluster.until(() => groups.every((group) => cluster.nodes.every((node) => node.inspect(group).quiescent)));
   });
 
   test("the leader keeps leadership when it writes after a long idle period, even on a slow disk", () => {

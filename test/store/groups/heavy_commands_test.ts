@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
-import { readRangeAnswer, writeDeleteRange, writeRange } from "../../../src/wire/mod.ts";
+import { readRangeResponse, writeDeleteRange, writeRange } from "../../../src/wire/mod.ts";
 import { TestCluster, textOf } from "./cluster.ts";
 
 const keyCount = 600;
@@ -110,7 +110,7 @@ describe("a listing at an old revision that scans many keys", () => {
     writeRange(writer, { start: new Uint8Array(0), end: null, limit: null, keysOnly: true, revision });
     node.read(0, { queries: writer.take(), count: 1, consistency: "stale" }, (outcome) => {
       listed.outcome = outcome.kind;
-      if (outcome.kind === "answered") listed.keys = readRangeAnswer(new ByteReader(outcome.answers)).items.length;
+      if (outcome.kind === "answered") listed.keys = readRangeResponse(new ByteReader(outcome.responses)).items.length;
     });
     return listed;
   }

@@ -4,12 +4,12 @@ import { assert } from "../../../src/lib/assert.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
-import { checkpointIntervalMs } from "../../../src/store/groups/lease_keeper.ts";
+import { checkpointIntervalMs } from "../../../src/store/groups/lease_expiry.ts";
 import {
-  type LeaseAnswer,
+  type LeaseResponse,
   type LeaseCommand,
-  readGranted,
-  readLeaseAnswer,
+  readGrantedLease,
+  readLeaseResponse,
   writeLease,
   writeLeaseQuery,
   writePut,
@@ -36,7 +36,7 @@ function clusterWithLease(
   const grant = leaseCommand(cluster, leader, { kind: "grant", id: 7, ttlMs });
   cluster.until(() => grant.end !== null);
   assert(grant.end?.kind === "applied", "the lease was not granted");
-  expect(readGranted(grant.end.result)).toEqual({ id: 7, ttlMs });
+  expect(readGrantedLease(grant.end.result)).toEqual({ id: 7, ttlMs });
   const grantedAt = cluster.clock.now();
   const writer = new ByteWriter();
   writePut(writer, { key, value: key, ifRevision: null, lease: 7 });
@@ -71,13 +71,13 @@ function pass(cluster: TestCluster, milliseconds: number): void {
   for (const end = cluster.clock.now() + milliseconds; cluster.clock.now() < end;) cluster.advance(10);
 }
 
-function ask(cluster: TestCluster, node: Node): { answer: LeaseAnswer | "refused" | null } {
+function ask(cluster: TestCluster, node: Node): { answer: LeaseResponse | "refused" | null } {
   const writer = new ByteWriter();
   writeLeaseQuery(writer, { id: 7, limit: 10, start: new Uint8Array(0) });
-  const asked: { answer: LeaseAnswer | "refused" | null } = { answer: null };
+  const asked: { answer: LeaseResponse | "refused" | null } = { answer: null };
   node.read(0, { queries: writer.take(), count: 1, consistency: "linearizable" }, (outcome) => {
     const isAnswered = outcome.kind === "answered";
-    asked.answer = isAnswered ? readLeaseAnswer(new ByteReader(outcome.answers.slice())) : "refused";
+    asked.answer = isAnswered ? readLeaseResponse(new ByteReader(outcome.responses.slice())) : "refused";
   });
   cluster.until(() => asked.answer !== null);
   return asked;

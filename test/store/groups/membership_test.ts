@@ -145,7 +145,7 @@ for (const seed of [7, 12]) {
     cluster.until(() => writer.ends.every((end) => end !== null));
     expect(change.end?.kind).toBe("changed");
     expect(new Set(writer.ends)).toEqual(new Set(["applied", "notApplied"]));
-    cluster.advance(defaultLimits.commitNewsMs); // until then some may not have heard of the last commit
+    cluster.advance(defaultLimits.commitNotificationMs); // until then some may not have heard of the last commit
     for (const id of [4, 5, 6]) expect(writer.lostAt(cluster.node(id))).toEqual([]);
   });
 }

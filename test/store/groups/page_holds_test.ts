@@ -1,7 +1,7 @@
 /** Revisions held back from compaction for paginated reads: duration, size limit and leader changes. */
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
-import { Housekeeping } from "../../../src/store/groups/store_machine.ts";
+import { AutoCompactor } from "../../../src/store/groups/store_machine.ts";
 import { PageHolds } from "../../../src/store/groups/page_holds.ts";
 import { apply, put } from "../driver.ts";
 
@@ -41,13 +41,13 @@ test("a continuous stream of listings does not extend the hold of the first list
 });
 
 /** A store whose settings let it keep little, with a leader that looks after it. */
-function kept(): { store: Store; holds: PageHolds; leader: Housekeeping; proposed: number[] } {
+function kept(): { store: Store; holds: PageHolds; leader: AutoCompactor; proposed: number[] } {
   const store = new Store();
   apply(store, { kind: "set", settings: { history_revisions: 10, history_bytes: 100_000 } });
   const holds = new PageHolds(holdMs);
   const proposed: number[] = [];
   const propose = (): void => void proposed.push(store.revision);
-  return { store, holds, leader: new Housekeeping(store, { propose, holds }), proposed };
+  return { store, holds, leader: new AutoCompactor(store, { propose, holds }), proposed };
 }
 
 function overwrite(store: Store, times: number): void {

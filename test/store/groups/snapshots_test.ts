@@ -151,7 +151,7 @@ describe("snapshots", () => {
     fill(cluster, cluster.leader(), { from: 0, count: 33 });
     const [name = ""] = cluster.snapshots(1).list();
     cluster.crash(1);
-    cluster.snapshots(1).damage(name, 200);
+    cluster.snapshots(1).corrupt(name, 200);
     expect(() => cluster.start(1)).toThrow(`snapshot ${name}`);
   });
 
@@ -293,9 +293,9 @@ describe("snapshot corruption detected during a transfer", () => {
     [
       "corrupt file",
       isAhead,
-      (cluster, id, name) => cluster.snapshots(id).damage(name, cluster.snapshots(id).fileBytes(name) - 30),
+      (cluster, id, name) => cluster.snapshots(id).corrupt(name, cluster.snapshots(id).fileBytes(name) - 30),
     ],
-    ["corrupt file, no newer entries", isThere, (cluster, id, name) => cluster.snapshots(id).damage(name, 200)],
+    ["corrupt file, no newer entries", isThere, (cluster, id, name) => cluster.snapshots(id).corrupt(name, 200)],
     ["missing file", isAhead, (cluster, id, name) => cluster.snapshots(id).remove(name)],
   ] as readonly [string, (node: Node) => boolean, (cluster: TestCluster, id: number, name: string) => void][]) {
     test(`P12 the leader replaces the snapshot and keeps leadership: ${what}`, () => {
@@ -323,7 +323,7 @@ describe("snapshot corruption detected during a transfer", () => {
     fill(cluster, leader, { from: 0, count: 40 });
     const snapshots = cluster.snapshots(leader.id);
     const spoil = (): void => {
-      for (const name of snapshots.list()) snapshots.damage(name, 200);
+      for (const name of snapshots.list()) snapshots.corrupt(name, 200);
     };
     spoil();
     cluster.network.heal();

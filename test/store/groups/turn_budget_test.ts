@@ -5,7 +5,7 @@ import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Steps } from "../../../src/lib/steps.ts";
 import type { Node } from "../../../src/store/groups/mod.ts";
-import { readRangeAnswer, writeRange } from "../../../src/wire/mod.ts";
+import { readRangeResponse, writeRange } from "../../../src/wire/mod.ts";
 import { bytes, encodeCommands, put } from "../driver.ts";
 import { TestCluster, textOf } from "./cluster.ts";
 
@@ -56,7 +56,7 @@ for (const consistency of ["stale", "linearizable"] as const)
     const sizes: number[] = [];
     for (let count = 0; count < 40; count++)
       node.read(0, { queries: query.peek(), count: 1, consistency }, (outcome) => {
-        if (outcome.kind === "answered") sizes.push(readRangeAnswer(new ByteReader(outcome.answers)).items.length);
+        if (outcome.kind === "answered") sizes.push(readRangeResponse(new ByteReader(outcome.responses)).items.length);
       });
     expect(textOf(cluster.get(node, "k1", "stale"))).toBe("there");
     expect(sizes.length).toBeLessThanOrEqual(2);

@@ -21,12 +21,12 @@ test("a slot has one owner until it is freed, and freed slots are reused", () =>
   const owners = new Map<number, number>();
   for (let row = 1; row < 10_000; row++) {
     if (slab.hasRoom && random.next() < 0.6) {
-      const slot = slab.take(row);
+      const slot = slab.allocate(row);
       if (slot < 0 || slot >= slab.slots || owners.has(slot)) expect(`row ${row}`).toBe("alone in its place");
       owners.set(slot, row);
     } else if (owners.size > 0) {
       const slot = [...owners.keys()][random.integer(0, owners.size - 1)] ?? 0;
-      slab.leave(slot);
+      slab.free(slot);
       owners.delete(slot);
     }
     for (const [slot, owner] of owners) if (slab.owner(slot) !== owner) expect(`row ${row}`).toBe("where it was put");
@@ -36,8 +36,8 @@ test("a slot has one owner until it is freed, and freed slots are reused", () =>
 
 test("freeing a slot twice or allocating from a full slab throws", () => {
   const slab = new Slab(1, 16, new Uint8Array(40));
-  expect([slab.take(1), slab.take(2)]).toEqual([0, 1]);
-  expect(() => slab.take(3)).toThrow("no free place");
-  slab.leave(1);
-  expect(() => slab.leave(1)).toThrow("freed twice");
+  expect([slab.allocate(1), slab.allocate(2)]).toEqual([0, 1]);
+  expect(() => slab.allocate(3)).toThrow("no free place");
+  slab.free(1);
+  expect(() => slab.free(1)).toThrow("freed twice");
 });

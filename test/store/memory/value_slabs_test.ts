@@ -19,7 +19,7 @@ class World {
   };
 
   settle(value: Uint8Array): Owner {
-    const row = this.rows.take();
+    const row = this.rows.allocate();
     this.data.key = 1;
     this.slabs.put(row, value, this.data);
     this.rows.write(row, this.data);
@@ -27,7 +27,7 @@ class World {
   }
 
   /** The row becomes another. */
-  leave({ row }: Owner): void {
+  free({ row }: Owner): void {
     this.rows.read(row, this.data);
     this.slabs.release(this.data);
     this.rows.free(row);
@@ -53,10 +53,10 @@ describe("value slabs", () => {
       let owners: readonly Owner[] = [];
       for (let step = 0; step < 300; step++) {
         const isKept = owners.map(() => random.integer(0, 3) > 0);
-        for (const owner of owners.filter((_, i) => isKept[i] !== true)) world.leave(owner);
+        for (const owner of owners.filter((_, i) => isKept[i] !== true)) world.free(owner);
         const arrived = Array.from({ length: random.integer(0, 60) }, () => world.settle(anyValue(random)));
         owners = [...owners.filter((_, i) => isKept[i] === true), ...arrived];
-        if (random.integer(0, 3) === 0) world.slabs.tidy();
+        if (random.integer(0, 3) === 0) world.slabs.defragment();
         if (!owners.every((owner) => world.isIntact(owner))) expect(`step ${step}`).toBe("intact");
       }
       expect(owners.length > 0).toBe(true);
@@ -67,8 +67,8 @@ describe("value slabs", () => {
     const world = new World();
     const round = (): void => {
       const owners = Array.from({ length: 4000 }, (_, i) => world.settle(new Uint8Array(256).fill(i)));
-      for (const owner of owners) world.leave(owner);
-      world.slabs.tidy();
+      for (const owner of owners) world.free(owner);
+      world.slabs.defragment();
     };
     const heldAfter = (rounds: number): number => {
       let most = 0;
@@ -91,10 +91,10 @@ describe("value slabs", () => {
       const at = random.integer(0, count - 1);
       const owner = owners[at];
       owners[at] = world.settle(value);
-      if (owner !== undefined) world.leave(owner);
+      if (owner !== undefined) world.free(owner);
     }
     const share = world.slabs.freeBytes / (count * value.length);
-    for (const owner of owners) world.leave(owner);
+    for (const owner of owners) world.free(owner);
     return share;
   }
 
@@ -119,12 +119,12 @@ describe("value slabs", () => {
     );
     const kept = owners.filter(() => random.integer(0, 19) === 0);
     const needed = new Set(kept);
-    for (const owner of owners) if (!needed.has(owner)) world.leave(owner);
-    for (let i = 0; i < 20; i++) world.slabs.tidy();
+    for (const owner of owners) if (!needed.has(owner)) world.free(owner);
+    for (let i = 0; i < 20; i++) world.slabs.defragment();
     expect(kept.filter((owner) => !world.isIntact(owner)).length).toBe(0);
     expect(world.slabs.heldBytes).toBeLessThan(2 * kept.length * 208 + 4_000_000);
-    for (const owner of kept) world.leave(owner);
-    world.slabs.tidy();
+    for (const owner of kept) world.free(owner);
+    world.slabs.defragment();
     expect(world.slabs.heldBytes).toBeLessThan(3_000_000);
   });
 });

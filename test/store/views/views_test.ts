@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { KeySpace } from "../../../src/store/key_space.ts";
 import { noRow } from "../../../src/store/memory/rows.ts";
-import { Pace } from "../../../src/store/work.ts";
+import { WorkBudget } from "../../../src/store/work.ts";
 
 const keyCount = 100;
 const value = new Uint8Array(20);
@@ -23,7 +23,7 @@ function putAll(keys: KeySpace): void {
 }
 
 function compact(keys: KeySpace): void {
-  const pace = new Pace();
+  const pace = new WorkBudget();
   pace.begin(Infinity);
   expect(keys.compact(keys.revision, pace).next().done).toBe(true);
 }
@@ -42,9 +42,9 @@ test("an open key view does not retain versions created after it was opened", ()
     putAll(keys);
     compact(keys);
   }
-  expect(keys.versions.rows.taken).toBe(2 * keyCount); // those of the view, and the newest
+  expect(keys.versions.rows.usedCount).toBe(2 * keyCount); // those of the view, and the newest
   view.close();
-  expect(keys.versions.rows.taken).toBe(keyCount);
+  expect(keys.versions.rows.usedCount).toBe(keyCount);
 });
 
 test("a key view releases a version after visiting it", () => {
@@ -54,13 +54,13 @@ test("a key view releases a version after visiting it", () => {
   compact(keys);
   let left = 30;
   expect(view.visit(() => --left > 0)).toBe(false);
-  expect(keys.versions.rows.taken).toBe(2 * keyCount - 30);
+  expect(keys.versions.rows.usedCount).toBe(2 * keyCount - 30);
   put(keys, 0); // visited: what it replaces is kept for no view
   put(keys, 99);
   compact(keys);
-  expect(keys.versions.rows.taken).toBe(2 * keyCount - 30);
+  expect(keys.versions.rows.usedCount).toBe(2 * keyCount - 30);
   expect(view.visit(() => true)).toBe(true);
-  expect(keys.versions.rows.taken).toBe(keyCount);
+  expect(keys.versions.rows.usedCount).toBe(keyCount);
   view.close();
 });
 
@@ -70,9 +70,9 @@ test("a version is retained until every view has visited it", () => {
   putAll(keys);
   compact(keys);
   views[0].visit(() => true);
-  expect(keys.versions.rows.taken).toBe(2 * keyCount);
+  expect(keys.versions.rows.usedCount).toBe(2 * keyCount);
   views[1].visit(() => true);
-  expect(keys.versions.rows.taken).toBe(keyCount);
+  expect(keys.versions.rows.usedCount).toBe(keyCount);
   for (const view of views) view.close();
 });
 
@@ -83,14 +83,14 @@ test("a history view retains changes and their previous versions until it visits
   putAll(keys);
   putAll(keys);
   compact(keys);
-  expect(keys.versions.rows.taken).toBe(3 * keyCount);
+  expect(keys.versions.rows.usedCount).toBe(3 * keyCount);
   view.visitNewest((change, replaced) => {
     const { rows } = keys.versions;
     expect([rows.version(change), rows.version(replaced)]).toEqual([2, 1]);
   });
-  expect(keys.versions.rows.taken).toBe(3 * keyCount - 2);
+  expect(keys.versions.rows.usedCount).toBe(3 * keyCount - 2);
   while (view.length > 0) view.visitNewest(() => undefined);
-  expect(keys.versions.rows.taken).toBe(keyCount);
+  expect(keys.versions.rows.usedCount).toBe(keyCount);
   view.close();
 });
 
@@ -100,9 +100,9 @@ test("closing a view early releases all of its versions", () => {
   const views = [keys.view(), keys.historyView()] as const;
   putAll(keys);
   compact(keys);
-  expect(keys.versions.rows.taken).toBe(3 * keyCount);
+  expect(keys.versions.rows.usedCount).toBe(3 * keyCount);
   for (const view of views) view.close();
-  expect(keys.versions.rows.taken).toBe(keyCount);
+  expect(keys.versions.rows.usedCount).toBe(keyCount);
 });
 
 for (const kind of ["view", "historyView"] as const) {

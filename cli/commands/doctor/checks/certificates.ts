@@ -4,56 +4,58 @@ import { nodesText, type Finding, type Severity } from "../finding.ts";
 import type { CertificateReport } from "../../../client/machine_report.ts";
 import { rootRole } from "../../../../src/auth/rules.ts";
 import { backdateMs, isMemberName } from "../../../../src/net/tls/member_certificate.ts";
-import { instantText } from "../../../../src/net/tls/instant.ts";
+import { formatInstant } from "../../../../src/net/tls/instant.ts";
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */
-const soonMs = 30 * dayMs;
-const verySoonMs = 3 * dayMs;
+const expiryWarningMs = 30 * dayMs;
+const expiryCriticalMs = 3 * dayMs;
 
 export function certificateFindings({ machines, ownCertificate, reports, isManaged }: Examination): readonly Finding[] {
-  // A managed node renews its certificates after half of their lifetime, which may be shorter than `soonMs`.
-  const endsSoon = ({ name, from, until }: Omit<CertificateReport, "kind">): boolean => {
+  // A managed node renews its certificates after half of their lifetime, which may be shorter than `expiryWarningMs`.
+  const expiresSoon = ({ name, from, until }: Omit<CertificateReport, "kind">): boolean => {
     const isRenewed = isManaged && from !== null && (isMemberName(name) || name === rootRole);
-    return until - Date.now() < Math.min(soonMs, isRenewed ? (until - from - backdateMs) / 3 : Infinity);
+    return until - Date.now() < Math.min(expiryWarningMs, isRenewed ? (until - from - backdateMs) / 3 : Infinity);
   };
-  const shown = [...machines].flatMap(([id, { certificates }]) => certificates.map((it) => ({ id, ...it })));
-  const ending = shown.filter(endsSoon);
+  const reported = [...machines].flatMap(([id, { certificates }]) =>
+    certificates.map((certificate) => ({ id, ...certificate })),
+  );
+  const expiring = reported.filter(expiresSoon);
   const servers = reports[0]?.servers.map(
     ({ id, replicate, service }) => `${id},${replicate ?? "HOST:PORT"},${service}`,
   );
   // A CA or certificate that several nodes share produces one finding.
-  const findings = [...Map.groupBy(ending, ({ kind, name, until }) => `${kind} ${name} ${until}`).values()].flatMap(
+  const findings = [...Map.groupBy(expiring, ({ kind, name, until }) => `${kind} ${name} ${until}`).values()].flatMap(
     (group): readonly Finding[] => {
       const [first] = group;
       if (first === undefined) return [];
       const { kind, name, until } = first;
       const nodes = group.map(({ id }) => id);
       const isNode = kind === "node";
-      const what = isNode
+      const subject = isNode
         ? `the certificate ${name} of ${nodesText(nodes)}`
         : `the CA ${name}, which ${nodesText(nodes)} trust${nodes.length === 1 ? "s" : ""},`;
       if (isNode && isManaged)
-        return [finding(what, { until, nodes, here: false, command: "grep 'cannot renew' LOG_OF_THE_NODE" })];
+        return [expiryFinding(subject, { until, nodes, here: false, command: "grep 'cannot renew' LOG_OF_THE_NODE" })];
       const command = isNode
         ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their nodes`
         : "proa cert ca --renew, and give ca.crt to all nodes and clients";
-      return [finding(what, { until, nodes, here: false, command })];
+      return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
   );
-  if (ownCertificate === null || !endsSoon(ownCertificate)) return findings;
+  if (ownCertificate === null || !expiresSoon(ownCertificate)) return findings;
   const { name, until } = ownCertificate;
-  const what = `the client certificate ${name}`;
-  return [...findings, finding(what, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
+  const subject = `the client certificate ${name}`;
+  return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
 }
 
-function finding(
-  what: string,
-  about: Pick<Finding, "nodes" | "here" | "command"> & { readonly until: number },
+function expiryFinding(
+  subject: string,
+  details: Pick<Finding, "nodes" | "here" | "command"> & { readonly until: number },
 ): Finding {
-  const { until, ...rest } = about;
-  const leftMs = until - Date.now();
-  const severity: Severity = leftMs < verySoonMs ? "critical" : "warning";
-  const message = `${what} ${leftMs < 0 ? "expired" : "expires"} ${instantText(new Date(until))}`;
+  const { until, ...rest } = details;
+  const remainingMs = until - Date.now();
+  const severity: Severity = remainingMs < expiryCriticalMs ? "critical" : "warning";
+  const message = `${subject} ${remainingMs < 0 ? "expired" : "expires"} ${formatInstant(new Date(until))}`;
   return { severity, check: "certificates", message, ...rest };
 }

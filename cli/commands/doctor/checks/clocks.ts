@@ -3,7 +3,7 @@ import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
 
 /** Far more than the skew between synchronised clocks. Milliseconds. */
-const differenceMin = 1000;
+const skewMsMin = 1000;
 
 interface Clock {
   /** Null for the machine on which the doctor runs. */
@@ -14,23 +14,23 @@ interface Clock {
 }
 
 export function clockFindings({ machines, here }: Examination): readonly Finding[] {
-  const told = [...machines].map(([id, { machine, clockAheadMs: aheadMs, clockErrorMs: errorMs }]): Clock => {
+  const nodeClocks = [...machines].map(([id, { machine, clockAheadMs: aheadMs, clockErrorMs: errorMs }]): Clock => {
     return { id, machine, aheadMs, errorMs };
   });
-  const clocks = [...told, { id: null, machine: here, aheadMs: 0, errorMs: 0 }];
-  const { aheadMs: usual, errorMs: usualErrorMs } = medianOf(clocks);
+  const clocks = [...nodeClocks, { id: null, machine: here, aheadMs: 0, errorMs: 0 }];
+  const { aheadMs: medianMs, errorMs: medianErrorMs } = medianOf(clocks);
   // Both sides of the comparison are measurements, each uncertain by half of its round trip.
-  const wrong = clocks.filter(
-    ({ aheadMs, errorMs }) => Math.abs(aheadMs - usual) > differenceMin + errorMs + usualErrorMs,
+  const skewed = clocks.filter(
+    ({ aheadMs, errorMs }) => Math.abs(aheadMs - medianMs) > skewMsMin + errorMs + medianErrorMs,
   );
-  return [...Map.groupBy(wrong, ({ aheadMs }) => Math.round((aheadMs - usual) / differenceMin))].map(([, group]) => {
+  return [...Map.groupBy(skewed, ({ aheadMs }) => Math.round((aheadMs - medianMs) / skewMsMin))].map(([, group]) => {
     const nodes = group.flatMap(({ id }) => id ?? []);
-    const offMs = (group[0]?.aheadMs ?? 0) - usual;
-    const which = nodes.length === 0 ? "this machine" : nodesText(nodes);
-    const seconds = Math.round(Math.abs(offMs) / 100) / 10;
-    const message = `the clock of ${which} is ${seconds} s ${offMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates and tokens may be rejected`;
-    const isHere = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
-    return { severity: "warning", check: "clocks", nodes, here: isHere, message, command: "timedatectl set-ntp true" };
+    const skewMs = (group[0]?.aheadMs ?? 0) - medianMs;
+    const subject = nodes.length === 0 ? "this machine" : nodesText(nodes);
+    const seconds = Math.round(Math.abs(skewMs) / 100) / 10;
+    const message = `the clock of ${subject} is ${seconds} s ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates and tokens may be rejected`;
+    const isLocal = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
+    return { severity: "warning", check: "clocks", nodes, here: isLocal, message, command: "timedatectl set-ntp true" };
   });
 }
 

@@ -8,13 +8,13 @@ export function followerFindings({ leader, lagging, reports, view }: Examination
   const stuck = (leader?.peers ?? [])
     .filter(({ id }) => !hasAlarm(id))
     .flatMap(({ id, state }) => stuckFinding({ id, state, reports }));
-  const named = new Set(stuck.flatMap(({ nodes }) => nodes));
-  const late = lagging.filter(({ id }) => !named.has(id));
+  const stuckIds = new Set(stuck.flatMap(({ nodes }) => nodes));
+  const behind = lagging.filter(({ id }) => !stuckIds.has(id));
   return [
     ...stuck,
-    ...late.map(({ id, lag, state }): Finding => {
-      const how = state === "snapshot" ? "is receiving a snapshot" : "is lagging";
-      const message = `node ${id} ${how}: it is ${lag} ${lag === 1 ? "entry" : "entries"} behind the leader`;
+    ...behind.map(({ id, lag, state }): Finding => {
+      const stateText = state === "snapshot" ? "is receiving a snapshot" : "is lagging";
+      const message = `node ${id} ${stateText}: it is ${lag} ${lag === 1 ? "entry" : "entries"} behind the leader`;
       return {
         severity: "warning",
         check: "lag",
@@ -35,13 +35,13 @@ interface Peer {
 
 /** A follower that will not recover by itself. */
 function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
-  const about = { severity: "critical", nodes: [id], here: false } as const;
+  const common = { severity: "critical", nodes: [id], here: false } as const;
   const replace = `proa cluster remove ${id} && proa cluster add ${unusedId(reports)} HOST:PORT`;
   switch (state) {
     case "reverted":
       return [
         {
-          ...about,
+          ...common,
           check: "disk",
           message: `node ${id} is excluded from the quorum: its disk lost acknowledged entries`,
           command: replace,
@@ -50,7 +50,7 @@ function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
     case "refused":
       return [
         {
-          ...about,
+          ...common,
           check: "disk",
           message: `node ${id} is excluded from the quorum: it was started on the wrong data directory`,
           command: replace,
@@ -60,7 +60,7 @@ function stuckFinding({ id, state, reports }: Peer): readonly Finding[] {
       const reason = reports.find(({ node_id }) => node_id === id)?.unreadable ?? "the next entry";
       return [
         {
-          ...about,
+          ...common,
           check: "versions",
           message: `node ${id} runs a build that is too old to read the log: ${reason}`,
           command: "proa node stop --data DIRECTORY, then start it with the build of the others",

@@ -3,31 +3,31 @@ import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
 import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { startAgain, unusedId } from "../fixes.ts";
+import { startCommand, unusedId } from "../fixes.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
 
-export function quorumFindings(found: Examination): readonly Finding[] {
-  const { view, reports } = found;
-  if (reports.length === 0) return [noAnswer(found)];
-  if (view.health === "conflict") return conflicts(found);
+export function quorumFindings(examination: Examination): readonly Finding[] {
+  const { view, reports } = examination;
+  if (reports.length === 0) return [noResponseFinding(examination)];
+  if (view.health === "conflict") return conflictFindings(examination);
   const voters = reports[0]?.members.voters ?? [];
   const missing = view.nodes.filter(({ id, state }) => voters.includes(id) && isMissing(state));
   return [
-    ...votersFinding(found, missing),
+    ...votersFinding(examination, missing),
     ...view.nodes
       .filter(({ id, state }) => !voters.includes(id) && isMissing(state))
-      .map((node) => absent(found, node)),
+      .map((node) => missingLearnerFinding(examination, node)),
   ];
 }
 
-function votersFinding(found: Examination, missing: readonly NodeRow[]): readonly Finding[] {
-  const { view } = found;
+function votersFinding(examination: Examination, missing: readonly NodeRow[]): readonly Finding[] {
+  const { view } = examination;
   const { quorum, voters, voters_active: active } = view;
   const nodes = missing.map(({ id }) => id);
-  const reasons = missing.map((node) => `node ${node.id} ${reasonOf(found, node)}`).join("; ");
-  const command = mendMissing(found, missing);
+  const reasons = missing.map((node) => `node ${node.id} ${reasonOf(examination, node)}`).join("; ");
+  const command = fixForMissing(examination, missing);
   if (active < quorum) {
     const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}`;
     return [{ ...common, severity: "critical", nodes, message, command }];
@@ -41,17 +41,23 @@ function votersFinding(found: Examination, missing: readonly NodeRow[]): readonl
     const next = spare === 0 ? "one more failure stops the cluster" : `${spare} more may fail`;
     return [{ ...common, severity: "warning", nodes, message: `${reasons}; ${next}`, command }];
   }
-  return voters < 3 ? [tooFew(found)] : [];
+  return voters < 3 ? [tooFewVotersFinding(examination)] : [];
 }
 
 /** Fewer than three voters are configured. One voter may be intended; two are less available than one. */
-function tooFew(found: Examination): Finding {
-  const { voters } = found.view;
+function tooFewVotersFinding(examination: Examination): Finding {
+  const { voters } = examination.view;
   const message =
     voters === 1
       ? "the cluster has one voter: it tolerates no failure; three voters tolerate one"
       : "the cluster has two voters: it stops when either fails; three voters tolerate one failure";
-  return { ...common, severity: voters === 1 ? "advice" : "warning", nodes: [], message, command: growCommand(found) };
+  return {
+    ...common,
+    severity: voters === 1 ? "advice" : "warning",
+    nodes: [],
+    message,
+    command: growCommand(examination),
+  };
 }
 
 function growCommand({ reports, isManaged, isDemo }: Examination): string {
@@ -75,40 +81,43 @@ function reasonOf({ silent }: Examination, { state, service }: NodeRow): string 
   return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
 }
 
-function absent(found: Examination, node: NodeRow): Finding {
-  const message = `node ${node.id}, which does not vote, ${reasonOf(found, node)}`;
-  return { ...common, severity: "warning", nodes: [node.id], message, command: mendMissing(found, [node]) };
+function missingLearnerFinding(examination: Examination, node: NodeRow): Finding {
+  const message = `node ${node.id}, which does not vote, ${reasonOf(examination, node)}`;
+  return { ...common, severity: "warning", nodes: [node.id], message, command: fixForMissing(examination, [node]) };
 }
 
-function mendMissing(found: Examination, missing: readonly NodeRow[]): string {
-  const hears = missing.every(({ state }) => state === "cut_off");
-  if (found.isDemo) return hears || missing.some((node) => isSilent(found, node)) ? "proa demo heal" : "proa demo up";
-  if (!hears) {
+function fixForMissing(examination: Examination, missing: readonly NodeRow[]): string {
+  const areAllCutOff = missing.every(({ state }) => state === "cut_off");
+  if (examination.isDemo)
+    return areAllCutOff || missing.some((node) => isUnresponsive(examination, node))
+      ? "proa demo heal"
+      : "proa demo up";
+  if (!areAllCutOff) {
     const down = missing.filter(({ state }) => state === "unreachable");
-    return startAgain(
-      found,
+    return startCommand(
+      examination,
       down.map(({ id }) => id),
     );
   }
   const [first] = missing;
-  const server = found.reports[0]?.servers.find(({ id }) => id === first?.id);
+  const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
   const [, host = "HOST", port = "PORT"] = /^(.*):(\d+)$/.exec(server?.replicate ?? "") ?? [];
   return `nc -vz ${host} ${port}`; // run on the leader's machine: the fault is in the network
 }
 
 /** Whether the node accepts connections but does not respond, like a paused process. */
-function isSilent({ silent }: Examination, { service }: NodeRow): boolean {
+function isUnresponsive({ silent }: Examination, { service }: NodeRow): boolean {
   return silent.some(({ endpoint, reason }) => endpoint === service && !/refused/i.test(reason));
 }
 
-function noAnswer(found: Examination): Finding {
-  const reasons = found.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
+function noResponseFinding(examination: Examination): Finding {
+  const reasons = examination.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
   const message = `no node responds (${reasons})`;
-  const command = found.isDemo ? "proa demo up" : "proa node start --config FILE";
+  const command = examination.isDemo ? "proa demo up" : "proa node start --config FILE";
   return { ...common, severity: "critical", nodes: [], message, command };
 }
 
-function conflicts({ view, reports }: Examination): readonly Finding[] {
+function conflictFindings({ view, reports }: Examination): readonly Finding[] {
   return view.problems.map((message) => ({
     ...common,
     severity: "critical",

@@ -7,7 +7,7 @@ import { unavailableText } from "../../../../src/api/cluster_health.ts";
 const common = { nodes: [], here: false } as const;
 
 /** A space counts as nearly full from this share of its quota. */
-const nearlyFull = 0.9;
+const quotaWarningShare = 0.9;
 
 export function spaceFindings({
   spaces,
@@ -16,7 +16,7 @@ export function spaceFindings({
 }: Pick<Examination, "spaces" | "view" | "leader">): readonly Finding[] {
   const onOlderBuild = leader?.health === undefined ? spaces.filter((space) => space.leader === null) : [];
   const unavailable = [...view.unavailable_spaces, ...onOlderBuild.map(({ name }) => name)];
-  const full = spaces.filter(({ bytes, quota }) => quota !== null && (bytes ?? 0) >= nearlyFull * quota);
+  const full = spaces.filter(({ bytes, quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota);
   return [...unavailableFinding(unavailable), ...full.map(quotaFinding)];
 }
 
@@ -29,14 +29,14 @@ function unavailableFinding(names: readonly string[]): readonly Finding[] {
 }
 
 function quotaFinding({ name, bytes, quota }: SpaceReport): Finding {
-  const [size, most] = [bytes ?? 0, quota ?? 0];
-  const share = Math.floor((100 * size) / most);
-  const message = `the space ${name} uses ${share}% of its quota of ${bytesText(most)}: puts are rejected when it is full`;
+  const [size, limit] = [bytes ?? 0, quota ?? 0];
+  const share = Math.floor((100 * size) / limit);
+  const message = `the space ${name} uses ${share}% of its quota of ${bytesText(limit)}: puts are rejected when it is full`;
   return {
     ...common,
     check: "quota",
     severity: "warning",
     message,
-    command: `proa space set ${name} --quota ${2 * most}`,
+    command: `proa space set ${name} --quota ${2 * limit}`,
   };
 }

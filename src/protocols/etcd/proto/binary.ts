@@ -255,13 +255,13 @@ export function varintBytes(value: Id): number {
 }
 
 /** The last result of {@link wideVarint}. Nearly every call encodes the cluster ID, and bigint arithmetic allocates. */
-let lastWide = { value: 0n, bytes: Uint8Array.of(0) };
+let wideVarintCache = { value: 0n, bytes: Uint8Array.of(0) };
 
 function wideVarint(value: bigint): Uint8Array {
-  if (value === lastWide.value) return lastWide.bytes;
+  if (value === wideVarintCache.value) return wideVarintCache.bytes;
   const bytes: number[] = [];
   let rest = BigInt.asUintN(64, value);
   for (; rest >= 128n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  lastWide = { value, bytes: Uint8Array.of(...bytes, Number(rest)) };
-  return lastWide.bytes;
+  wideVarintCache = { value, bytes: Uint8Array.of(...bytes, Number(rest)) };
+  return wideVarintCache.bytes;
 }

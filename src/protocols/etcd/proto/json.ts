@@ -21,9 +21,9 @@ export function parseMessage(type: MessageType<Fields>, bytes: Uint8Array, field
   if (!decoded.ok) throw new JsonMessageError(`invalid JSON: ${decoded.reason}`);
   const { text } = decoded;
   if (hasMoreValues(text, fieldsMax / 3)) throw new TooManyFieldsError(type);
-  const reading = readJsonText(text.trim() === "" ? "{}" : text);
-  if (!reading.ok) throw new JsonMessageError(`invalid JSON: ${reading.reason}`);
-  const json: unknown = /[:\s-]\d{16}/.test(text) ? JSON.parse(text, exactInteger) : reading.value;
+  const parsed = readJsonText(text.trim() === "" ? "{}" : text);
+  if (!parsed.ok) throw new JsonMessageError(`invalid JSON: ${parsed.reason}`);
+  const json: unknown = /[:\s-]\d{16}/.test(text) ? JSON.parse(text, exactInteger) : parsed.value;
   return messageOfJson(type, json ?? {});
 }
 
@@ -49,7 +49,7 @@ function fromJson(type: MessageType<Fields>, json: unknown, depth: number): Reco
     if (value === null) found[field.name] = emptyValue(field);
     else if (!field.isRepeated) found[field.name] = valueOfJson(field, value, depth);
     else if (Array.isArray(value)) found[field.name] = value.map((item) => valueOfJson(field, item, depth));
-    else throw wrong(field, value);
+    else throw invalidValueError(field, value);
   }
   return found;
 }
@@ -57,17 +57,17 @@ function fromJson(type: MessageType<Fields>, json: unknown, depth: number): Reco
 function valueOfJson(field: NamedField, value: unknown, depth: number): unknown {
   switch (field.kind) {
     case "bytes":
-      if (typeof value !== "string" || !/^[A-Za-z0-9+/_-]*={0,2}$/.test(value)) throw wrong(field, value);
+      if (typeof value !== "string" || !/^[A-Za-z0-9+/_-]*={0,2}$/.test(value)) throw invalidValueError(field, value);
       return new Uint8Array(Buffer.from(value, "base64"));
     case "string":
-      if (typeof value !== "string") throw wrong(field, value);
+      if (typeof value !== "string") throw invalidValueError(field, value);
       return value;
     case "bool":
-      if (typeof value !== "boolean") throw wrong(field, value);
+      if (typeof value !== "boolean") throw invalidValueError(field, value);
       return value;
     case "enum": {
       const number = typeof value === "string" ? field.names.indexOf(value) : value;
-      if (typeof number !== "number" || !Number.isInteger(number) || number < 0) throw wrong(field, value);
+      if (typeof number !== "number" || !Number.isInteger(number) || number < 0) throw invalidValueError(field, value);
       return number;
     }
     case "message":
@@ -79,16 +79,16 @@ function valueOfJson(field: NamedField, value: unknown, depth: number): unknown 
 
 function integer(field: NamedField, value: unknown): number | bigint {
   const text = typeof value === "string" || typeof value === "number" || typeof value === "bigint" ? String(value) : "";
-  if (!/^-?\d{1,20}$/.test(text)) throw wrong(field, value);
+  if (!/^-?\d{1,20}$/.test(text)) throw invalidValueError(field, value);
   const number = Number(text);
   if (Number.isSafeInteger(number)) return number;
   const exact = BigInt(text);
-  if (exact >= 2n ** 64n || exact < -(2n ** 63n)) throw wrong(field, value);
+  if (exact >= 2n ** 64n || exact < -(2n ** 63n)) throw invalidValueError(field, value);
   if (field.kind === "id" || field.kind === "unsignedId") return exact;
   return number > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
 }
 
-function wrong({ name }: NamedField, value: unknown): JsonMessageError {
+function invalidValueError({ name }: NamedField, value: unknown): JsonMessageError {
   const text = JSON.stringify(value, (_, item: unknown) => (typeof item === "bigint" ? Number(item) : item));
   return new JsonMessageError(`invalid value for field ${name}: ${text.slice(0, 100)}`);
 }

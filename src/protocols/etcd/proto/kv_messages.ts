@@ -101,11 +101,11 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 /** The header of a nested response has only a revision. */
-type Inner<T> = Partial<Omit<T, "header">> & { readonly header?: Partial<ResponseHeader> };
+type NestedResponse<T> = Partial<Omit<T, "header">> & { readonly header?: Partial<ResponseHeader> };
 export interface ResponseOp {
-  readonly response_range?: Inner<RangeResponse>;
-  readonly response_put?: Inner<PutResponse>;
-  readonly response_delete_range?: Inner<DeleteRangeResponse>;
+  readonly response_range?: NestedResponse<RangeResponse>;
+  readonly response_put?: NestedResponse<PutResponse>;
+  readonly response_delete_range?: NestedResponse<DeleteRangeResponse>;
   readonly response_txn?: TxnResponse;
 }
 export interface TxnResponse {

@@ -14,7 +14,7 @@ export async function encodeInSlices(type: MessageType<Fields>, message: Values)
 /** The fields of a message, and the items of a repeated field, can be encoded separately and concatenated. */
 async function partsOf(type: MessageType<Fields>, message: Values): Promise<readonly Uint8Array[]> {
   const parts: Uint8Array[] = [];
-  for await (const { field, items, heavy } of piecesOf(type, message)) {
+  for await (const { field, items, heavy } of fieldSlicesOf(type, message)) {
     const writer = new ByteWriter();
     const inner = heavy === null ? [] : await partsOf(heavy.type, heavy.message);
     if (heavy === null) writeMessage(writer, type, { [field.name]: field.isRepeated ? items : items[0] });
@@ -31,17 +31,17 @@ async function partsOf(type: MessageType<Fields>, message: Values): Promise<read
 }
 
 export async function jsonTextInSlices(type: MessageType<Fields>, message: Values): Promise<string | Uint8Array> {
-  return jsonInSlices(isHeavy(message) ? await jsonOfHeavy(type, message) : jsonOfMessage(type, message));
+  return jsonInSlices(isHeavy(message) ? await jsonOfLargeMessage(type, message) : jsonOfMessage(type, message));
 }
 
-async function jsonOfHeavy(type: MessageType<Fields>, message: Values): Promise<Values> {
+async function jsonOfLargeMessage(type: MessageType<Fields>, message: Values): Promise<Values> {
   const json: Record<string, unknown> = {};
-  for await (const { field, items, heavy } of piecesOf(type, message)) {
+  for await (const { field, items, heavy } of fieldSlicesOf(type, message)) {
     const { name, isRepeated } = field;
     const value =
       heavy === null
         ? jsonOfMessage(type, { [name]: isRepeated ? items : items[0] })[name]
-        : await jsonOfHeavy(heavy.type, heavy.message);
+        : await jsonOfLargeMessage(heavy.type, heavy.message);
     if (isRepeated) ((json[name] ??= []) as unknown[]).push(...(heavy === null ? (value as unknown[]) : [value]));
     else json[name] = value;
   }
@@ -49,14 +49,14 @@ async function jsonOfHeavy(type: MessageType<Fields>, message: Values): Promise<
 }
 
 /** A slice of the values of one field. */
-interface Piece {
+interface FieldSlice {
   readonly field: NamedField;
   readonly items: readonly unknown[];
   /** Set if the slice is one nested message that must be split further. */
   readonly heavy: { readonly type: MessageType<Fields>; readonly message: Values } | null;
 }
 
-async function* piecesOf(type: MessageType<Fields>, message: Values): AsyncGenerator<Piece> {
+async function* fieldSlicesOf(type: MessageType<Fields>, message: Values): AsyncGenerator<FieldSlice> {
   for (const field of type.list) {
     const value = message[field.name];
     if (value === undefined || value === null) continue;

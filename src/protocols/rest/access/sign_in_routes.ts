@@ -8,7 +8,7 @@ import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
-export const enforcementBody = z.strictObject({ enabled: z.boolean() });
+export const authEnabledBody = z.strictObject({ enabled: z.boolean() });
 export const tokenBody = z.strictObject({
   user: z.string(),
   password: z.string(),
@@ -19,7 +19,7 @@ export const tokenBody = z.strictObject({
 export const getAuth: Handler = ({ context, target, caller }) => {
   parseQuery(target.query, []);
   const { rules } = context.access;
-  const isKnown = rules.enabled && context.access.problemWithNeed(caller, "user") === null;
+  const isKnown = rules.enabled && context.access.authorizeNeed(caller, "user") === null;
   const user = isKnown ? caller.user : null;
   const roles = user === null ? [] : (rules.users.get(user)?.roles ?? []);
   return jsonResponse(context, { status: 200 }, { enabled: rules.enabled, user, roles });
@@ -28,7 +28,7 @@ export const getAuth: Handler = ({ context, target, caller }) => {
 /** `POST /v1/auth`. */
 export const postAuth: Handler = async (exchange) => {
   const action = "enable or disable authentication";
-  const { enabled } = await bodyOf(exchange, enforcementBody, { action, example: '{"enabled":true}' });
+  const { enabled } = await bodyOf(exchange, authEnabledBody, { action, example: '{"enabled":true}' });
   if (enabled) await enableUsers(exchange);
   else await disableUsers(exchange);
   return jsonResponse(exchange.context, { status: 200 }, { enabled });
@@ -53,11 +53,11 @@ export async function bodyOf<T>(
   { action, example }: { readonly action: string; readonly example: string },
 ): Promise<T> {
   parseQuery(target.query, []);
-  const wanted = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
-  const value = jsonOfBody(await context.bodies.receive(request, wanted), wanted);
+  const bodyRequest = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
+  const value = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
   const parsed = shape.safeParse(value);
   if (parsed.success) return parsed.data;
   // The error does not echo the body, which may contain a password.
-  const places = parsed.error.issues.map(({ path, message }) => `${path.join(".") || "it"}: ${message}`);
-  throw invalidRequest(action, `the body is invalid: ${places.slice(0, 3).join("; ")}`, `send ${example}`);
+  const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".") || "it"}: ${message}`);
+  throw invalidRequest(action, `the body is invalid: ${issues.slice(0, 3).join("; ")}`, `send ${example}`);
 }

@@ -48,7 +48,7 @@ export const postUsers: Handler = async (exchange) => {
   const roles = (body.roles ?? []).map((role): RulesChange => ({ kind: "giveRole", name, role }));
   const { secret, resumed } = await hashPassword(exchange, body.password);
   await changeRules(resumed, [{ kind: "addUser", name, secret }, ...roles]);
-  return answerUser(resumed, name);
+  return userResponse(resumed, name);
 };
 
 /** Users may read their own record. */
@@ -82,7 +82,7 @@ export const patchUser: Handler = async (exchange) => {
   if (word !== undefined) changes.push({ kind: "setPassword", name, secret });
   if (changes.length === 0) return getUser(exchange);
   await changeRules(resumed, changes);
-  return answerUser(resumed, name);
+  return userResponse(resumed, name);
 };
 
 /** The hashing queue has its own deadline, so the time in it does not count against the timeout of the request. */
@@ -117,7 +117,7 @@ export const postRoles: Handler = async (exchange) => {
   await findSpaces(exchange, rights);
   const allowed = rights.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) }));
   await changeRules(exchange, [{ kind: "addRole", name }, ...allowed]);
-  return answerRole(exchange, name);
+  return roleResponse(exchange, name);
 };
 
 /** Users may read the permissions of their own roles. */
@@ -125,7 +125,7 @@ export const getRole: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const name = nameIn(exchange, rolesPath);
 
-  return answerRole(exchange, name);
+  return roleResponse(exchange, name);
 };
 
 export const patchRole: Handler = async (exchange) => {
@@ -140,7 +140,7 @@ export const patchRole: Handler = async (exchange) => {
     ...grant.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) })),
   ];
   if (changes.length > 0) await changeRules(exchange, changes);
-  return answerRole(exchange, name);
+  return roleResponse(exchange, name);
 };
 
 export const deleteRole: Handler = async (exchange) => {
@@ -159,22 +159,22 @@ async function findSpaces(
 }
 
 /** The result of a permitted change. The caller is not authorized again, because the change may have ended its login. */
-async function answerUser(exchange: Exchange, name: string): Promise<ServerResponse> {
+async function userResponse(exchange: Exchange, name: string): Promise<ServerResponse> {
   await awaitApplied(exchange);
   const user = exchange.context.access.rules.users.get(name);
   if (user === undefined) throw notFound("user", name);
   return jsonResponse(exchange.context, { status: 200 }, userJson(user));
 }
 
-async function answerRole(exchange: Exchange, name: string): Promise<ServerResponse> {
+async function roleResponse(exchange: Exchange, name: string): Promise<ServerResponse> {
   const rights = await readRole(exchange, name);
   if (rights === null) throw notFound("role", name);
   return jsonResponse(exchange.context, { status: 200 }, roleJson(name, rights));
 }
 
-function notFound(what: "user" | "role", name: string): ProaError {
-  return new ProaError("NOT_FOUND", `Cannot show ${what} ${JSON.stringify(name)}: it does not exist`, {
-    hint: `proa ${what} ls`,
+function notFound(kind: "user" | "role", name: string): ProaError {
+  return new ProaError("NOT_FOUND", `Cannot show ${kind} ${JSON.stringify(name)}: it does not exist`, {
+    hint: `proa ${kind} ls`,
   });
 }
 

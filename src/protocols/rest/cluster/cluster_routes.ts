@@ -30,8 +30,8 @@ export const getReady: Handler = ({ context }) => {
   const { node } = context;
   // A removed node never becomes ready again, so it lists the other nodes.
   const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
-  const answer = { status: 503, headers: { "retry-after": "1" } };
-  return jsonResponse(context, answer, { ok: false, reasons: [reason], ...elsewhere });
+  const init = { status: 503, headers: { "retry-after": "1" } };
+  return jsonResponse(context, init, { ok: false, reasons: [reason], ...elsewhere });
 };
 
 const action = "transfer leadership";
@@ -58,16 +58,16 @@ export function parseTransfer(bytes: Uint8Array): z.infer<typeof transferBody> {
   if (value === undefined) throw badBody("it is not JSON");
   const parsed = transferBody.safeParse(value);
   if (parsed.success) return parsed.data;
-  const problems = parsed.error.issues.map(({ path, message }) =>
+  const issues = parsed.error.issues.map(({ path, message }) =>
     path.length === 0 ? message : `${path.join(".")}: ${message}`,
   );
-  throw badBody(problems.join("; "));
+  throw badBody(issues.join("; "));
 }
 
-function badBody(problem: string): ProaError {
+function badBody(issue: string): ProaError {
   return invalidRequest(
     "transfer leadership",
-    `the body is invalid: ${problem}`,
+    `the body is invalid: ${issue}`,
     'send {"to":2}, or {} for the most caught-up node',
   );
 }

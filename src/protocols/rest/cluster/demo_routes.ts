@@ -11,19 +11,19 @@ import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
 /** The output and exit status of `proa demo`. */
-export interface DemoAnswer {
+export interface DemoResult {
   readonly exit: number;
   readonly output: unknown;
 }
 
 /** Runs demo commands. */
-export interface DemoOrders {
+export interface DemoControl {
   /** Whether `text` is the secret that demo commands require. */
   isSecret(text: string): boolean;
   /** The active faults, and the running and paused nodes, as JSON. */
   state(): object;
   /** Runs `proa demo` with these words. */
-  run(words: readonly string[]): Promise<DemoAnswer>;
+  run(args: readonly string[]): Promise<DemoResult>;
 }
 
 export const demoPath = "/v1/demo";
@@ -31,31 +31,31 @@ export const demoPath = "/v1/demo";
 /** The request body: the arguments after `proa demo`. */
 export const demoBody = z.strictObject({ command: z.string().max(200) });
 
-const verbs = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
+const subcommands = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
 /** Allows nodes, links, groups, durations and percentages, and only the flags that describe a link fault. */
-const word = /^(?:[\da-z][\da-z,/.%-]*|--one-way|--jitter)$/;
+const argumentPattern = /^(?:[\da-z][\da-z,/.%-]*|--one-way|--jitter)$/;
 
-export function demoRoute(orders: DemoOrders): Route {
+export function demoRoute(control: DemoControl): Route {
   const getDemo: Handler = (exchange) => {
-    check(exchange, orders);
-    return jsonResponse(exchange.context, { status: 200 }, orders.state());
+    check(exchange, control);
+    return jsonResponse(exchange.context, { status: 200 }, control.state());
   };
   const postDemo: Handler = async (exchange) => {
-    check(exchange, orders);
+    check(exchange, control);
     const { context, request, deadline } = exchange;
     const action = "run the demo command";
-    const receiving = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
-    const bytes = await context.bodies.receive(request, receiving);
+    const bodyRequest = { action, what: "the body", bytesMax: context.limits.jsonBytesMax, deadline };
+    const bytes = await context.bodies.receive(request, bodyRequest);
     const parsed = demoBody.safeParse(jsonOfBody(bytes, { action, what: "the body" }));
-    const words = parsed.success ? parsed.data.command.split(" ") : [];
-    if (!verbs.includes(words[0] ?? "") || !words.every((text) => word.test(text))) {
+    const args = parsed.success ? parsed.data.command.split(" ") : [];
+    if (!subcommands.includes(args[0] ?? "") || !args.every((text) => argumentPattern.test(text))) {
       throw invalidRequest(
         action,
         "the body is not a valid command",
-        `send {"command":"kill 1"}; it begins with ${verbs.join(", ")}`,
+        `send {"command":"kill 1"}; it begins with ${subcommands.join(", ")}`,
       );
     }
-    const { exit, output } = await orders.run(words);
+    const { exit, output } = await control.run(args);
     return jsonResponse(context, { status: exit === 0 ? 200 : 409 }, output);
   };
   return {
@@ -65,10 +65,10 @@ export function demoRoute(orders: DemoOrders): Route {
   };
 }
 
-function check(exchange: Exchange, orders: DemoOrders): void {
+function check(exchange: Exchange, control: DemoControl): void {
   const { request, target } = exchange;
   parseQuery(target.query, []);
-  if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
+  if (control.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
   throw deny(
     exchange,
     new ProaError("FORBIDDEN", "Cannot control the demo: X-Proa-Secret is missing or wrong", {

@@ -10,7 +10,7 @@ import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 
 /** Controls fault injection. */
-export interface FaultOrders {
+export interface FaultControl {
   /** Whether `text` is the secret that fault injection requires. */
   isSecret(text: string): boolean;
   /** Reloads the fault rules. Throws a {@link ProaError}, and changes nothing, if they cannot be read. */
@@ -21,18 +21,18 @@ export interface FaultOrders {
 
 export const faultsPath = "/v1/faults";
 
-export function faultRoute(orders: FaultOrders): Route {
-  const answer = (exchange: Exchange): ServerResponse => {
-    return jsonResponse(exchange.context, { status: 200 }, { links: orders.list() });
+export function faultRoute(control: FaultControl): Route {
+  const respond = (exchange: Exchange): ServerResponse => {
+    return jsonResponse(exchange.context, { status: 200 }, { links: control.list() });
   };
   const getFaults: Handler = (exchange) => {
-    check(exchange, orders);
-    return answer(exchange);
+    check(exchange, control);
+    return respond(exchange);
   };
   const postFaults: Handler = (exchange) => {
-    check(exchange, orders);
-    orders.reload();
-    return answer(exchange);
+    check(exchange, control);
+    control.reload();
+    return respond(exchange);
   };
   return {
     path: faultsPath,
@@ -42,10 +42,10 @@ export function faultRoute(orders: FaultOrders): Route {
   };
 }
 
-function check(exchange: Exchange, orders: FaultOrders): void {
+function check(exchange: Exchange, control: FaultControl): void {
   const { request, target } = exchange;
   parseQuery(target.query, []);
-  if (orders.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
+  if (control.isSecret(request.headers.get("x-proa-secret") ?? "")) return;
   throw deny(
     exchange,
     new ProaError("FORBIDDEN", "Cannot inject faults: X-Proa-Secret is missing or wrong", {

@@ -65,9 +65,9 @@ function isNodeCertificate(certificate: ClientCertificate | null, servers: reado
 
 /** Without a key or TLS, a cluster with users has its peer ports on loopback. */
 function isPeer({ context, request }: Exchange, keyFingerprint: string | null): boolean {
-  const shown = request.headers.get("x-proa-cluster-key");
-  if (shown === null) return false;
-  if (keyFingerprint !== null) return isSameSecret(shown, keyFingerprint);
+  const presented = request.headers.get("x-proa-cluster-key");
+  if (presented === null) return false;
+  if (keyFingerprint !== null) return isSameSecret(presented, keyFingerprint);
   return context.certificates().length === 0 && isLoopbackName(request.client.address.replace(/^::ffff:/, ""));
 }
 
@@ -107,9 +107,9 @@ async function bodyOf<T>(
   action: string,
 ): Promise<T> {
   parseQuery(target.query, []);
-  const about = { action, what: "the body" };
+  const bodyInfo = { action, what: "the body" };
   const parsed = schema.safeParse(
-    jsonOfBody(await context.bodies.receive(request, { ...about, bytesMax, deadline }), about),
+    jsonOfBody(await context.bodies.receive(request, { ...bodyInfo, bytesMax, deadline }), bodyInfo),
   );
   if (parsed.success) return parsed.data;
   throw invalidRequest(

@@ -2,7 +2,7 @@
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { choiceParameter, parseQuery } from "../request/target.ts";
-import { inTime } from "../../../service/metrics/in_time.ts";
+import { withTimeoutOrNull } from "../../../service/metrics/timeout.ts";
 
 /** How long a write may take before the disk counts as stalled. Milliseconds. */
 const syncMsMax = 1500;
@@ -13,23 +13,23 @@ const syncMsMax = 1500;
  */
 export const getMachine: Handler = async ({ context, target, caller }) => {
   const query = parseQuery(target.query, ["sync"]);
-  const isRoot = context.access.problemWithNeed(caller, "root") === null;
-  const measures = isRoot && choiceParameter(query, "sync", ["true", "false"]) === "true";
+  const isRoot = context.access.authorizeNeed(caller, "root") === null;
+  const measuresSync = isRoot && choiceParameter(query, "sync", ["true", "false"]) === "true";
   const { node, clock } = context;
   const machine = isRoot ? context.machine : null;
   const start = isRoot ? context.start : null;
   const syncTime = async (): Promise<{ readonly ms: number | null }> => {
     return { ms: (await machine?.syncTime().catch(() => null)) ?? null };
   };
-  const ask = async <T>(work: Promise<T> | undefined, msMax?: number): Promise<T | null> =>
-    work === undefined ? null : inTime(work, clock, msMax);
+  const withTimeout = async <T>(work: Promise<T> | undefined, msMax?: number): Promise<T | null> =>
+    work === undefined ? null : withTimeoutOrNull(work, clock, msMax);
   const [process, data, sync] = await Promise.all([
-    ask(machine?.process()),
-    ask(machine?.data()),
-    ask(measures ? syncTime() : undefined, syncMsMax),
+    withTimeout(machine?.process()),
+    withTimeout(machine?.data()),
+    withTimeout(measuresSync ? syncTime() : undefined, syncMsMax),
   ]);
-  const syncMs = measures && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
-  const answer = {
+  const syncMs = measuresSync && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
+  const report = {
     node_id: node.id,
     time: new Date().toISOString(),
     machine: machine?.id ?? null,
@@ -52,5 +52,5 @@ export const getMachine: Handler = async ({ context, target, caller }) => {
     })),
     sync_ms: syncMs === null ? null : Math.round(syncMs * 100) / 100,
   };
-  return jsonResponse(context, { status: 200, headers: { "cache-control": "no-store" } }, answer);
+  return jsonResponse(context, { status: 200, headers: { "cache-control": "no-store" } }, report);
 };

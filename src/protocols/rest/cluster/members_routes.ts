@@ -3,7 +3,7 @@ import { z } from "zod";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { authorize } from "../../../service/call.ts";
 import { addressPattern, changeMembers, type MemberChange } from "../../../service/cluster/members.ts";
-import { hasLeft, otherEndpoints } from "../../../service/errors.ts";
+import { removedReason, otherEndpoints } from "../../../service/errors.ts";
 import { groupZero } from "../../../service/group.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { ownSpaceVoters } from "../../../service/spaces/space_voters.ts";
@@ -32,10 +32,10 @@ export const getMembers: Handler = async (exchange) => {
   const { members, servers, leader, removed } = context.node.status(groupZero);
   if (removed) {
     const hint = `ask ${otherEndpoints(context.node).join(",")}`;
-    throw new ProaError("REMOVED", `Cannot show the members: ${hasLeft}`, { hint });
+    throw new ProaError("REMOVED", `Cannot show the members: ${removedReason}`, { hint });
   }
-  const led = withSpaces ? [...(await ownSpaceVoters(context.node))] : undefined;
-  const spaces = led?.map(([group, voters]) => ({ id: group, voters }));
+  const ledSpaces = withSpaces ? [...(await ownSpaceVoters(context.node))] : undefined;
+  const spaces = ledSpaces?.map(([group, voters]) => ({ id: group, voters }));
   return jsonResponse(context, { status: 200 }, { leader, ...members, servers, spaces });
 };
 

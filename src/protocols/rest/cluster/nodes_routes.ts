@@ -1,5 +1,5 @@
 /** `GET /v1/nodes`: the status of all nodes, for clients that can reach only one port. */
-import { authorizeAgain } from "../../../service/call.ts";
+import { reauthorize } from "../../../service/call.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -8,7 +8,7 @@ export const getNodes: Handler = async (exchange) => {
   const { context, target } = exchange;
   parseQuery(target.query, []);
   const { node, surveys, space: name, group: id } = context;
-  const nodes = await surveys.of({ name, id }).look();
-  await authorizeAgain(exchange);
+  const nodes = await surveys.of({ name, id }).collect();
+  await reauthorize(exchange);
   return jsonResponse(context, { status: 200, headers: { "cache-control": "no-store" } }, { asked: node.id, nodes });
 };

@@ -42,8 +42,8 @@ export const getBackupStatus: Handler = ({ context, target }) => {
 export const patchSettings: Handler = async (exchange) => {
   const { context, request, deadline } = exchange;
   parseQuery(exchange.target.query, []);
-  const wanted = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const body = jsonOfBody(await context.bodies.receive(request, wanted), wanted);
+  const bodyRequest = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
+  const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const settings = settingsOf(body);
   const backup = parseBackupSettings(body);

@@ -3,7 +3,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import { openBackup } from "../../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../../service/cluster/snapshots.ts";
 import type { Handler } from "../request/exchange.ts";
-import { streamed, viewHeaders } from "../request/responses.ts";
+import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
 import { choiceParameter, parseQuery, parseTarget } from "../request/target.ts";
 
 /** Keeps the header within the limits of proxies. The file itself lists all missing spaces. */
@@ -12,10 +12,10 @@ const namesMax = 30;
 export const getSnapshot: Handler = async (exchange) => {
   const { context, request, target } = exchange;
   const query = parseQuery(target.query, ["consistency"]);
-  const given = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? null;
-  const consistency = given ?? "linearizable";
+  const requested = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? null;
+  const consistency = requested ?? "linearizable";
   // Every released `proa snapshot save` fetches `default` with exactly this combination and expects nothing else.
-  const isFromCli = given !== null && request.headers.has("x-proa-timeout-ms");
+  const isFromCli = requested !== null && request.headers.has("x-proa-timeout-ms");
   const namesSpace = parseTarget(request.url).path !== target.path;
   const snapshot = await (isFromCli || namesSpace ? openSnapshot : openBackup)(exchange, consistency);
   const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
@@ -26,7 +26,7 @@ export const getSnapshot: Handler = async (exchange) => {
     "content-disposition": `attachment; filename="${snapshot.fileName}"`,
     "cache-control": "no-store",
     ...(missing.length > 0 && { "x-proa-missing-spaces": missing.slice(0, namesMax).join(",") }),
-    ...streamed,
+    ...chunkedHeaders,
   };
   const isHead = request.method === "HEAD";
   if (isHead) snapshot.close();

@@ -6,7 +6,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import { streamGuard } from "../../../service/call.ts";
 import type { EventId } from "../../../service/cluster/event_streams.ts";
 import type { Handler } from "../request/exchange.ts";
-import { streamed, viewHeaders } from "../request/responses.ts";
+import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
 import { choiceParameter, integerParameter, parseQuery } from "../request/target.ts";
 
 const example = "for example /v1/events?kinds=election,committed";
@@ -18,9 +18,9 @@ const lastMax = 1_000_000;
 export const getEvents: Handler = (exchange) => {
   const { context, request, target } = exchange;
   const query = parseQuery(target.query, ["kinds", "last", "follow"]);
-  const wish = {
-    kinds: wantedKinds(query.get("kinds")),
-    seen: seenBefore(request.headers.get("last-event-id")),
+  const subscription = {
+    kinds: parseKinds(query.get("kinds")),
+    lastSeen: parseLastEventId(request.headers.get("last-event-id")),
     last: integerParameter(query, "last", lastMax),
     follows: choiceParameter(query, "follow", ["true", "false"]) !== "false",
     guard: streamGuard(exchange, "user"),
@@ -30,12 +30,15 @@ export const getEvents: Handler = (exchange) => {
     "content-type": "text/event-stream",
     "x-accel-buffering": "no",
     "cache-control": "no-store",
-    ...streamed,
+    ...chunkedHeaders,
   };
-  return new ServerResponse(request.method === "HEAD" ? null : context.events.open(wish), { status: 200, headers });
+  return new ServerResponse(request.method === "HEAD" ? null : context.events.open(subscription), {
+    status: 200,
+    headers,
+  });
 };
 
-function wantedKinds(list: string | undefined): ReadonlySet<EventKind> {
+function parseKinds(list: string | undefined): ReadonlySet<EventKind> {
   const names = list === undefined ? kindNames : list.replaceAll(/%2c/gi, ",").split(",");
   return new Set(
     names.flatMap((name) => {
@@ -48,7 +51,7 @@ function wantedKinds(list: string | undefined): ReadonlySet<EventKind> {
   );
 }
 
-function seenBefore(text: string | null): EventId | null {
+function parseLastEventId(text: string | null): EventId | null {
   if (text === null || text === "") return null;
   const [, boot, number] = /^(\d{1,15})-(\d{1,15})$/.exec(text) ?? [];
   if (boot !== undefined && number !== undefined) return { boot: Number(boot), number: Number(number) };

@@ -77,7 +77,7 @@ async function runOne(exchange: Exchange, run: readonly Item[], response: BatchR
   try {
     charge("");
     const batch = { kind, consistency: "linearizable", count: run.length, body: writer.peek() } as const;
-    const reader = await submit(exchange, batch, (answers) => answers.copy());
+    const reader = await submit(exchange, batch, (responses) => responses.copy());
     for (const { operation } of run) {
       const text = charge(JSON.stringify(resultJson(operation.decode(reader))));
       add(text);

@@ -7,25 +7,25 @@ import type { WriteCondition } from "../../../service/keys/conditional_write.ts"
 import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 
 /** The revisions that a header lists. `any` matches every existing key. */
-type Named = "any" | readonly number[];
+type RevisionList = "any" | readonly number[];
 
 /** The conditions of `If-Match` and `If-None-Match`; null if a header is absent. */
 export interface Conditions {
-  readonly match: Named | null;
-  readonly noneMatch: Named | null;
+  readonly match: RevisionList | null;
+  readonly noneMatch: RevisionList | null;
 }
 
 /** Parses the headers. Throws INVALID_REQUEST if a header is not a list of entity tags. */
 export function readConditions(headers: RequestHeaders, action: string): Conditions {
   return {
-    match: namedBy(headers, { name: "If-Match", takesWeak: false, action }),
-    noneMatch: namedBy(headers, { name: "If-None-Match", takesWeak: true, action }),
+    match: parseRevisionList(headers, { name: "If-Match", takesWeak: false, action }),
+    noneMatch: parseRevisionList(headers, { name: "If-None-Match", takesWeak: true, action }),
   };
 }
 
 /** Whether a key with this mod revision is named. */
-export function isNamed(named: Named, revision: number): boolean {
-  return named === "any" || named.includes(revision);
+export function isListed(listed: RevisionList, revision: number): boolean {
+  return listed === "any" || listed.includes(revision);
 }
 
 /** The precondition of a write. */
@@ -49,10 +49,10 @@ export function tagOfRevision(revision: number): string {
 /** One element of a list of entity tags, with its separator. */
 const element = /[ \t]*(?:(W\/)?"([\x21\x23-\x7e\x80-\xff]*)")?[ \t]*(?:,|$)/y;
 
-function namedBy(
+function parseRevisionList(
   headers: RequestHeaders,
   { name, takesWeak, action }: { readonly name: string; readonly takesWeak: boolean; readonly action: string },
-): Named | null {
+): RevisionList | null {
   const text = headers.get(name.toLowerCase());
   if (text === null) return null;
   if (text.trim() === "*") return "any";
@@ -73,10 +73,10 @@ function namedBy(
 }
 
 function invalid(action: string, name: string, text: string): ProaError {
-  const shown = JSON.stringify(text.slice(0, 100));
+  const quoted = JSON.stringify(text.slice(0, 100));
   return invalidRequest(
     action,
-    `${name} is ${shown}, not a mod revision in double quotes`,
+    `${name} is ${quoted}, not a mod revision in double quotes`,
     `for example ${name}: "42"; a comma-separated list, or * for any revision`,
   );
 }

@@ -3,7 +3,7 @@ import { jsonBytes } from "../../../client/keys/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import { listVersions, type Page } from "../../../service/keys/keys.ts";
 import { mapInSlices } from "../../../service/slices.ts";
-import type { HistoryAnswer, KeyState } from "../../../wire/mod.ts";
+import type { HistoryResponse, KeyState } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { bytesParameter, choiceParameter, integerParameter, parseQuery, revisionParameter } from "../request/target.ts";
 import { largeJsonResponse } from "./large_json.ts";
@@ -23,7 +23,7 @@ export const getHistory: Handler = async (exchange) => {
   return largeJsonResponse(exchange, await historyPage(key, page));
 };
 
-async function historyPage(key: Uint8Array, page: Page<HistoryAnswer>): Promise<Record<string, unknown>> {
+async function historyPage(key: Uint8Array, page: Page<HistoryResponse>): Promise<Record<string, unknown>> {
   const { revision, compactedRevision, applied, more, versions } = page;
   const oldest = versions.at(-1);
   return {

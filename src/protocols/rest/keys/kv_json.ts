@@ -2,11 +2,11 @@
 import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
 import { successor } from "../../../lib/key_order.ts";
 import { mapInSlices } from "../../../service/slices.ts";
-import type { RangeAnswer, RangeItem } from "../../../wire/mod.ts";
+import type { RangeResponse, RangeItem } from "../../../wire/mod.ts";
 
 /** The response to `GET /v1/kv`. */
 export async function rangePage(
-  { revision, more, items }: RangeAnswer,
+  { revision, more, items }: RangeResponse,
   options: { readonly applied: number; readonly keysOnly: boolean },
 ): Promise<Record<string, unknown>> {
   const last = items.at(-1);

@@ -5,7 +5,7 @@ import type { ServerResponse } from "../../../net/http/response.ts";
 import type { Consistency } from "../../../store/groups/mod.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
 import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
-import { type CommandResult, type KeyRange, leaseError, readGranted, ttlProblem } from "../../../wire/mod.ts";
+import { type CommandResult, type KeyRange, leaseError, readGrantedLease, validateTtl } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
 import {
@@ -18,11 +18,11 @@ import {
   type Query,
   revisionParameter,
 } from "../request/target.ts";
-import { conditionOf, isNamed, readConditions, tagOfRevision } from "./conditions.ts";
+import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
 import { largeJsonResponse } from "./large_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
-import { idempotent } from "./once.ts";
+import { idempotent } from "./idempotency.ts";
 
 /** The path prefix of a key. */
 export const keyPathPrefix = "/v1/kv/";
@@ -75,11 +75,13 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
   const revision = revisionParameter(query, "revision");
   const state = await readKey(exchange, { key, revision, consistency: consistencyOf(query) });
   if (state === null) {
-    const when = revision === null ? "" : ` at revision ${revision}`;
-    throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${when}`, { hint: "proa kv ls lists the keys" });
+    const atRevision = revision === null ? "" : ` at revision ${revision}`;
+    throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${atRevision}`, {
+      hint: "proa kv ls lists the keys",
+    });
   }
   const { match, noneMatch } = conditions;
-  if (match !== null && !isNamed(match, state.modRevision))
+  if (match !== null && !isListed(match, state.modRevision))
     throw preconditionFailed("get", `the mod revision of the key is ${state.modRevision}`, state.modRevision);
   const headers = {
     etag: tagOfRevision(state.modRevision),
@@ -89,42 +91,42 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
     "x-proa-lease": String(state.lease),
   };
   const { context } = exchange;
-  if (noneMatch !== null && isNamed(noneMatch, state.modRevision))
+  if (noneMatch !== null && isListed(noneMatch, state.modRevision))
     return emptyResponse(context, { status: 304, headers });
   return bytesResponse(context, { status: 200, headers }, state.value);
 }
 
 async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
   const { context, request, deadline } = exchange;
-  const hanging = hangingOf(query);
+  const leaseOptions = leaseOptionsOf(query);
   const condition = conditionOf(exchange, "put");
   const bytesMax = context.limits.valueBytesMax;
   const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
-  const result = written(
+  const result = requireApplied(
     "put",
-    await writeKey(idempotent(exchange), { kind: "put", key, value, ...hanging }, condition),
+    await writeKey(idempotent(exchange), { kind: "put", key, value, ...leaseOptions }, condition),
   );
   const revisions = { revision: result.revision, mod_revision: result.modRevision };
-  const lease = "ttlMs" in hanging ? { lease: readGranted(result).id } : {};
+  const lease = "ttlMs" in leaseOptions ? { lease: readGrantedLease(result).id } : {};
   return jsonResponse(context, { status: 200 }, { ...revisions, ...lease });
 }
 
 /** The lease that the key is attached to. */
-function hangingOf(query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
+function leaseOptionsOf(query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
   const lease = integerParameter(query, "lease", Number.MAX_SAFE_INTEGER);
   const ttl = query.get("ttl");
   if (ttl === undefined) return lease === null ? {} : { lease };
   if (lease !== null)
     throw invalidRequest("put", "lease and ttl are mutually exclusive", "ttl grants a lease of its own");
   const ttlMs = ttlOfText("put", ttl);
-  const problem = ttlProblem("put", ttlMs);
-  if (problem !== null) throw new ProaError(problem.code, problem.message);
+  const ttlError = validateTtl("put", ttlMs);
+  if (ttlError !== null) throw new ProaError(ttlError.code, ttlError.message);
   return { ttlMs };
 }
 
 async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<ServerResponse> {
   const condition = conditionOf(exchange, "delete");
-  const { revision, changed } = written(
+  const { revision, changed } = requireApplied(
     "delete",
     await writeKey(idempotent(exchange), { kind: "delete", key }, condition),
   );
@@ -135,14 +137,14 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
   const limit = integerParameter(query, "limit", limitMax);
   const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
-  const wanted = {
+  const rangeQuery = {
     ...range,
     limit,
     keysOnly,
     revision: revisionParameter(query, "revision"),
     consistency: consistencyOf(query),
   };
-  const page = await listKeys(exchange, wanted);
+  const page = await listKeys(exchange, rangeQuery);
   return largeJsonResponse(exchange, await rangePage(page, { applied: page.applied, keysOnly }));
 }
 
@@ -155,7 +157,7 @@ async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResp
     throw invalidRequest("delete", "a range has no revision to match", "omit If-Match and If-None-Match");
   }
 
-  const { revision, changed } = written("delete", await deleteKeys(idempotent(exchange), range));
+  const { revision, changed } = requireApplied("delete", await deleteKeys(idempotent(exchange), range));
   return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
 }
 
@@ -164,17 +166,17 @@ function consistencyOf(query: Query): Consistency {
 }
 
 /** Returns the result of a successful write. Throws the error of a failed write. */
-function written(action: "put" | "delete", result: CommandResult): CommandResult {
+function requireApplied(action: "put" | "delete", result: CommandResult): CommandResult {
   if (result.status === "ok") return result;
   const error = leaseError(action, result);
   if (error !== null) throw error;
   const { modRevision } = result;
-  const why = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
-  throw preconditionFailed(action, why, modRevision);
+  const reason = modRevision === 0 ? "the key does not exist" : `the mod revision of the key is ${modRevision}`;
+  throw preconditionFailed(action, reason, modRevision);
 }
 
-function preconditionFailed(action: string, why: string, revision: number): ProaError {
-  return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${why}`, {
+function preconditionFailed(action: string, reason: string, revision: number): ProaError {
+  return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, {
     revision,
     hint: "proa kv get --json shows the key's current value and revision",
   });

@@ -14,14 +14,14 @@ const valuesMax = 65_536;
 /** Receives and parses a batch or a transaction. */
 export async function receiveOperations(exchange: Exchange, action: string): Promise<unknown> {
   const { context, request, deadline } = exchange;
-  const wanted = { action, what: "the body", bytesMax: context.limits.batchBytesMax, deadline };
-  const body = await context.bodies.receive(request, wanted);
+  const bodyRequest = { action, what: "the body", bytesMax: context.limits.batchBytesMax, deadline };
+  const body = await context.bodies.receive(request, bodyRequest);
   const decoded = body.length > valuesMax ? decodeText(body) : null;
   if (decoded?.ok === true && hasMoreValues(decoded.text, valuesMax))
     throw new ProaError("TOO_LARGE", `Cannot ${action}: the body holds more than ${valuesMax} JSON values`, {
       hint: "send fewer operations in each request",
     });
-  return jsonOfBody(body, wanted);
+  return jsonOfBody(body, bodyRequest);
 }
 
 /** A response with status 200, encoded in slices. */

@@ -9,18 +9,18 @@ import { changeLease, listLeases, readLease } from "../../../service/keys/leases
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import {
   type CommandResult,
-  type LeaseAnswer,
+  type LeaseResponse,
   type LeaseCommand,
   leaseNotFound,
-  type LeasesAnswer,
+  type LeasesResponse,
   leasesPageMax,
   type LeaseView,
-  readGranted,
+  readGrantedLease,
 } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { bytesParameter, integerParameter, parseQuery } from "../request/target.ts";
-import { idempotent } from "./once.ts";
+import { idempotent } from "./idempotency.ts";
 
 const invalid = invalidRequestTo(
   "grant a lease",
@@ -44,17 +44,17 @@ export function isKeepAlivePath(path: string): boolean {
 export const postLeases: Handler = async (exchange) => {
   const { context, request, target, deadline } = exchange;
   parseQuery(target.query, []);
-  const wanted = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const command = grantOf(jsonOfBody(await context.bodies.receive(request, wanted), wanted));
+  const bodyRequest = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
+  const command = grantOf(jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest));
   const result = await changeLease(idempotent(exchange), "grant a lease", command);
-  return granted(exchange, result);
+  return grantResponse(exchange, result);
 };
 
 /** `POST /v1/leases/{id}/keep-alive`. */
 export const postKeepAlive: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   const id = idInPath(exchange);
-  return granted(exchange, await changeLease(idempotent(exchange), `renew lease ${id}`, { kind: "renew", id }));
+  return grantResponse(exchange, await changeLease(idempotent(exchange), `renew lease ${id}`, { kind: "renew", id }));
 };
 
 /** `DELETE /v1/leases/{id}`. */
@@ -103,8 +103,8 @@ function grantOf(body: unknown): LeaseCommand {
   return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl) };
 }
 
-function granted({ context }: Exchange, result: CommandResult): ServerResponse {
-  const { id, ttlMs } = readGranted(result);
+function grantResponse({ context }: Exchange, result: CommandResult): ServerResponse {
+  const { id, ttlMs } = readGrantedLease(result);
   return jsonResponse(context, { status: 200 }, { id, ttl_ms: ttlMs, revision: result.revision });
 }
 
@@ -119,7 +119,7 @@ function idInPath({ target }: Exchange): number {
   );
 }
 
-function leasesJson({ revision, count, leases, more }: LeasesAnswer): Record<string, unknown> {
+function leasesJson({ revision, count, leases, more }: LeasesResponse): Record<string, unknown> {
   const last = leases.at(-1);
   return {
     revision,
@@ -131,7 +131,7 @@ function leasesJson({ revision, count, leases, more }: LeasesAnswer): Record<str
 }
 
 /** Copies everything it needs. */
-function leaseJson({ revision, lease, keys, more }: LeaseAnswer): Record<string, unknown> | null {
+function leaseJson({ revision, lease, keys, more }: LeaseResponse): Record<string, unknown> | null {
   const last = keys.at(-1);
   if (lease === null) return null;
   return {

@@ -1,5 +1,5 @@
 /** Transaction requests and results as JSON (docs/reference/http.md). */
-import { leaseField, neededBytes, optionalBytes, rangeOf } from "../../../client/keys/batch_operations.ts";
+import { leaseField, requiredBytes, optionalBytes, rangeOf } from "../../../client/keys/batch_operations.ts";
 import { jsonBytes } from "../../../client/keys/key_text.ts";
 import { assert } from "../../../lib/assert.ts";
 import { ByteReader } from "../../../lib/byte_reader.ts";
@@ -13,8 +13,8 @@ import {
   compareTargets,
   type Comparison,
   decodeQuery,
-  readGetAnswer,
-  readRangeAnswer,
+  readGetResponse,
+  readRangeResponse,
   readTxnResult,
   type Txn,
   type TxnOperationResult,
@@ -66,20 +66,20 @@ function listOf(body: Fields, name: string): readonly Fields[] {
 
 function comparisonOf(fields: Fields): Comparison {
   checkNames("a comparison", fields, fieldsOfComparison);
-  const about = comparedOf(fields);
+  const subject = comparedOf(fields);
   const { target = "value", is = "=", number, exists } = fields;
   if (exists !== undefined) {
     if (typeof exists !== "boolean") throw invalid("exists is neither true nor false");
-    return { ...about, target: "version", relation: exists ? ">" : "=", operand: 0 };
+    return { ...subject, target: "version", relation: exists ? ">" : "=", operand: 0 };
   }
   const relation = compareRelations.find((known) => known === is);
   if (relation === undefined)
     throw invalid(`the field "is" is ${JSON.stringify(is)}, not ${compareRelations.join(" or ")}`);
   const known: CompareTarget | undefined = compareTargets.find((name) => name === target);
   if (known === undefined) throw invalid(`target is ${JSON.stringify(target)}, not ${compareTargets.join(", ")}`);
-  if (known === "value") return { ...about, target: known, relation, operand: neededBytes(fields, "value") };
+  if (known === "value") return { ...subject, target: known, relation, operand: requiredBytes(fields, "value") };
   if (typeof number === "number" && Number.isSafeInteger(number) && number >= 0)
-    return { ...about, target: known, relation, operand: number };
+    return { ...subject, target: known, relation, operand: number };
   throw invalid(`number is ${JSON.stringify(number)}, but ${known} must be compared with an integer`);
 }
 
@@ -104,7 +104,12 @@ function writeOperation(writer: ByteWriter, fields: Fields): void {
   checkNames(String(op), fields, ["op", ...known]);
   if (op === "put") {
     const lease = leaseField(fields) ?? 0;
-    writePut(writer, { key: neededBytes(fields, "key"), value: neededBytes(fields, "value"), ifRevision: null, lease });
+    writePut(writer, {
+      key: requiredBytes(fields, "key"),
+      value: requiredBytes(fields, "value"),
+      ifRevision: null,
+      lease,
+    });
   } else if (op === "del") {
     const [key, range] = [optionalBytes(fields, "key"), rangeOf(fields)];
     if ((key === null) === (range === null)) throw invalid("del needs a key, or a prefix, or a start");
@@ -112,7 +117,7 @@ function writeOperation(writer: ByteWriter, fields: Fields): void {
     if (range !== null) writeDeleteRange(writer, range);
   } else {
     const query = new ByteWriter();
-    if (op === "get") writeGet(query, neededBytes(fields, "key"));
+    if (op === "get") writeGet(query, requiredBytes(fields, "key"));
     else writeRange(query, rangeQueryOf(fields));
     writeTxnQuery(writer, query.peek());
   }
@@ -128,9 +133,9 @@ function rangeQueryOf(fields: Fields): Parameters<typeof writeRange>[1] {
   return { ...range, limit: isLimit ? limit : null, keysOnly };
 }
 
-function checkNames(what: string, fields: Fields, known: readonly string[]): void {
+function checkNames(label: string, fields: Fields, known: readonly string[]): void {
   const unknown = Object.keys(fields).find((name) => !known.includes(name));
-  if (unknown !== undefined) throw invalid(`${what} has no field ${JSON.stringify(unknown)}`);
+  if (unknown !== undefined) throw invalid(`${label} has no field ${JSON.stringify(unknown)}`);
 }
 
 /** The result of `txn`: the branch that ran, and a result for each of its operations. `body` is the encoded result. */
@@ -161,14 +166,14 @@ async function operationJson(operation: CommandCursor, result: TxnOperationResul
       const reader = new ByteReader(result.answer);
       if (query.kind === "get") return getJson(reader);
       const keysOnly = query.kind === "range" && query.keysOnly;
-      const { kvs, more, next } = await rangePage(readRangeAnswer(reader), { applied: 0, keysOnly });
+      const { kvs, more, next } = await rangePage(readRangeResponse(reader), { applied: 0, keysOnly });
       return { op: "range", kvs, more, ...(next !== undefined && { next }) };
     }
   }
 }
 
 function getJson(reader: ByteReader): Record<string, unknown> {
-  const { state } = readGetAnswer(reader);
+  const { state } = readGetResponse(reader);
   if (state === null) return { op: "get", found: false };
   return {
     op: "get",

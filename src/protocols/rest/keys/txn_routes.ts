@@ -3,7 +3,7 @@ import { runTransaction } from "../../../service/keys/keys.ts";
 import type { Handler } from "../request/exchange.ts";
 import { parseQuery } from "../request/target.ts";
 import { largeJsonResponse, receiveOperations } from "./large_json.ts";
-import { idempotent } from "./once.ts";
+import { idempotent } from "./idempotency.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 
 export const postTxn: Handler = async (exchange) => {

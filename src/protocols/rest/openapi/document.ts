@@ -1,7 +1,7 @@
 /** Builds the OpenAPI document of the service port from the routes and their descriptions in operations.ts. */
 import { z } from "zod";
-import { spaceNameForm } from "../../../lib/space_name.ts";
-import type { Served } from "../request/exchange.ts";
+import { spaceNamePattern } from "../../../lib/space_name.ts";
+import type { RouteMethod } from "../request/exchange.ts";
 import { statusOfCode } from "../request/http_errors.ts";
 import { pathInSpaces } from "../spaces/in_space.ts";
 import { type Content, type OperationDoc, operationDocs, type Parameter } from "./operations.ts";
@@ -22,7 +22,7 @@ const errorRef = "#/components/schemas/Error";
 /** The properties of a route that the document needs. */
 export interface DocumentedRoute {
   readonly path: string;
-  readonly methods: Readonly<Record<string, Pick<Served, "needs" | "early">>>;
+  readonly methods: Readonly<Record<string, Pick<RouteMethod, "needs" | "early">>>;
   /** Whether its writes accept an `Idempotency-Key`. */
   readonly takesId?: true;
   /** Whether the route also exists under `/v1/spaces/{space}`. */
@@ -39,11 +39,11 @@ export function openapiDocument(routes: readonly DocumentedRoute[], version: str
   });
   const paths = all.map((route) => {
     const of = "of" in route ? route.of : route.path;
-    const described = Object.keys(route.methods).flatMap((method) => {
+    const operations = Object.keys(route.methods).flatMap((method) => {
       const doc = operationDocs[`${method} ${of}`];
       return doc === undefined ? [] : [[method.toLowerCase(), operation(route, method, doc)] as const];
     });
-    return [route.path, Object.fromEntries(described)] as const;
+    return [route.path, Object.fromEntries(operations)] as const;
   });
   return {
     openapi: "3.1.0",
@@ -99,31 +99,31 @@ function operation(route: DocumentedRoute, method: string, doc: OperationDoc): J
       : name === "name"
         ? { description: "a name, percent-encoded", schema: { type: "string" } }
         : name === "space"
-          ? { description: "the name of a space", schema: { type: "string", pattern: spaceNameForm.source } }
+          ? { description: "the name of a space", schema: { type: "string", pattern: spaceNamePattern.source } }
           : { description: "percent-encoded bytes", schema: { type: "string" } }),
   }));
-  const answers = Object.entries(doc.answers).map(([status, content]) => [
+  const successes = Object.entries(doc.responses).map(([status, content]) => [
     status,
     { description: Number(status) < 300 ? "done" : "not available now", ...contentOf(...content) },
   ]);
   const isInSpace = route.path.startsWith("/v1/spaces/{space}/");
-  const ofSpace = isInSpace ? [noSpace, ...(method === "PUT" || method === "POST" ? [full] : [])] : [];
+  const spaceErrors = isInSpace ? [noSpace, ...(method === "PUT" || method === "POST" ? [full] : [])] : [];
   const needsUser = route.methods[method]?.needs !== "nothing";
-  const whileBehind = route.methods[method]?.early === "always" ? [] : [503];
+  const catchUpErrors = route.methods[method]?.early === "always" ? [] : [503];
   const errors = [
-    ...new Set([...doc.errors, ...ofSpace, ...whileBehind, forbidden, ...(needsUser ? [unauthorized] : [])]),
+    ...new Set([...doc.errors, ...spaceErrors, ...catchUpErrors, forbidden, ...(needsUser ? [unauthorized] : [])]),
   ].map((status) => [status, { description: codesOf(status), ...contentOf({ kind: "json", shape: errorBody }) }]);
   return {
     summary: doc.summary,
     ...(needsUser && { security: [{ basic: [] }, { token: [] }] }),
     parameters: [...inPath, ...parametersIn("query", doc.query ?? {}), ...parametersIn("header", headers)],
     ...(doc.body !== undefined && { requestBody: contentOf(doc.body) }),
-    responses: Object.fromEntries([...answers, ...errors]) as Json,
+    responses: Object.fromEntries([...successes, ...errors]) as Json,
   };
 }
 
-function parametersIn(place: "query" | "header", parameters: Readonly<Record<string, Parameter>>): readonly Json[] {
-  return Object.entries(parameters).map(([name, parameter]) => ({ name, in: place, ...parameter }));
+function parametersIn(location: "query" | "header", parameters: Readonly<Record<string, Parameter>>): readonly Json[] {
+  return Object.entries(parameters).map(([name, parameter]) => ({ name, in: location, ...parameter }));
 }
 
 function contentOf(...alternatives: readonly Content[]): Json {

@@ -4,9 +4,9 @@ import { type Fact, type Facts, kinds, snakeCase } from "../../../events/mod.ts"
 
 const integer = z.int().min(0);
 
-function factShape({ type, choices, mayBeNone, about }: Fact<unknown>): z.ZodType {
+function fieldShape({ type, choices, nullable, description }: Fact<unknown>): z.ZodType {
   const shape = choices === undefined ? shapesOfTypes[type] : z.enum(choices);
-  return (mayBeNone === true ? shape.nullable() : shape).describe(about);
+  return (nullable === true ? shape.nullable() : shape).describe(description);
 }
 
 const shapesOfTypes: Readonly<Record<Fact<unknown>["type"], z.ZodType>> = {
@@ -19,21 +19,22 @@ const shapesOfTypes: Readonly<Record<Fact<unknown>["type"], z.ZodType>> = {
 
 /** The data of an event. */
 export const nodeEvent = z.union(
-  Object.entries(kinds).map(([kind, { about, facts }]: [string, { readonly about: string; readonly facts: Facts }]) =>
-    z
-      .object({
-        id: z.string().describe("<boot>-<number>"),
-        time: z.iso.datetime().describe("by the clock of the node"),
-        node: integer,
-        boot: integer.describe("the number of times the node has started"),
-        term: integer,
-        space: z.string(),
-        kind: z.literal(kind),
-        facts: z.object(
-          Object.fromEntries(Object.entries(facts).map(([name, fact]) => [snakeCase(name), factShape(fact)])),
-        ),
-        text: z.string().describe("a sentence whose subject is the node"),
-      })
-      .describe(about),
+  Object.entries(kinds).map(
+    ([kind, { description, facts }]: [string, { readonly description: string; readonly facts: Facts }]) =>
+      z
+        .object({
+          id: z.string().describe("<boot>-<number>"),
+          time: z.iso.datetime().describe("by the clock of the node"),
+          node: integer,
+          boot: integer.describe("the number of times the node has started"),
+          term: integer,
+          space: z.string(),
+          kind: z.literal(kind),
+          facts: z.object(
+            Object.fromEntries(Object.entries(facts).map(([name, fact]) => [snakeCase(name), fieldShape(fact)])),
+          ),
+          text: z.string().describe("a sentence whose subject is the node"),
+        })
+        .describe(description),
   ),
 );

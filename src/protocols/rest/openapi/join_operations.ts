@@ -8,34 +8,34 @@ const json = (shape: z.ZodType): { readonly kind: "json"; readonly shape: z.ZodT
 export const joinOperationDocs = {
   "GET /v1/join": {
     summary: "Get the CA certificate and the leader's address, as the first step of joining with a token",
-    answers: { 200: [json(joinOffer)] },
+    responses: { 200: [json(joinOffer)] },
     errors: [400, 503],
   },
   "POST /v1/join": {
     summary: "Exchange a join token and a public key for a node id and a certificate; only the leader accepts it",
     body: json(joinRequest),
-    answers: { 200: [json(joinGrant)] },
+    responses: { 200: [json(joinGrant)] },
     errors: [400, 401, 409, 413, 503],
   },
   "GET /v1/join/members": {
     summary: "List the members for a node that joins with its own id; a node certificate or the cluster key suffices",
-    answers: { 200: [json(joinMembers)] },
+    responses: { 200: [json(joinMembers)] },
     errors: [400],
   },
   "GET /v1/join/tokens": {
     summary: "List join tokens",
-    answers: { 200: [json(z.strictObject({ tokens: z.array(joinTokenJson) }))] },
+    responses: { 200: [json(z.strictObject({ tokens: z.array(joinTokenJson) }))] },
     errors: [400, 503],
   },
   "POST /v1/join/tokens": {
     summary: "Create a join token, or register a pre-shared token; ttl_ms 0 means no expiry",
     body: json(joinTokenBody),
-    answers: { 200: [json(joinTokenJson.extend({ token: z.string() }))] },
+    responses: { 200: [json(joinTokenJson.extend({ token: z.string() }))] },
     errors: [400, 413, 503],
   },
   "DELETE /v1/join/tokens/{name}": {
     summary: "Revoke the join token with this id",
-    answers: { 200: [json(z.strictObject({ revoked: z.string() }))] },
+    responses: { 200: [json(z.strictObject({ revoked: z.string() }))] },
     errors: [400, 404, 503],
   },
 };

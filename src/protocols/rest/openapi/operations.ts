@@ -4,7 +4,7 @@
  */
 import type { z } from "zod";
 import { transferBody } from "../cluster/cluster_routes.ts";
-import { enforcementBody, tokenBody } from "../access/sign_in_routes.ts";
+import { authEnabledBody, tokenBody } from "../access/sign_in_routes.ts";
 import { newRoleBody, newUserBody, roleChangeBody, userChangeBody } from "../access/user_routes.ts";
 import { compactBody } from "../cluster/compact_routes.ts";
 import { demoBody } from "../cluster/demo_routes.ts";
@@ -41,7 +41,7 @@ export interface OperationDoc {
   readonly headers?: Readonly<Record<string, Parameter>>;
   readonly body?: Content;
   /** The possible bodies of each successful response, by status. */
-  readonly answers: Readonly<Record<number, readonly Content[]>>;
+  readonly responses: Readonly<Record<number, readonly Content[]>>;
   /** The statuses of the errors that are specific to this operation. */
   readonly errors: readonly number[];
 }
@@ -82,7 +82,7 @@ const secret = {
 };
 
 /** The lease that a put attaches its key to. */
-const hanging = {
+const leaseParameters = {
   lease: { description: "an existing lease: the key is deleted when it ends", schema: positive },
   ttl: { description: "grants a lease for the key alone, such as 30s", schema: text },
 };
@@ -96,21 +96,21 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     summary: "Read one key",
     query: { consistency: levels, revision },
     headers: conditions,
-    answers: { 200: [bytes], 304: [{ kind: "none" }] },
+    responses: { 200: [bytes], 304: [{ kind: "none" }] },
     errors: [400, 404, 410, 412, 503],
   },
   "PUT /v1/kv/{key}": {
     summary: "Write one key",
-    query: hanging,
+    query: leaseParameters,
     headers: conditions,
     body: bytes,
-    answers: { 200: [json(shapes.written)] },
+    responses: { 200: [json(shapes.writeResult)] },
     errors: [400, 404, 409, 412, 413, 422, 503, 504],
   },
   "DELETE /v1/kv/{key}": {
     summary: "Delete one key",
     headers: conditions,
-    answers: { 200: [json(shapes.deleted)] },
+    responses: { 200: [json(shapes.deleteResult)] },
     errors: [400, 409, 412, 422, 503, 504],
   },
   "GET /v1/kv": {
@@ -124,87 +124,87 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
       revision,
     },
     headers: conditions,
-    answers: { 200: [json(shapes.page), bytes], 304: [{ kind: "none" }] },
+    responses: { 200: [json(shapes.page), bytes], 304: [{ kind: "none" }] },
     errors: [400, 404, 410, 412, 503],
   },
   "PUT /v1/kv": {
     summary: "Write the key in the query",
-    query: { key, ...hanging },
+    query: { key, ...leaseParameters },
     headers: conditions,
     body: bytes,
-    answers: { 200: [json(shapes.written)] },
+    responses: { 200: [json(shapes.writeResult)] },
     errors: [400, 404, 409, 412, 413, 422, 503, 504],
   },
   "DELETE /v1/kv": {
     summary: "Delete a range of keys in one revision, or the key in the query",
     query: { key, ...range },
     headers: conditions,
-    answers: { 200: [json(shapes.deleted)] },
+    responses: { 200: [json(shapes.deleteResult)] },
     errors: [400, 409, 412, 422, 503, 504],
   },
   "POST /v1/batch": {
     summary: "Run many operations in their order, each with a result of its own",
     body: json(shapes.batch),
-    answers: { 200: [json(shapes.batchResults)] },
+    responses: { 200: [json(shapes.batchResults)] },
     errors: [400, 413],
   },
   "POST /v1/txn": {
     summary: "Run an if/then/else transaction in one revision",
     body: json(shapes.txn),
-    answers: { 200: [json(shapes.txnResult)] },
+    responses: { 200: [json(shapes.txnResult)] },
     errors: [400, 404, 409, 413, 422, 503, 504],
   },
   "POST /v1/leases": {
     summary: "Grant a lease: keys that are attached to it are deleted when it ends",
     body: json(shapes.grant),
-    answers: { 200: [json(shapes.granted)] },
+    responses: { 200: [json(shapes.grantResult)] },
     errors: [400, 409, 413, 422, 503, 504],
   },
   "GET /v1/leases": {
     summary: "List leases, oldest first",
     query: { after: { description: "the field next of the previous page", schema: positive }, limit },
-    answers: { 200: [json(shapes.leasesPage)] },
+    responses: { 200: [json(shapes.leasesPage)] },
     errors: [400, 503],
   },
   "GET /v1/leases/{id}": {
     summary: "Get the remaining TTL and the keys of a lease",
     query: { start: { description: "only keys from this one on", schema: text }, limit },
-    answers: { 200: [json(shapes.leasePage)] },
+    responses: { 200: [json(shapes.leasePage)] },
     errors: [400, 404, 503],
   },
   "DELETE /v1/leases/{id}": {
     summary: "Revoke a lease and delete its keys in one revision",
-    answers: { 200: [json(shapes.deleted)] },
+    responses: { 200: [json(shapes.deleteResult)] },
     errors: [400, 404, 409, 422, 503, 504],
   },
   "POST /v1/leases/{id}/keep-alive": {
     summary: "Renew a lease, resetting its TTL",
-    answers: { 200: [json(shapes.granted)] },
+    responses: { 200: [json(shapes.grantResult)] },
     errors: [400, 404, 409, 422, 503, 504],
   },
   "GET /v1/faults": {
     summary: "List the injected network faults",
     headers: secret,
-    answers: { 200: [json(shapes.faults)] },
+    responses: { 200: [json(shapes.faults)] },
     errors: [400],
   },
   "POST /v1/faults": {
     summary: "Reload the fault rules from the --allow-faults directory",
     headers: secret,
-    answers: { 200: [json(shapes.faults)] },
+    responses: { 200: [json(shapes.faults)] },
     errors: [400],
   },
   "GET /v1/demo": {
     summary: "Get a demo's injected faults and running nodes",
     headers: secret,
-    answers: { 200: [json(shapes.demo)] },
+    responses: { 200: [json(shapes.demo)] },
     errors: [400],
   },
   "POST /v1/demo": {
     summary: "Run a proa demo command to kill, start, pause or partition nodes; returns its --json output",
     headers: secret,
     body: json(demoBody),
-    answers: { 200: [json(shapes.demoDone)] },
+    responses: { 200: [json(shapes.demoResult)] },
     errors: [400, 409, 413],
   },
   "GET /v1/history": {
@@ -215,7 +215,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
       limit,
       consistency: levels,
     },
-    answers: { 200: [json(shapes.history)] },
+    responses: { 200: [json(shapes.history)] },
     errors: [400, 503],
   },
   "GET /v1/watch": {
@@ -235,7 +235,7 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     headers: {
       "Last-Event-ID": { description: "the id of the last event that was seen; overrides from", schema: text },
     },
-    answers: { 200: [{ kind: "events", shape: shapes.watchedRevision }] },
+    responses: { 200: [{ kind: "events", shape: shapes.watchedRevision }] },
     errors: [400, 404, 410, 503],
   },
   "GET /v1/events": {
@@ -248,63 +248,63 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
     headers: {
       "Last-Event-ID": { description: "resume after the event with this id", schema: text },
     },
-    answers: { 200: [{ kind: "events", shape: nodeEvent }] },
+    responses: { 200: [{ kind: "events", shape: nodeEvent }] },
     errors: [400, 503],
   },
   "GET /v1/settings": {
     summary: "The settings of the cluster",
-    answers: { 200: [json(shapes.settings)] },
+    responses: { 200: [json(shapes.settings)] },
     errors: [400, 503],
   },
   "PATCH /v1/settings": {
     summary: "Change settings of the cluster; returns all of them",
     body: json(shapes.settingsChange),
-    answers: { 200: [json(shapes.settings)] },
+    responses: { 200: [json(shapes.settings)] },
     errors: [400, 503, 504],
   },
   "GET /v1/snapshot": {
     summary: "A backup of the whole cluster, or of the space that the path names, for proa snapshot restore",
     query: { consistency: consistency("linearizable", "stale") },
-    answers: { 200: [bytes] },
+    responses: { 200: [bytes] },
     errors: [400, 503],
   },
   "POST /v1/leader/transfer": {
     summary: "Transfer leadership, by default to the most caught-up node",
     body: json(transferBody),
-    answers: { 200: [json(shapes.transferred)] },
+    responses: { 200: [json(shapes.transferResult)] },
     errors: [400, 409, 413, 503, 504],
   },
   "GET /v1/spaces": {
     summary: "List spaces with their voters and sizes, starting with default",
     query: { consistency: consistency("linearizable", "stale") },
-    answers: { 200: [json(shapes.spaces)] },
+    responses: { 200: [json(shapes.spaces)] },
     errors: [400, 503],
   },
   "POST /v1/spaces": {
     summary: "Create a space: a namespace with its own log, revisions, leases and leader",
     body: json(newSpaceBody),
-    answers: { 200: [json(shapes.space)] },
+    responses: { 200: [json(shapes.space)] },
     errors: [400, 409, 413, 503],
   },
   "GET /v1/spaces/{space}": {
     summary: "One space",
-    answers: { 200: [json(shapes.space)] },
+    responses: { 200: [json(shapes.space)] },
     errors: [400, 404, 503],
   },
   "PATCH /v1/spaces/{space}": {
     summary: "Change the quota or the voters of a space",
     body: json(spaceChangeBody),
-    answers: { 200: [json(shapes.changedSpace)] },
+    responses: { 200: [json(shapes.spaceChangeResult)] },
     errors: [400, 404, 413, 503],
   },
   "DELETE /v1/spaces/{space}": {
     summary: "Remove a space and all of its data",
-    answers: { 200: [json(shapes.spaceRemoved)] },
+    responses: { 200: [json(shapes.spaceRemoveResult)] },
     errors: [400, 404, 503],
   },
   "GET /v1/backup": {
     summary: "The backup schedule and the result of its last run",
-    answers: { 200: [json(shapes.backupStatus)] },
+    responses: { 200: [json(shapes.backupStatus)] },
     errors: [400],
   },
   "GET /v1/members": {
@@ -315,126 +315,126 @@ export const operationDocs: Readonly<Record<string, OperationDoc>> = {
         schema: { type: "string", enum: ["led"] },
       },
     },
-    answers: { 200: [json(shapes.members)] },
+    responses: { 200: [json(shapes.members)] },
     errors: [400, 503],
   },
   "POST /v1/members": {
     summary: "Add a learner, promote it, remove a node, or set the voters",
     body: json(changeBody),
-    answers: { 200: [json(shapes.membersChanged)] },
+    responses: { 200: [json(shapes.memberChangeResult)] },
     errors: [400, 404, 409, 413, 503, 504],
   },
   "POST /v1/compact": {
     summary: "Compact the history below a revision, ahead of automatic compaction",
     body: json(compactBody),
-    answers: { 200: [json(shapes.compacted)] },
+    responses: { 200: [json(shapes.compactResult)] },
     errors: [400, 404, 410, 413, 503, 504],
   },
   ...joinOperationDocs,
   "POST /v1/level": {
     summary: "Raise the feature level if every member supports it; older versions cannot take part afterwards",
     body: json(levelBody),
-    answers: { 200: [json(shapes.agreed)] },
+    responses: { 200: [json(shapes.levelResult)] },
     errors: [400, 409, 413, 503, 504],
   },
   "GET /v1/nodes": {
     summary: "Get the status of every node through this node; needs no quorum",
-    answers: { 200: [json(shapes.nodes)] },
+    responses: { 200: [json(shapes.nodes)] },
     errors: [400],
   },
   "GET /v1/auth": {
     summary: "Get the authentication status and the current user",
-    answers: { 200: [json(shapes.signedIn)] },
+    responses: { 200: [json(shapes.authStatus)] },
     errors: [400],
   },
   "POST /v1/auth": {
     summary: "Enable or disable authentication",
-    body: json(enforcementBody),
-    answers: { 200: [json(shapes.enforcement)] },
+    body: json(authEnabledBody),
+    responses: { 200: [json(shapes.authEnabled)] },
     errors: [400, 409],
   },
   "POST /v1/auth/token": {
     summary: "Sign in: a token for a name and a password, to be sent as Authorization: Bearer",
     body: json(tokenBody),
-    answers: { 200: [json(shapes.token)] },
+    responses: { 200: [json(shapes.token)] },
     errors: [400, 401],
   },
-  "GET /v1/users": { summary: "All users", answers: { 200: [json(shapes.users)] }, errors: [400] },
+  "GET /v1/users": { summary: "All users", responses: { 200: [json(shapes.users)] }, errors: [400] },
   "POST /v1/users": {
     summary: "Add a user; the password is null for a user that authenticates with a certificate",
     body: json(newUserBody),
-    answers: { 200: [json(shapes.user)] },
+    responses: { 200: [json(shapes.user)] },
     errors: [400, 404, 409],
   },
-  "GET /v1/users/{name}": { summary: "One user", answers: { 200: [json(shapes.user)] }, errors: [400, 404] },
+  "GET /v1/users/{name}": { summary: "One user", responses: { 200: [json(shapes.user)] }, errors: [400, 404] },
   "PATCH /v1/users/{name}": {
     summary: "Change a password, or grant and revoke roles",
     body: json(userChangeBody),
-    answers: { 200: [json(shapes.user)] },
+    responses: { 200: [json(shapes.user)] },
     errors: [400, 404, 409],
   },
   "DELETE /v1/users/{name}": {
     summary: "Delete a user and invalidate the user's tokens",
-    answers: { 200: [json(shapes.removed)] },
+    responses: { 200: [json(shapes.removeResult)] },
     errors: [400, 404],
   },
   "GET /v1/roles": {
     summary: "List roles and their permissions",
-    answers: { 200: [json(shapes.roles)] },
+    responses: { 200: [json(shapes.roles)] },
     errors: [400],
   },
   "POST /v1/roles": {
     summary: "Add a role",
     body: json(newRoleBody),
-    answers: { 200: [json(shapes.role)] },
+    responses: { 200: [json(shapes.role)] },
     errors: [400, 409],
   },
-  "GET /v1/roles/{name}": { summary: "One role", answers: { 200: [json(shapes.role)] }, errors: [400, 404] },
+  "GET /v1/roles/{name}": { summary: "One role", responses: { 200: [json(shapes.role)] }, errors: [400, 404] },
   "PATCH /v1/roles/{name}": {
     summary: "Grant or revoke permissions",
     body: json(roleChangeBody),
-    answers: { 200: [json(shapes.role)] },
+    responses: { 200: [json(shapes.role)] },
     errors: [400, 404],
   },
   "DELETE /v1/roles/{name}": {
     summary: "Delete a role, and revoke it from all users",
-    answers: { 200: [json(shapes.removed)] },
+    responses: { 200: [json(shapes.removeResult)] },
     errors: [400, 404],
   },
   "GET /v1/openapi.json": {
     summary: "This document",
-    answers: { 200: [json(shapes.document)] },
+    responses: { 200: [json(shapes.document)] },
     errors: [400],
   },
   "GET /api/status": {
     summary: "Get this node's status; never blocks",
-    answers: { 200: [json(shapes.status)] },
+    responses: { 200: [json(shapes.status)] },
     errors: [400],
   },
   "GET /v1/machine": {
     summary: "Get diagnostics about the node's host and settings",
     query: { sync: { description: "measures the disk, which writes a small file beside the log", schema: flag } },
-    answers: { 200: [json(shapes.machine)] },
+    responses: { 200: [json(shapes.machine)] },
     errors: [400],
   },
   "GET /metrics": {
     summary: "Get Prometheus metrics, or OpenMetrics if Accept requests it",
-    answers: { 200: Object.values(contentTypes).map((type) => ({ kind: "text", type })) },
+    responses: { 200: Object.values(contentTypes).map((type) => ({ kind: "text", type })) },
     errors: [400],
   },
   "GET /livez": {
     summary: "Liveness: whether the process responds",
-    answers: { 200: [json(shapes.alive)] },
+    responses: { 200: [json(shapes.liveness)] },
     errors: [],
   },
   "GET /readyz": {
     summary: "Readiness: whether the node can serve a linearizable request",
-    answers: { 200: [json(shapes.alive)], 503: [json(shapes.unready)] },
+    responses: { 200: [json(shapes.liveness)], 503: [json(shapes.notReady)] },
     errors: [],
   },
   "GET /rpc": {
     summary: "Upgrade to WebSocket: the binary batch protocol",
-    answers: { 101: [{ kind: "none" }] },
+    responses: { 101: [{ kind: "none" }] },
     errors: [400],
   },
 };

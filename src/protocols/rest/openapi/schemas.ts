@@ -23,8 +23,8 @@ function bytes(name: string): Record<string, z.ZodType> {
   return { [name]: text.optional(), [`${name}_b64`]: base64.optional() };
 }
 
-const stamps = { create_revision: number, mod_revision: number, version: number, lease: number };
-const keyValue = z.object({ ...bytes("key"), ...bytes("value"), ...stamps });
+const versionFields = { create_revision: number, mod_revision: number, version: number, lease: number };
+const keyValue = z.object({ ...bytes("key"), ...bytes("value"), ...versionFields });
 
 /** The format of all errors, over HTTP and on the command line. */
 export const errorBody = z.object({
@@ -55,14 +55,14 @@ export const demo = z.object({
   links: faults.shape.links,
   nodes: z.array(z.object({ id: z.int(), state: z.enum(["running", "paused", "stopped"]) })),
 });
-export const demoDone = z.looseObject({});
+export const demoResult = z.looseObject({});
 
-export const written = z.object({
+export const writeResult = z.object({
   revision: number,
   mod_revision: number,
   lease: number.optional().describe("the lease that was granted, if the request had a ttl"),
 });
-export const deleted = z.object({ revision: number, deleted: number });
+export const deleteResult = z.object({ revision: number, deleted: number });
 
 export const page = z.object({
   revision: number,
@@ -78,7 +78,10 @@ export const history = z.object({
   applied: number,
   ...bytes("key"),
   versions: z.array(
-    z.union([z.object({ ...stamps, ...bytes("value") }), z.object({ mod_revision: number, deleted: z.literal(true) })]),
+    z.union([
+      z.object({ ...versionFields, ...bytes("value") }),
+      z.object({ mod_revision: number, deleted: z.literal(true) }),
+    ]),
   ),
   more: z.boolean(),
   below: number.optional().describe("the cursor for older versions, if there are more"),
@@ -114,9 +117,9 @@ export const batchResults = z.object({
   results: z.array(
     z.union([
       z.object({ ok: z.literal(false), ...errorBody.shape }),
-      z.object({ ok: z.literal(true), ...written.shape }),
-      z.object({ ok: z.literal(true), ...deleted.shape }),
-      z.object({ ok: z.literal(true), ...bytes("value"), ...stamps }),
+      z.object({ ok: z.literal(true), ...writeResult.shape }),
+      z.object({ ok: z.literal(true), ...deleteResult.shape }),
+      z.object({ ok: z.literal(true), ...bytes("value"), ...versionFields }),
     ]),
   ),
 });
@@ -134,7 +137,7 @@ export const txnResult = z.object({
     z.union([
       z.object({ op: z.literal("put"), mod_revision: number }),
       z.object({ op: z.literal("del"), deleted: number }),
-      z.object({ op: z.literal("get"), found: z.literal(true), ...bytes("value"), ...stamps }),
+      z.object({ op: z.literal("get"), found: z.literal(true), ...bytes("value"), ...versionFields }),
       z.object({ op: z.literal("get"), found: z.literal(false) }),
       z.object({ op: z.literal("range"), kvs: z.array(keyValue), more: z.boolean(), next: text.optional() }),
       z.object({ op: z.literal("omitted") }),
@@ -144,7 +147,7 @@ export const txnResult = z.object({
 
 /** The body of `POST /v1/leases`. */
 export const grant = z.strictObject({ ttl: duration, id: z.int().positive().optional() });
-export const granted = z.object({ id: number, ttl_ms: number, revision: number });
+export const grantResult = z.object({ id: number, ttl_ms: number, revision: number });
 
 const lease = {
   id: number,
@@ -170,7 +173,7 @@ export const leasesPage = z.object({
   next: number.optional().describe("the value of the parameter after for the next page"),
 });
 
-const version = z.object({ ...bytes("value"), ...stamps });
+const version = z.object({ ...bytes("value"), ...versionFields });
 
 /** The data of an event of `/v1/watch`. */
 export const watchedRevision = z.object({
@@ -203,7 +206,7 @@ export const settings = z
 export const backupStatus = backupStatusShape;
 export const settingsChange = z.strictObject(settings.partial().shape);
 
-export const transferred = z.object({
+export const transferResult = z.object({
   from: z.int(),
   to: z.int(),
   term_before: number,
@@ -213,7 +216,7 @@ export const transferred = z.object({
 
 const membership = { voters: ids, outgoing: ids, learners: ids, learners_next: ids, retired: ids };
 const servers = z.array(z.object({ id: z.int(), replicate: text, service: text }));
-const shownMembers = z.object({ voters: ids, learners: ids });
+const memberSets = z.object({ voters: ids, learners: ids });
 
 export const members = z.object({
   leader: z.int().nullable(),
@@ -221,7 +224,7 @@ export const members = z.object({
   servers,
   spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
 });
-export const membersChanged = z.object({ changed: z.boolean(), before: shownMembers, after: shownMembers });
+export const memberChangeResult = z.object({ changed: z.boolean(), before: memberSets, after: memberSets });
 
 export const status = z.object({
   cluster_id: z.string().regex(/^[0-9a-f]{32}$/),
@@ -310,7 +313,7 @@ export const user = z.object({
 export const role = z.object({ name: text, rights: z.array(right) });
 export const users = z.object({ users: z.array(user) });
 export const roles = z.object({ roles: z.array(role) });
-export const removed = z.object({ deleted: text });
+export const removeResult = z.object({ deleted: text });
 export const space = z.object({
   name: text,
   id: z.int().describe("the Raft group id, as in /rpc frames; never reused"),
@@ -328,13 +331,13 @@ export const space = z.object({
   keys: number.nullable(),
   bytes: number.nullable().describe("the size of its keys and values"),
 });
-export const changedSpace = space.extend({
+export const spaceChangeResult = space.extend({
   moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
 });
 export const spaces = z.object({ spaces: z.array(space) });
-export const spaceRemoved = z.object({ removed: text });
-export const enforcement = z.object({ enabled: z.boolean() });
-export const signedIn = z.object({ enabled: z.boolean(), user: text.nullable(), roles: z.array(text) });
+export const spaceRemoveResult = z.object({ removed: text });
+export const authEnabled = z.object({ enabled: z.boolean() });
+export const authStatus = z.object({ enabled: z.boolean(), user: text.nullable(), roles: z.array(text) });
 export const token = z.object({ token: text, user: text, roles: z.array(text), expires_in_ms: number });
 export const machine = z.object({
   node_id: z.int(),
@@ -369,8 +372,8 @@ export const machine = z.object({
   sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
 });
 
-export const compacted = z.object({ revision: number, compacted_revision: number });
-export const agreed = z.object({ agreed: number });
+export const compactResult = z.object({ revision: number, compacted_revision: number });
+export const levelResult = z.object({ agreed: number });
 
 export const nodes = z.object({
   asked: z.int().describe("the responding node"),
@@ -385,8 +388,8 @@ export const nodes = z.object({
   ),
 });
 
-export const alive = z.object({ ok: z.literal(true) });
-export const unready = z.object({
+export const liveness = z.object({ ok: z.literal(true) });
+export const notReady = z.object({
   ok: z.literal(false),
   reasons: z.array(text),
   elsewhere: z.array(text).optional().describe("nodes to ask instead of one that was removed"),

@@ -2,7 +2,7 @@
 import { invalidRequest } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import type { ServerRequest, Upgrade } from "../../../net/http/types.ts";
-import type { Need } from "../../../service/access/need.ts";
+import type { AccessRequirement } from "../../../service/access/requirement.ts";
 import type { Call } from "../../../service/call.ts";
 import type { ServiceLimits } from "../../../service/limits.ts";
 import type { Target } from "./target.ts";
@@ -13,7 +13,7 @@ export interface Route {
   /** As in the documentation. */
   readonly path: string;
   readonly matches: (path: string) => boolean;
-  readonly methods: Readonly<Record<string, Served>>;
+  readonly methods: Readonly<Record<string, RouteMethod>>;
   /** Whether the route also exists under `/v1/spaces/{space}`, for that space. */
   readonly inSpaces?: true;
   /** Whether the handler reads the local replica. A node that does not host the space relays the request to a host. */
@@ -35,8 +35,8 @@ export interface Exchange extends Call {
 export type Handler = (exchange: Exchange) => ServerResponse | Promise<ServerResponse>;
 
 /** A method of a route. Only the functions below create one, so every method declares its access requirement. */
-export interface Served {
-  readonly needs: Need;
+export interface RouteMethod {
+  readonly needs: AccessRequirement;
   readonly handler: Handler;
   /**
    * Set if the method does not wait until the node has caught up. `always` is for probes and for the node's own progress.
@@ -45,13 +45,13 @@ export interface Served {
   readonly early?: "always" | "founding";
 }
 
-export const forAnybody = (handler: Handler): Served => ({ needs: "nothing", handler });
-export const forUsers = (handler: Handler): Served => ({ needs: "user", handler });
-export const forKeys = (handler: Handler): Served => ({ needs: "keys", handler });
-export const forRoot = (handler: Handler): Served => ({ needs: "root", handler });
+export const forAnonymous = (handler: Handler): RouteMethod => ({ needs: "nothing", handler });
+export const forUsers = (handler: Handler): RouteMethod => ({ needs: "user", handler });
+export const forKeys = (handler: Handler): RouteMethod => ({ needs: "keys", handler });
+export const forRoot = (handler: Handler): RouteMethod => ({ needs: "root", handler });
 
-export const probe = (served: Served): Served => ({ ...served, early: "always" });
-export const diagnostic = (served: Served): Served => ({ ...served, early: "founding" });
+export const probe = (method: RouteMethod): RouteMethod => ({ ...method, early: "always" });
+export const diagnostic = (method: RouteMethod): RouteMethod => ({ ...method, early: "founding" });
 
 /** The timeout of the request, from `X-Proa-Timeout-Ms`. */
 export function timeoutOf(headers: RequestHeaders, limits: ServiceLimits): number {

@@ -11,7 +11,7 @@ export type ResponseHeaders = Readonly<Record<string, string>>;
 type Responder = ServedGroup & { readonly router?: Router };
 
 /** For a response whose length is not known in advance. */
-export const streamed: ResponseHeaders = { "transfer-encoding": "chunked" };
+export const chunkedHeaders: ResponseHeaders = { "transfer-encoding": "chunked" };
 
 /** The node's view of a space, which every response carries. */
 export function viewHeaders({ node, group, router }: Responder): ResponseHeaders {
@@ -29,28 +29,32 @@ export function viewHeaders({ node, group, router }: Responder): ResponseHeaders
   return headers;
 }
 
-export interface Answer {
+export interface ResponseOptions {
   readonly status: number;
   readonly headers?: ResponseHeaders;
 }
 
-export function jsonResponse(from: Responder, answer: Answer, value: unknown): ServerResponse {
+export function jsonResponse(from: Responder, options: ResponseOptions, value: unknown): ServerResponse {
   const body = `${JSON.stringify(value)}\n`;
   return new ServerResponse(body, {
-    status: answer.status,
-    headers: { ...viewHeaders(from), "content-type": "application/json", ...answer.headers },
+    status: options.status,
+    headers: { ...viewHeaders(from), "content-type": "application/json", ...options.headers },
   });
 }
 
-export function bytesResponse(from: Responder, answer: Answer, value: Uint8Array<ArrayBuffer>): ServerResponse {
+export function bytesResponse(
+  from: Responder,
+  options: ResponseOptions,
+  value: Uint8Array<ArrayBuffer>,
+): ServerResponse {
   return new ServerResponse(value, {
-    status: answer.status,
-    headers: { ...viewHeaders(from), "content-type": "application/octet-stream", ...answer.headers },
+    status: options.status,
+    headers: { ...viewHeaders(from), "content-type": "application/octet-stream", ...options.headers },
   });
 }
 
 /** For a response without a body. */
-export function emptyResponse(from: Responder, { status, headers }: Answer): ServerResponse {
+export function emptyResponse(from: Responder, { status, headers }: ResponseOptions): ServerResponse {
   return new ServerResponse(null, { status, headers: { ...viewHeaders(from), ...headers } });
 }
 
@@ -58,7 +62,7 @@ export function emptyResponse(from: Responder, { status, headers }: Answer): Ser
 export function errorResponse(
   from: Responder,
   error: ProaError,
-  { status = statusOf(error), headers = {} }: Partial<Answer> = {},
+  { status = statusOf(error), headers = {} }: Partial<ResponseOptions> = {},
 ): ServerResponse {
   const retry: ResponseHeaders = status === 503 || error.passing ? { "retry-after": "1" } : {};
   // A Basic challenge would make browsers prompt for a password and store it.

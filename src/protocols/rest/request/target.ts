@@ -50,11 +50,15 @@ export function bytesParameter(query: Query, name: string): Uint8Array<ArrayBuff
   return text === undefined ? null : decodedBytes(text.replaceAll("+", "%20"), `the query parameter ${name}`);
 }
 
-/** Percent-decodes `text`. `what` names it in the error. */
-export function decodedBytes(text: string, what: string): Uint8Array<ArrayBuffer> {
+/** Percent-decodes `text`. `label` names it in the error. */
+export function decodedBytes(text: string, label: string): Uint8Array<ArrayBuffer> {
   const bytes = percentDecode(text);
   if (bytes === null)
-    throw invalidRequest("read the request", `${what} has a % without two hexadecimal digits`, "write % itself as %25");
+    throw invalidRequest(
+      "read the request",
+      `${label} has a % without two hexadecimal digits`,
+      "write % itself as %25",
+    );
   return bytes;
 }
 

@@ -4,7 +4,7 @@ import { pathInSpace, spaceInPath } from "../../../client/space_path.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { authorize } from "../../../service/call.ts";
-import { behindError } from "../../../service/errors.ts";
+import { notCaughtUpError } from "../../../service/errors.ts";
 import { groupZero } from "../../../service/group.ts";
 import { misdirected } from "../../../service/routing/peer_http.ts";
 import type { NamedSpace } from "../../../service/spaces/served_spaces.ts";
@@ -32,21 +32,21 @@ export function pathInSpaces({ path }: Pick<Route, "path">): string {
 }
 
 /** Serves `route` in the space `name`, on this node or on a host of the space. */
-export async function answerInSpace(
+export async function serveInSpace(
   exchange: Exchange,
   { name, route }: { readonly name: string; readonly route: Route },
-  answer: (exchange: Exchange, route: Route) => Promise<ServerResponse>,
+  serve: (exchange: Exchange, route: Route) => Promise<ServerResponse>,
 ): Promise<ServerResponse> {
   const { context } = exchange;
   // Otherwise pages from other nodes could not read the error.
-  if (exchange.request.method === "OPTIONS") return answer(exchange, route);
+  if (exchange.request.method === "OPTIONS") return serve(exchange, route);
   const space = await spaceNamed(exchange, name);
-  if (context.node.hosts(space.id)) return answer({ ...exchange, context: context.spaces.contextOf(space) }, route);
+  if (context.node.hosts(space.id)) return serve({ ...exchange, context: context.spaces.contextOf(space) }, route);
   if (exchange.forwardedTo !== undefined) {
     const error = new ProaError("NO_LEADER", `Cannot serve the request: this node does not host the space ${name}`);
     return errorResponse(context, error, { status: misdirected });
   }
-  return answer({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
+  return serve({ ...exchange, context: { ...context, space: name, group: space.id } }, route);
 }
 
 /** Throws NO_SPACE if the space does not exist. Only authenticated users get the list of spaces in that error. */
@@ -54,7 +54,7 @@ async function spaceNamed(exchange: Exchange, name: string): Promise<NamedSpace>
   const { spaces, access } = exchange.context;
   const known = spaces.named(name);
   if (known !== null) return known;
-  if (!access.freshness.hasCaughtUp(groupZero)) throw behindError("other", exchange.context, 0); // only probes get here
+  if (!access.freshness.hasCaughtUp(groupZero)) throw notCaughtUpError("other", exchange.context, 0); // only probes get here
   await access.catchUp(); // the space may have just been created
   await authorize(exchange, "user");
   return spaces.named(name) ?? Promise.reject(spaces.unknown(name));

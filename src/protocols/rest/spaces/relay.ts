@@ -2,7 +2,7 @@
 import { ServerResponse } from "../../../net/http/response.ts";
 import { deny } from "../../../service/call.ts";
 import type { Exchange } from "../request/exchange.ts";
-import { streamed } from "../request/responses.ts";
+import { chunkedHeaders } from "../request/responses.ts";
 
 /** The request headers that the relayed routes read. */
 const relayedHeaders = ["accept", "content-type", "last-event-id"];
@@ -11,7 +11,7 @@ export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
   const { context, request, target, caller, deadline, forwardedTo } = exchange;
   const { router, group, bodies, limits } = context;
   const action = "forward the request";
-  const wanted = { action, what: "the body", bytesMax: limits.batchBytesMax, deadline };
+  const bodyRequest = { action, what: "the body", bytesMax: limits.batchBytesMax, deadline };
   const relayed: Record<string, string> = {};
   for (const name of relayedHeaders) {
     const value = request.headers.get(name);
@@ -26,11 +26,11 @@ export async function relayToHost(exchange: Exchange): Promise<ServerResponse> {
     method: request.method,
     path: target.query === "" ? target.path : `${target.path}?${target.query}`,
     headers: relayed,
-    ...(request.body !== null && { body: new Uint8Array(await bodies.receive(request, wanted)) }),
+    ...(request.body !== null && { body: new Uint8Array(await bodies.receive(request, bodyRequest)) }),
   });
   if (error !== null) deny(exchange, error); // the host does not audit forwarded requests
   return new ServerResponse(body, {
     status,
-    headers: body instanceof Uint8Array ? headers : { ...headers, ...streamed },
+    headers: body instanceof Uint8Array ? headers : { ...headers, ...chunkedHeaders },
   });
 }

@@ -5,7 +5,7 @@ import { invalidRequest } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { catchUp } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
-import { toldByHosts } from "../../../service/spaces/remote_status.ts";
+import { fetchRemoteStatuses } from "../../../service/spaces/remote_status.ts";
 import { changeSpace, createSpace, noSuchSpace, removeSpace } from "../../../service/spaces/space_changes.ts";
 import { defaultSpace, type Space } from "../../../wire/mod.ts";
 import { bodyOf } from "../access/sign_in_routes.ts";
@@ -34,7 +34,7 @@ export const getSpaces: Handler = async (exchange) => {
   if (choiceParameter(query, "consistency", ["linearizable", "stale"]) !== "stale") await catchUp(exchange);
   const { context } = exchange;
   const byName = context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-  const spaces = await shown(exchange, [ofCluster, ...byName]);
+  const spaces = await describeSpaces(exchange, [initialSpace, ...byName]);
   return jsonResponse(context, { status: 200 }, { spaces });
 };
 
@@ -42,13 +42,13 @@ export const postSpaces: Handler = async (exchange) => {
   const example = '{"name":"team-a"}, with "voters":[1,2,3] and "quota_bytes":1073741824 where that matters';
   const body = await bodyOf(exchange, newSpaceBody, { action: "create a space", example });
   await createSpace(exchange, body.name, { voters: body.voters, quotaBytes: body.quota_bytes });
-  return answerSpace(exchange, body.name);
+  return spaceResponse(exchange, body.name);
 };
 
 export const getSpace: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
   await catchUp(exchange);
-  return answerSpace(exchange, nameIn(exchange));
+  return spaceResponse(exchange, nameIn(exchange));
 };
 
 export const patchSpace: Handler = async (exchange) => {
@@ -58,7 +58,7 @@ export const patchSpace: Handler = async (exchange) => {
   if (body.voters === undefined && body.quota_bytes === undefined)
     throw invalidRequest(`change the space ${name}`, "the body has no field to change", `send ${example}`);
   const isDone = await changeSpace(exchange, name, { voters: body.voters, quotaBytes: body.quota_bytes });
-  return answerSpace(exchange, name, isDone ? {} : { moving: true });
+  return spaceResponse(exchange, name, isDone ? {} : { moving: true });
 };
 
 export const deleteSpace: Handler = async (exchange) => {
@@ -69,7 +69,7 @@ export const deleteSpace: Handler = async (exchange) => {
 };
 
 /** The space `default`, which every cluster starts with. */
-const ofCluster: Space = { id: groupZero, name: defaultSpace, founders: [], voters: null, quotaBytes: 0 };
+const initialSpace: Space = { id: groupZero, name: defaultSpace, founders: [], voters: null, quotaBytes: 0 };
 
 /** This node's view of a space. For a space that it does not host, only the directory entry is known. */
 function spaceJson(
@@ -84,22 +84,22 @@ function spaceJson(
 }
 
 /** Describes spaces. For spaces that this node does not host, uses the reports that their members send in time. */
-async function shown(
+async function describeSpaces(
   exchange: Exchange,
   spaces: readonly Space[],
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
   const { node, access } = exchange.context;
-  const told = await toldByHosts(
+  const reported = await fetchRemoteStatuses(
     exchange,
     spaces.filter(({ id }) => !node.hosts(id) || !access.freshness.mayRead(id)),
   );
-  return spaces.map((space) => told.get(space.id) ?? spaceJson(exchange, space));
+  return spaces.map((space) => reported.get(space.id) ?? spaceJson(exchange, space));
 }
 
-async function answerSpace(exchange: Exchange, name: string, extra = {}): Promise<ServerResponse> {
-  const space = name === defaultSpace ? ofCluster : exchange.context.node.spaces.named(name);
+async function spaceResponse(exchange: Exchange, name: string, extra = {}): Promise<ServerResponse> {
+  const space = name === defaultSpace ? initialSpace : exchange.context.node.spaces.named(name);
   if (space === null) throw noSuchSpace(name, "show");
-  const [json] = await shown(exchange, [space]);
+  const [json] = await describeSpaces(exchange, [space]);
   return jsonResponse(exchange.context, { status: 200 }, { ...json, ...extra });
 }
 

@@ -1,7 +1,7 @@
 /**
  * `GET /v1/watch`: changes as server-sent events, one for each revision, read from the history at the client's pace.
  */
-import { futureWatch } from "../../../client/call_errors.ts";
+import { futureRevisionError } from "../../../client/call_errors.ts";
 import { eventJson } from "../../../client/watch/event_json.ts";
 import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
 import { prefixEnd, successor } from "../../../lib/key_order.ts";
@@ -10,14 +10,14 @@ import { ensureAllowed, newestRevision } from "../../../service/call.ts";
 import { watchChanges } from "../../../service/watch/watch_changes.ts";
 import {
   type Change,
-  type ChangesAnswer,
-  type ChangesPlace,
+  type ChangesResponse,
+  type ChangesPosition,
   type ChangesQuery,
   type KeyRange,
-  readChangesAnswer,
+  readChangesResponse,
 } from "../../../wire/mod.ts";
 import type { Exchange, Handler, RequestHeaders } from "../request/exchange.ts";
-import { streamed, viewHeaders } from "../request/responses.ts";
+import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
 import { bytesParameter, choiceParameter, parseQuery, type Query } from "../request/target.ts";
 import { WatchState } from "./watch_state.ts";
 
@@ -30,31 +30,31 @@ const kinds = ["put", "delete"] as const;
 export const getWatch: Handler = async (exchange) => {
   const { context, request, target } = exchange;
   const query = parseQuery(target.query, parameters);
-  const wanted = {
+  const selection = {
     kind: "changes",
     ...rangeOf(query),
     previous: choiceParameter(query, "previous", booleans) === "true",
     only: choiceParameter(query, "only", kinds),
   } as const;
   const withProgress = choiceParameter(query, "progress", booleans) === "true";
-  const state = await stateOf(exchange, query, wanted);
+  const state = await stateOf(exchange, query, selection);
   const from = state === null ? fromOf(query, request.headers) : state.revision + 1;
   const isAhead = from === null || from > context.node.view(context.group).revision + 1;
   const newest = isAhead ? await newestRevision(exchange) : 0; // this node lags, or the store never had that revision
-  if (isAhead && from !== null && from > newest + 1) throw futureWatch(from, newest);
+  if (isAhead && from !== null && from > newest + 1) throw futureRevisionError(from, newest);
   const revision = from ?? newest + 1;
-  const place = { revision: Math.max(2, revision), skip: 0 };
+  const position = { revision: Math.max(2, revision), skip: 0 };
   await ensureAllowed(exchange, (caller) =>
-    context.access.problemWithQuery(caller, { ...wanted, from: place }, context.space),
+    context.access.authorizeQuery(caller, { ...selection, from: position }, context.space),
   );
-  const watch = new Watch({ ...wanted, from: place }, { withProgress, state }, exchange);
+  const watch = new Watch({ ...selection, from: position }, { withProgress, state }, exchange);
   if (request.method !== "HEAD") await watch.begin(); // so a watch that cannot start gets an ordinary error response
   const headers = {
     ...viewHeaders(context),
     "content-type": "text/event-stream",
     "x-accel-buffering": "no",
     "cache-control": "no-store",
-    ...streamed,
+    ...chunkedHeaders,
   };
   return new ServerResponse(request.method === "HEAD" ? null : watch.stream(), { status: 200, headers });
 };
@@ -63,11 +63,11 @@ export const getWatch: Handler = async (exchange) => {
  * The initial state that precedes the changes; null if there is none, as for a client that reconnects after receiving
  * it.
  */
-async function stateOf(exchange: Exchange, query: Query, wanted: KeyRange & Pick<ChangesQuery, "only">) {
+async function stateOf(exchange: Exchange, query: Query, selection: KeyRange & Pick<ChangesQuery, "only">) {
   if (choiceParameter(query, "initial", booleans) !== "true") return null;
   if (query.has("from")) throw invalid("from and initial are mutually exclusive");
   if (exchange.request.headers.has("last-event-id")) return null;
-  const { start, end } = wanted.only === "delete" ? noKeys : wanted; // existing keys count as puts
+  const { start, end } = selection.only === "delete" ? noKeys : selection; // existing keys count as puts
   return WatchState.begin(exchange, { start, end });
 }
 
@@ -78,7 +78,7 @@ const noKeys = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
  * The interval of keep-alive comments on an idle stream. It is shorter than the idle timeouts of proxies and clients.
  * Milliseconds.
  */
-const quietMs = 3000;
+const keepAliveMs = 3000;
 
 /** One stream: its position, and its next event. */
 class Watch {
@@ -87,7 +87,7 @@ class Watch {
   private state: WatchState | null;
   private query: ChangesQuery;
   /** The changes that were read before the stream began. */
-  private first: ChangesAnswer | null = null;
+  private first: ChangesResponse | null = null;
   private cancelPoll: () => void = () => undefined;
   private reported: number;
 
@@ -135,7 +135,7 @@ class Watch {
       if (isLast) this.state = null;
       return text;
     }
-    const { changes, next } = this.first ?? (await this.poll(quietMs));
+    const { changes, next } = this.first ?? (await this.poll(keepAliveMs));
     this.first = null;
     this.query = { ...this.query, from: next };
     const newest = next.revision - 1;
@@ -148,13 +148,13 @@ class Watch {
     return `event: progress\nid: ${newest}\ndata: ${JSON.stringify({ revision: newest })}\n\n`;
   }
 
-  private poll(timeoutMs: number): Promise<ChangesAnswer> {
+  private poll(timeoutMs: number): Promise<ChangesResponse> {
     return new Promise((resolve, reject) => {
       const { context, caller, label } = this.exchange;
       this.cancelPoll = watchChanges(context, { query: this.query, timeoutMs, caller, label }, (outcome) => {
         if (outcome.kind === "failed") reject(outcome.error);
         // Copied, because the body is valid only during the callback.
-        else resolve(readChangesAnswer(new Uint8Array(outcome.body)));
+        else resolve(readChangesResponse(new Uint8Array(outcome.body)));
       });
     });
   }
@@ -166,7 +166,7 @@ const utf8 = new TextEncoder();
  * One event for each revision. A revision that continues in the next batch has `more` and no id, so that no client
  * treats it as complete.
  */
-function revisionsText(changes: readonly Change[], next: ChangesPlace): string {
+function revisionsText(changes: readonly Change[], next: ChangesPosition): string {
   let text = "";
   for (let at = 0; at < changes.length;) {
     const revision = changes[at]?.state.modRevision ?? 0;
@@ -188,8 +188,8 @@ function rangeOf(query: Query): KeyRange {
   const prefix = bytesParameter(query, "prefix");
   const start = bytesParameter(query, "start");
   const end = bytesParameter(query, "end");
-  const ways = [key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length;
-  if (ways > 1) throw invalid("key, prefix, and start with end are mutually exclusive");
+  const selectorCount = [key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length;
+  if (selectorCount > 1) throw invalid("key, prefix, and start with end are mutually exclusive");
   if (key?.length === 0) throw invalid("the key is empty");
   if (end?.length === 0) throw invalid("the end is empty: omit it for a range without an upper end");
   if (key !== null) return { start: key, end: successor(key) };
@@ -202,14 +202,14 @@ function rangeOf(query: Query): KeyRange {
  * on.
  */
 function fromOf(query: Query, headers: RequestHeaders): number | null {
-  const seen = headers.get("last-event-id");
-  if (seen !== null) return revisionOf(seen, "Last-Event-ID") + 1;
+  const lastEventId = headers.get("last-event-id");
+  if (lastEventId !== null) return revisionOf(lastEventId, "Last-Event-ID") + 1;
   const from = query.get("from");
   return from === undefined ? null : revisionOf(from, "the query parameter from");
 }
 
-function revisionOf(text: string, what: string): number {
+function revisionOf(text: string, label: string): number {
   const revision = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
   if (Number.isSafeInteger(revision)) return revision;
-  throw invalid(`${what} is ${JSON.stringify(text)}, not a revision`);
+  throw invalid(`${label} is ${JSON.stringify(text)}, not a revision`);
 }

@@ -3,7 +3,7 @@ import { eventJson } from "../../../client/watch/event_json.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { successor } from "../../../lib/key_order.ts";
 import { submit } from "../../../service/call.ts";
-import { type KeyRange, readRangeAnswer, writeRange } from "../../../wire/mod.ts";
+import { type KeyRange, readRangeResponse, writeRange } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 
 /** One page of the state, at the revision of the first one. */
@@ -58,8 +58,8 @@ function readPage(exchange: Exchange, range: KeyRange, revision: number | null):
   const writer = new ByteWriter();
   writeRange(writer, { ...range, limit: pageKeysMax, keysOnly: false, revision });
   const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
-  return submit(exchange, batch, (answer) => {
-    const { revision, more, items } = readRangeAnswer(answer);
+  return submit(exchange, batch, (reader) => {
+    const { revision, more, items } = readRangeResponse(reader);
     const events = items.map(({ key, state }) =>
       eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
     );

@@ -1,0 +1,56 @@
+/** Implements `proa auth`. */
+import { clientOf } from "../../client/client.ts";
+import type { Context } from "../../context.ts";
+import { changeAccessPolicy, readAccessPolicy } from "../../../src/client/http/user_requests.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+export async function setEnabled(enabled: boolean, context: Context): Promise<void> {
+  const operationName = `${enabled ? "enable" : "disable"} users`;
+  const response = await changeAccessPolicy(clientOf(context), {
+    method: "POST",
+    path: "/v1/auth",
+    operationName,
+    body: { enabled },
+  });
+  context.output.confirmation(response, enabled ? "ok every request needs a user" : "ok no request needs a user");
+}
+
+export async function status(context: Context): Promise<void> {
+  const response = await readAccessPolicy(clientOf(context), "/v1/auth", "show the authentication status");
+  const { enabled, user, roles } = response;
+  context.output.result(response, () => {
+    const userText = typeof user === "string" ? `; this is ${user}, with the roles ${String(roles) || "none"}` : "";
+    return enabled === true
+      ? `enabled: every request needs a user${userText}\n`
+      : "disabled: no request needs a user\n";
+  });
+}
+
+export async function token({ ttl }: { readonly ttl: string | undefined }, context: Context): Promise<void> {
+  const { user: userArgument, tls } = context.globals;
+  if (userArgument === null && typeof tls?.cert === "string")
+    throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {
+      hint: "run proa auth token --user NAME; to create a user with a password: proa user add NAME --role ROLE",
+    });
+  if (userArgument === null)
+    throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
+  const [user, password] = await credentials(userArgument, context);
+  const body = { user, password, ...(ttl !== undefined && { ttl }) };
+  const operationName = `sign in ${user}`;
+  const response = await changeAccessPolicy(clientOf(context), {
+    method: "POST",
+    path: "/v1/auth/token",
+    operationName,
+    body,
+  });
+  context.output.result(response, () => `${String(response["token"])}\n`);
+}
+
+/** The name and the password that this process signs in with. */
+async function credentials(userArgument: string, { env }: Context): Promise<readonly [string, string]> {
+  const { processAuthorization } = await import("../../../src/client/credentials.ts");
+  const basic = /^Basic (.*)$/.exec(processAuthorization() ?? "")?.[1] ?? "";
+  const text = Buffer.from(basic, "base64").toString("utf8");
+  const colon = text.indexOf(":");
+  return colon === -1 ? [userArgument, env["PROA_PASSWORD"] ?? ""] : [text.slice(0, colon), text.slice(colon + 1)];
+}

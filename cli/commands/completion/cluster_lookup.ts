@@ -1,0 +1,102 @@
+/** Fetches keys, leases and nodes for completion from the node that responds first. */
+import { clientOf } from "../../client/client.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import type { Context } from "../../context.ts";
+import { globalOptions, resolveGlobals, type GlobalInput } from "../../parser/global_options.ts";
+import type { HttpClient } from "../../../src/client/http/client.ts";
+import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
+import { listLeases } from "../../../src/client/http/lease_requests.ts";
+import { readAccessPolicy } from "../../../src/client/http/user_requests.ts";
+import { bytesOfJson } from "../../../src/client/keys/key_text.ts";
+import { parseNodeReport } from "../../../src/client/node_status.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
+import type { PartialLine } from "./partial_line.ts";
+import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
+import { configureTls } from "../../client/security.ts";
+import { signIn } from "../../client/sign_in.ts";
+
+/** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
+const responseTimeoutMs = 150;
+/** With more keys than this, completion offers their prefixes up to the next slash. */
+const fetchedMax = 500;
+const shownMax = 50;
+
+/** Queries the cluster that `context` or the typed line selects. */
+export function clusterLookup(context: Context): ClusterLookup {
+  return async (kind, prefix, line) => {
+    if (line.options.has("keyEncoding")) return noCompletions; // then keys are typed in another form
+    const deadline = performance.now() + (context.globals.timeoutMs ?? responseTimeoutMs);
+    try {
+      const typed = globalsOf(line);
+      const globals = globalsInContext(resolveGlobals(typed, context.env), context.env, typed.context);
+      const queryContext = { ...context, globals };
+      await configureTls(queryContext);
+      const { user, password, token } = connectionSettings(globals, context.env);
+      if ((user === undefined ? token : password) !== undefined) await signIn(queryContext, []); // Tab never asks for a password
+      const responses = endpointsOf(queryContext).map((endpoint) =>
+        queries[kind](clientOf(queryContext, { endpoints: [endpoint], deadline }), prefix),
+      );
+      return await Promise.any(responses);
+    } catch (error) {
+      if (error instanceof ProaError || error instanceof AggregateError) return noCompletions; // unreachable or too slow
+      throw error;
+    }
+  };
+}
+
+/** The global options in the line. Throws USAGE for a wrong value. */
+function globalsOf({ options }: PartialLine): GlobalInput {
+  const values = Object.entries(globalOptions).map(([name, spec]) => [name, spec.read(options.get(name) ?? [])]);
+  return Object.fromEntries(values) as GlobalInput; // each value comes from the spec of its name
+}
+
+const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: string) => Promise<Completions>>> = {
+  keys: async (client, prefix) => {
+    const range = prefixRange(new TextEncoder().encode(prefix));
+    const request = { range, limit: fetchedMax, keysOnly: true, consistency: "stale", revision: null } as const;
+    const { kvs, next } = await listKeys(client, request);
+    const keys = kvs.flatMap((kv) => textOf(bytesOfJson("key", kv)) ?? []);
+    const isLong = keys.length > shownMax || next !== null;
+    const parts = isLong ? [...new Set(keys.map((key) => nextPrefixOf(key, prefix)))] : keys;
+    return {
+      kind: "words",
+      words: parts.map((text) => ({ text, description: "" })),
+      isPartial: isLong && parts.some((part) => part.endsWith("/")),
+    };
+  },
+  leases: async (client) => {
+    const { leases } = await listLeases(client, { after: 0, limit: fetchedMax });
+    const words = leases.map(({ id, remaining_ms }) => ({
+      text: String(id),
+      description: `ends in ${Math.ceil(remaining_ms / 1000)} s`,
+    }));
+    return { ...noCompletions, words };
+  },
+  nodes: async (client) => {
+    const { body } = await client.read({ method: "GET", path: "/api/status", operationName: "list nodes" });
+    const words = parseNodeReport(body)?.servers.map(({ id, service }) => ({ text: String(id), description: service }));
+    return { ...noCompletions, words: words ?? [] };
+  },
+  spaces: async (client) => {
+    const { spaces } = await readAccessPolicy(client, "/v1/spaces", "list spaces");
+    const words = (spaces as readonly { readonly name: string; readonly keys: number | null }[]).map(
+      ({ name, keys }) => ({ text: name, description: keys === null ? "" : `${keys} keys` }),
+    );
+    return { ...noCompletions, words };
+  },
+};
+
+/** `key` up to the slash that follows `prefix`. */
+function nextPrefixOf(key: string, prefix: string): string {
+  const slash = key.indexOf("/", prefix.length);
+  return slash < 0 ? key : key.slice(0, slash + 1);
+}
+
+function textOf(bytes: Uint8Array | null): string | null {
+  try {
+    return bytes === null ? null : new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return null; // a binary key cannot be typed
+  }
+}

@@ -1,0 +1,136 @@
+/** The subcommands of `proa config`. */
+import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
+import {
+  settingNames,
+  settingOf,
+  type NodeSettingName,
+  type NodeSettingValues,
+  type TomlValue,
+} from "../../config/node_settings.ts";
+import { conflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
+import { jsonSchema } from "../../config/schema.ts";
+import { kebabCase } from "../../parser/command.ts";
+import type { Context } from "../../context.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+/** Prints the errors in the file at `path`. Throws USAGE if there are any. */
+export function checkConfig(path: string, { output }: Context): void {
+  const parsed = readConfig(path);
+  const errors = parsed.ok ? conflictsOf(parsed.file) : parsed.mistakes;
+  const missing = parsed.ok ? missingIn(parsed.file) : [];
+  output.result({ ok: errors.length === 0, file: path, mistakes: errors, missing }, () =>
+    errors.length > 0 ? errors.map((error) => errorLine(path, error)).join("") : validText(path, missing),
+  );
+  if (errors.length === 0) return;
+  const count = errors.length === 1 ? "a mistake" : `${String(errors.length)} mistakes`;
+  throw new ProaError("USAGE", `Cannot use ${path}: it has ${count}`, {
+    hint: "proa config example prints a valid file",
+  });
+}
+
+/** Prints the settings that a node would start with, and their sources. */
+export function printConfig(
+  options: NodeSettingValues & { readonly config: string | undefined },
+  { env, output }: Context,
+): void {
+  const resolved = sourcedSettings({ typed: options, env, file: configFileOf(options, env) });
+  const rows = [...resolved].map(([name, { value, source }]) => {
+    const setting = settingOf(name);
+    return { key: setting.key, value: setting.toml(value), source };
+  });
+  const json = Object.fromEntries(rows.map(({ key, value, source }) => [key, { value, source }]));
+  output.result(json, () =>
+    tomlText(
+      rows.map(({ key, value, source }) => ({
+        key,
+        value,
+        comments: [],
+        trailingComment: source,
+        isCommentedOut: false,
+      })),
+    ),
+  );
+}
+
+/** Prints the JSON Schema, indented unless JSON output is selected. */
+export function printSchema({ output }: Context): void {
+  const schema = jsonSchema();
+  output.result(schema, () => `${JSON.stringify(schema, null, 2)}\n`);
+}
+
+/** Prints a file with every setting, those with a default commented out. */
+export function printExample({ output }: Context): void {
+  const head = "# proa node configuration. Flags override variables, and variables override this file.\n\n";
+  const toml = `${head}${tomlText(settingNames.map(exampleOf))}`;
+  output.result({ toml }, () => toml);
+}
+
+/** Conflicts between the settings of a file and the defaults. */
+function conflictsOf(file: ConfigFile): readonly LocatedConfigIssue[] {
+  const conflict = conflictOf(valuesOf(sourcedSettings({ typed: {}, env: {}, file })));
+  if (conflict === null) return [];
+  const { name, message } = conflict;
+  return [{ line: file.values.get(name)?.line ?? null, key: settingOf(name).key, message }];
+}
+
+function missingIn({ values }: ConfigFile): readonly string[] {
+  if (values.has("init") || values.has("advertise") || values.has("tokenFile")) return [];
+  const missing = settingNames.filter((name) => settingOf(name).isNeeded && !values.has(name));
+  return missing.map((name) => settingOf(name).key);
+}
+
+function validText(path: string, missing: readonly string[]): string {
+  if (missing.length === 0) return `${path}: valid\n`;
+  return `${path}: valid; ${missing.join(", ")} must come from a flag or a variable\n`;
+}
+
+/** Uses the format of compilers, so that editors can jump to the line. */
+function errorLine(path: string, { line, key, message }: LocatedConfigIssue): string {
+  return `${path}:${line === null ? "" : `${String(line)}:`} ${key === "" ? "" : `${key}: `}${message}\n`;
+}
+
+function exampleOf(name: NodeSettingName): TomlLine {
+  const { key, option, sample, isNeeded } = settingOf(name);
+  const comments = [`${option.description}.`, `--${kebabCase(name)}, ${variableOf(name)}`];
+  return { key, value: sample, comments, trailingComment: null, isCommentedOut: !isNeeded };
+}
+
+interface TomlLine {
+  /** `heartbeat`, or `timing.heartbeat` for a key of the table `timing`. */
+  readonly key: string;
+  readonly value: TomlValue;
+  /** Comment lines above the setting. */
+  readonly comments: readonly string[];
+  /** A comment at the end of the line. */
+  readonly trailingComment: string | null;
+  /** Whether the setting is commented out, as an example. */
+  readonly isCommentedOut: boolean;
+}
+
+/** Writes TOML with comments, which the library cannot: top-level keys first, then each table under its header. */
+function tomlText(lines: readonly TomlLine[]): string {
+  const tables = [...new Set(lines.map(tableOf))].sort((a, b) => Number(a !== "") - Number(b !== ""));
+  return tables
+    .map((table) => {
+      const tableLines = lines.filter((line) => tableOf(line) === table);
+      const gap = tableLines.some(({ comments }) => comments.length > 0) ? "\n" : "";
+      return `${table === "" ? "" : `[${table}]\n`}${tableLines.map(lineText).join(gap)}`;
+    })
+    .join("\n");
+}
+
+function tableOf({ key }: TomlLine): string {
+  return key.split(".").slice(0, -1).join(".");
+}
+
+function lineText({ key, value, comments, trailingComment, isCommentedOut }: TomlLine): string {
+  const setting = `${key.split(".").at(-1) ?? key} = ${valueText(value)}${trailingComment === null ? "" : ` # ${trailingComment}`}`;
+  const shown = isCommentedOut ? setting.replaceAll(/^/gm, "# ") : setting;
+  return `${comments.map((comment) => `# ${comment}\n`).join("")}${shown}\n`;
+}
+
+function valueText(value: TomlValue): string {
+  if (typeof value === "number" || typeof value === "boolean") return String(value);
+  if (typeof value === "string") return JSON.stringify(value); // TOML reads every escape that JSON writes
+  return `[\n${value.map((element) => `  ${JSON.stringify(element)},\n`).join("")}]`;
+}

@@ -1,0 +1,66 @@
+/** The banner of a demo that is ready. */
+import type { Context } from "../../context.ts";
+import { leaderOf, type LocalCluster } from "../../../src/demo/cluster.ts";
+import { faultLine } from "../../../src/faults/fault_text.ts";
+import { readFaults } from "../../../src/demo/fault_files.ts";
+import { etcdPorts } from "../../../src/demo/cluster_file.ts";
+import { formatHostPort } from "../../../src/api/server_list.ts";
+import { clientCommand, clusterJson, demoCommand, warnIfOtherCluster } from "./cluster.ts";
+import { demoDashboardUrl } from "../ui/address.ts";
+import type { StartSuccess } from "./start.ts";
+
+/** Prints the nodes, addresses and suggested commands, as JSON or in at most eight lines. */
+export async function printBanner(cluster: LocalCluster, started: StartSuccess, context: Context): Promise<void> {
+  const states = await cluster.states();
+  const dashboard = await dashboardOf(cluster, started);
+  const json = {
+    ...clusterJson(cluster, started.file, states),
+    already_up: started.wasRunning,
+    dashboard,
+  };
+  context.output.confirmation(
+    json,
+    bannerLines(cluster, { ...started, dashboard }, leaderOf(states), context).join("\n"),
+  );
+  const faults = faultLine(readFaults(cluster.layout.faultsDirectory));
+  const paused = states.filter(({ isPaused }) => isPaused).map(({ server }) => `node ${String(server.id)} paused`);
+  const activeFaults = [...paused, ...(faults === "" ? [] : [faults])].join("; ");
+  if (activeFaults !== "") {
+    context.output.note(
+      `warning: faults are still active: ${activeFaults}; heal with: ${demoCommand(cluster, "heal", context)}`,
+    );
+  }
+  warnIfOtherCluster(cluster, started.file, context);
+}
+
+/** The dashboard URL of the first node, ready to open in a browser. */
+async function dashboardOf(cluster: LocalCluster, { file }: StartSuccess): Promise<string> {
+  const [first] = file.servers;
+  return first === undefined ? "" : demoDashboardUrl(cluster, formatHostPort(first.service));
+}
+
+function bannerLines(
+  cluster: LocalCluster,
+  { file, wasRunning, fresh, portTaken, dashboard }: StartSuccess & { readonly dashboard: string },
+  leader: number | null,
+  context: Context,
+): readonly string[] {
+  const { servers } = file;
+  const etcd = etcdPorts(file);
+  const { directory } = cluster.layout;
+  const client = clientCommand(cluster, file, context);
+  const count = servers.length === 1 ? "one node" : `${String(servers.length)} nodes`;
+  const leaderText = leader === null ? "" : `, node ${String(leader)} leads`;
+  const originText = wasRunning ? ", already running" : fresh ? "" : ", using existing data";
+  return [
+    `demo: ${count}${file.secure === true ? " with TLS" : ""}${leaderText}${originText}`,
+    `dashboard  ${dashboard}`,
+    `service    ${servers.map(({ service }) => formatHostPort(service)).join(" ")}`,
+    `replicate  ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
+    ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${String(port)}`).join(" ")}`]),
+    ...(portTaken === null ? [] : [`           not the default ports, because ${String(portTaken)} is in use`]),
+    `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${String(servers.length)}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,
+    `try        ${client} kv put greeting hello`,
+    `           ${demoCommand(cluster, "kill leader", context)}`,
+  ];
+}

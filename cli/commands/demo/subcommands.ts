@@ -1,0 +1,167 @@
+/** The short subcommands of `proa demo`: status, env, kill, restart, down. */
+import type { Context } from "../../context.ts";
+import {
+  clientEnvironment,
+  clusterIn,
+  clusterJson,
+  clusterTable,
+  demoCommand,
+  notRunningError,
+  runningClusterFile,
+  startError,
+  warnIfOtherCluster,
+} from "./cluster.ts";
+import type { NodeName } from "./link_arguments.ts";
+import { idsOf, processOf, requireNodes, serverOf } from "./node_arguments.ts";
+import { lockedError, startDeadline } from "./start.ts";
+import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
+import type { ClusterFile } from "../../../src/demo/cluster_file.ts";
+import type { NodeFile } from "../../../src/host/node_file.ts";
+import { postRequest, requestIsPending } from "../../../src/demo/requests.ts";
+import type { ServerAddress } from "../../../src/api/server_list.ts";
+import { waitUntil } from "../../../src/host/wait.ts";
+
+interface DirectoryOption {
+  readonly dir: string | undefined;
+}
+
+export async function showStatus({ dir }: DirectoryOption, context: Context): Promise<void> {
+  const cluster = clusterIn(dir, context);
+  const file = runningClusterFile(cluster, context);
+  const states = await cluster.states();
+  const json = clusterJson(cluster, file, states);
+  context.output.result(json, () => clusterTable(cluster, file, states));
+  const hasFaults = json.faults.length > 0 || json.nodes.some(({ paused }) => paused);
+  if (hasFaults) context.output.note(`heal with: ${demoCommand(cluster, "heal", context)}`);
+  warnIfOtherCluster(cluster, file, context);
+}
+
+export function showEnvironment({ shell, dir }: DirectoryOption & { readonly shell: Shell }, context: Context): void {
+  const cluster = clusterIn(dir, context);
+  const variables = clientEnvironment(cluster.layout, runningClusterFile(cluster, context));
+  context.output.result(variables, () =>
+    Object.entries(variables)
+      .map(([name, value]) => `${assignmentFormats[shell](name, value)}\n`)
+      .join(""),
+  );
+}
+
+type Shell = keyof typeof assignmentFormats;
+
+/** How each shell exports a variable. The values need no further quoting. */
+const assignmentFormats = {
+  sh: (name: string, value: string) => `export ${name}='${value}'`,
+  fish: (name: string, value: string) => `set -gx ${name} '${value}'`,
+  powershell: (name: string, value: string) => `$env:${name} = '${value}'`,
+} as const;
+
+export async function killNodes(
+  { nodes, dir }: DirectoryOption & { readonly nodes: readonly NodeName[] },
+  context: Context,
+): Promise<void> {
+  requireNodes(nodes, "proa demo kill leader");
+  const cluster = clusterIn(dir, context);
+  const file = runningClusterFile(cluster, context);
+  const ids = await idsOf(nodes, { cluster, file }, "kill", context);
+  const processes = ids.map((id) => processOf({ cluster, file }, id, "end", context));
+  await cluster.kill(processes, context.deadline);
+  context.output.confirmation(
+    { killed: processes.map(({ id, pid }) => ({ id, pid })) },
+    processes.map(({ id, pid }) => `killed node ${String(id)} (pid ${String(pid)})`).join("\n"),
+  );
+}
+
+export async function restartNodes(
+  { nodes, dir }: DirectoryOption & { readonly nodes: readonly number[] },
+  context: Context,
+): Promise<void> {
+  requireNodes(nodes, "proa demo restart 1");
+  const cluster = clusterIn(dir, context);
+  const file = cluster.file();
+  if (file?.mode !== "background" && !cluster.hasOwner()) throw notRunningError(cluster, context);
+  if (file === null) throw notRunningError(cluster, context);
+  const servers = [...new Set(nodes)].map((id) => serverOf({ cluster, file }, id, context));
+  const restarted: NodeFile[] = [];
+  for (const server of servers) restarted.push(await restartNode(cluster, { file, server }, context));
+  context.output.confirmation(
+    { restarted: restarted.map(({ id, pid }) => ({ id, pid })) },
+    restarted.map(({ id, pid }) => `restarted node ${String(id)} (pid ${String(pid)})`).join("\n"),
+  );
+}
+
+export async function stopCluster(
+  { wipe, dir }: DirectoryOption & { readonly wipe: boolean },
+  context: Context,
+): Promise<void> {
+  const cluster = clusterIn(dir, context);
+  const { directory } = cluster.layout;
+  if (cluster.file() === null) {
+    context.output.confirmation({ stopped: [], wiped: false }, `no demo in ${directory}`); // other files are not ours to delete
+    return;
+  }
+  const stopped = cluster.running().map(({ id }) => id);
+  if (cluster.hasOwner()) postRequest(cluster.layout, { kind: "stop" });
+  const lock = await cluster.lock(startDeadline(context));
+  if (lock === null) throw lockedError(cluster, context);
+  try {
+    await cluster.stopAll();
+  } finally {
+    lock.release();
+  }
+  if (wipe) cluster.layout.removeAll();
+  const nodes =
+    stopped.length === 0
+      ? "no node was running"
+      : `stopped ${stopped.length === 1 ? "node" : "nodes"} ${stopped.join(", ")}`;
+  context.output.confirmation(
+    { stopped, wiped: wipe },
+    `${nodes}; ${wipe ? "deleted" : "kept"} the data in ${directory}`,
+  );
+}
+
+async function restartNode(
+  cluster: LocalCluster,
+  { file, server }: RestartTarget,
+  context: Context,
+): Promise<NodeFile> {
+  const deadline = startDeadline(context);
+  const before = cluster.process(server.id);
+  const failure = cluster.hasOwner()
+    ? await requestRestart(cluster, server.id, deadline)
+    : await restartLocked(cluster, { file, server }, deadline, context);
+  if (failure !== null) throw startError(cluster, failure, context);
+  const after = cluster.process(server.id);
+  if (after !== null && after.pid !== before?.pid) return after;
+  throw startError(cluster, cluster.failure(server.id, "could not be restarted"), context);
+}
+
+interface RestartTarget {
+  readonly file: ClusterFile;
+  readonly server: ServerAddress;
+}
+
+/** Delegates the operation to the process that owns the nodes. */
+async function requestRestart(cluster: LocalCluster, id: number, deadline: number): Promise<StartFailure | null> {
+  const request = { kind: "restart", id } as const;
+  postRequest(cluster.layout, request);
+  const done = (): boolean => !requestIsPending(cluster.layout, request) || !cluster.hasOwner();
+  return (await waitUntil(deadline, done)) ? null : cluster.failure(id, "was not started in time");
+}
+
+async function restartLocked(
+  cluster: LocalCluster,
+  { file, server }: RestartTarget,
+  deadline: number,
+  context: Context,
+): Promise<StartFailure | null> {
+  const lock = await cluster.lock(deadline);
+  if (lock === null) throw lockedError(cluster, context);
+  try {
+    const running = cluster.process(server.id);
+    if (running !== null) await cluster.stop([running]);
+    await cluster.startNode(server.id, file);
+    return await cluster.waitUntilServing(server, deadline);
+  } finally {
+    lock.release();
+  }
+}

@@ -1,0 +1,87 @@
+/** The subcommands of `proa leader`. */
+import { clientOf } from "../../client/client.ts";
+import type { Context } from "../../context.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import { knownLeader, roleLines, silentLines } from "../../client/cluster_view.ts";
+import type { KnownLeader, Survey } from "../../client/cluster_view.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { survey } from "../../client/survey.ts";
+import { sleep } from "../../../src/lib/sleep.ts";
+import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+export interface ShowRequest {
+  readonly check: boolean;
+  readonly node: number | undefined;
+}
+
+export async function show({ check, node }: ShowRequest, context: Context): Promise<void> {
+  if (check) return (await import("./check.ts")).checkLeader(node, context);
+  if (node !== undefined) {
+    const hint = `see whether it leads: proa leader show --check --node ${String(node)}`;
+    throw usageError("leader show", "--node needs --check", hint);
+  }
+  const { reports, silent, found } = await pollForLeader(context);
+  if (found !== null) {
+    context.output.result(found, () => `leader ${found.leader}   term ${found.term}   ${found.service ?? "–"}\n`);
+    return;
+  }
+  throw new ProaError(
+    reports.length === 0 ? "UNREACHABLE" : "NO_LEADER",
+    `Cannot show the leader: ${reports.length === 0 ? "no endpoint responds" : "no node knows one"}`,
+    {
+      hint:
+        reports.length === 0
+          ? "start a cluster with proa demo, or specify its service ports with --endpoints"
+          : "wait for it: proa wait leader",
+      tried: [...silentLines(silent), ...roleLines(reports)],
+    },
+  );
+}
+
+export async function transfer(request: { readonly to: number | undefined }, context: Context): Promise<void> {
+  const result = await postTransfer(request.to, context).catch(async (error: unknown) => {
+    const isRejected = error instanceof ProaError && error.code === "TRANSFER_REFUSED";
+    const current = isRejected ? knownLeader((await survey(clientOf(context), endpointsOf(context))).reports) : null;
+    if (current === null || current.leader !== request.to) throw error;
+    const { leader, term } = current; // the target is already the leader
+    return { from: leader, to: leader, term_before: term, term, elapsed_ms: 0 };
+  });
+  const { from, to, term_before: before, term, elapsed_ms: elapsed } = result;
+  context.output.confirmation(
+    result,
+    from === to
+      ? `leader ${String(to)} already, term ${String(term)}`
+      : `leader ${String(from)} → ${String(to)}, term ${String(before)} → ${String(term)}, ${Math.round(Number(elapsed))} ms`,
+  );
+}
+
+async function postTransfer(to: number | undefined, context: Context): Promise<Readonly<Record<string, unknown>>> {
+  const response = await clientOf(context).write({
+    method: "POST",
+    path: "/v1/leader/transfer",
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify({ to }),
+    operationName: to === undefined ? "transfer leadership" : `transfer leadership to node ${to}`,
+  });
+  const result = parseJson(response.body);
+  if (isRecord(result)) return result;
+  throw new ProaError("INTERNAL", `Cannot read the response of ${response.endpoint}`, { applied: "yes" });
+}
+
+/** The polling interval, and the minimum remaining time for another poll. Milliseconds. */
+const pollIntervalMs = 100;
+
+/** Polls until a node knows a leader, because elections are brief. Gives up at once if no node responds. */
+async function pollForLeader(context: Context): Promise<Survey & { readonly found: KnownLeader | null }> {
+  const client = clientOf(context);
+  for (let last: Survey | null = null; ;) {
+    const surveyResult = await survey(client, endpointsOf(context));
+    const found = knownLeader(surveyResult.reports);
+    const remainingMs = context.deadline - performance.now();
+    if (found !== null || surveyResult.reports.length === 0 || remainingMs < 2 * pollIntervalMs)
+      return { ...(surveyResult.reports.length === 0 && last !== null ? last : surveyResult), found };
+    last = surveyResult;
+    await sleep(pollIntervalMs);
+  }
+}

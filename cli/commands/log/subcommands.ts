@@ -1,0 +1,151 @@
+/** `proa log show` and `proa log verify`. Both continue after corrupt entries. */
+import { tmpdir } from "node:os";
+import { resolve } from "node:path";
+import type { Context } from "../../context.ts";
+import { jsonLine, out } from "../../output/output.ts";
+import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts";
+import { checkDirectory, inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
+import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
+import { recoveryHint } from "../node/corrupt_data.ts";
+import { groupOfSpace } from "../snapshot/survivor.ts";
+import { commandsIn } from "./entry_text.ts";
+
+export interface ShowRequest {
+  readonly directory: string;
+  readonly from: Index | undefined;
+  readonly to: Index | undefined;
+  readonly limit: number | undefined;
+}
+
+/** Prints entries as they are read. */
+export function showLog(request: ShowRequest, { runtime, output, globals }: Context): void {
+  const directory = resolve(request.directory);
+  inspectDirectory({ runtime, directory, scratch: tmpdir() }, (log) => {
+    const group = groupOfSpace(log, directory, globals.space ?? defaultSpace);
+    const { first, last } = log.bounds(group);
+    const from = Math.max(first, request.from ?? first);
+    const end = Math.min(last, request.to ?? last);
+    const to = Math.min(end, from + (request.limit ?? Infinity) - 1);
+    const entries = log.entries(group, { from, to });
+    if (output.mode === "json") {
+      const fields = { directory, group, first_index: first, last_index: last, ...stateFields(log, group) };
+      out(jsonLine({ ...fields, entries: [...entries].map(jsonOf), more: to < end }));
+      return;
+    }
+    if (output.mode === "table") out(lineOf(last, ["INDEX", "TERM", "KIND", "BYTES", "CONTENT"]));
+    for (const inspected of entries)
+      out(output.mode === "jsonl" ? jsonLine(jsonOf(inspected)) : lineOf(last, cellsOf(inspected)));
+    if (to < end) output.note(`${end - to} more entries, to ${end}: continue with --from ${to + 1}`);
+  });
+}
+
+/** Prints the problems of a data directory, if any. */
+export function verifyLog({ directory: typed }: { readonly directory: string }, { runtime, output }: Context): void {
+  const directory = resolve(typed);
+  const { groups, snapshots, problems } = checkDirectory({ runtime, directory, scratch: tmpdir() }, payloadErrorOf);
+  const fields = groups.map((checked) => ({
+    group: checked.group,
+    term: checked.term,
+    vote: checked.vote,
+    first_index: checked.firstIndex,
+    last_index: checked.lastIndex,
+    entries: checked.entries,
+    bytes: checked.bytes,
+  }));
+  output.result({ directory, ok: problems.length === 0, groups: fields, snapshots, problems }, () => {
+    const lines = groups.map(
+      ({ group, firstIndex, lastIndex, entries, bytes, term }) =>
+        `group ${group}: ${entries} valid entries, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
+    );
+    if (snapshots > 0) lines.push(`snapshots: ${snapshots}`);
+    lines.push(...problems.map((problem) => `problem: ${problem}`));
+    return lines.map((line) => `${line}\n`).join("");
+  });
+  if (problems.length === 0) return output.note("ok");
+  throw new ProaError(
+    "CHECK_FAILED",
+    `Verification of ${directory} failed: ${problems[0] ?? ""}${moreSuffix(problems.length - 1)}`,
+    {
+      hint: recoveryHint(directory),
+    },
+  );
+}
+
+function moreSuffix(count: number): string {
+  return count === 0 ? "" : `, and ${count} more`;
+}
+
+function stateFields(log: StoredLog, group: GroupId): Record<string, unknown> {
+  try {
+    const state = log.state(group);
+    if (state === null) return { state_problem: "missing" };
+    const { hardState, boot, membership } = state;
+    return { term: hardState.term, vote: hardState.vote, boot, members: membersJson(membership) };
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return { state_problem: error.message };
+  }
+}
+
+function jsonOf(inspected: InspectedEntry): Record<string, unknown> {
+  if (inspected.entry === null) return { index: inspected.index, problem: inspected.problem };
+  const { index, term, kind, payload } = inspected.entry;
+  return { index, term, kind, bytes: payload.length, ...contentOf(inspected.entry) };
+}
+
+function contentOf(entry: Entry): Record<string, unknown> {
+  try {
+    switch (entry.kind) {
+      case "noop":
+        return {};
+      case "commands":
+        return { commands: commandsIn(entry).map(({ fields }) => fields) };
+      case "membership":
+        return { members: membersJson(decodeMembership(entry.payload)) };
+    }
+  } catch (error) {
+    if (!(error instanceof CorruptError)) throw error;
+    return { problem: error.message };
+  }
+}
+
+/** Why an entry's payload is invalid, or null. */
+function payloadErrorOf(entry: Entry): string | null {
+  const { problem } = contentOf(entry);
+  return typeof problem === "string" ? problem : null;
+}
+
+function membersJson({ voters, outgoing, learners }: Membership): Record<string, unknown> {
+  return { voters, outgoing, learners };
+}
+
+function cellsOf(inspected: InspectedEntry): readonly string[] {
+  if (inspected.entry === null) return [String(inspected.index), "", "corrupt", "", inspected.problem];
+  const { index, term, kind, payload } = inspected.entry;
+  return [String(index), String(term), kind, String(payload.length), contentText(inspected.entry)];
+}
+
+/** More commands than this are counted and not named. */
+const commandsShownMax = 4;
+
+/** What an entry holds, in a few words. */
+export function contentText(entry: Entry): string {
+  const { problem, members } = contentOf(entry);
+  if (typeof problem === "string") return `corrupt: ${problem}`;
+  if (members !== undefined) return JSON.stringify(members);
+  if (entry.kind === "noop") return "";
+  const commands = commandsIn(entry);
+  const names = commands.slice(0, commandsShownMax).map(({ text }) => text);
+  const more = commands.length - names.length;
+  return names.join(", ") + (more > 0 ? `, and ${more} more commands` : "");
+}
+
+/** Sizes the columns by the last index, so that lines can be printed before all entries are read. */
+function lineOf(last: Index, [index = "", term = "", kind = "", bytes = "", content = ""]: readonly string[]): string {
+  const width = Math.max(5, String(last).length);
+  return (
+    `${index.padStart(width)}  ${term.padStart(6)}  ${kind.padEnd(10)}  ${bytes.padStart(8)}  ${content}`.trimEnd() +
+    "\n"
+  );
+}

@@ -1,0 +1,122 @@
+/** Implements `proa node stop` and `proa node status`, which act on a node in another process. */
+import { resolve } from "node:path";
+import type { Context } from "../../context.ts";
+import { clientOf } from "../../client/client.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import { configureTls } from "../../client/security.ts";
+import { etcdStartCommand } from "../etcd/data_directory.ts";
+import { table } from "../../output/table.ts";
+import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { lockHolder } from "../../../src/host/lock_holder.ts";
+import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
+import { killNode, stopNode } from "../../../src/host/node_process.ts";
+import { defaultDataDirectory } from "../../../src/demo/paths.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { directoryInUse } from "../../../src/storage/mod.ts";
+
+/** Stops the node that uses a data directory. */
+export async function stopNodeOf(
+  { data: given, force }: { readonly data: string | undefined; readonly force: boolean },
+  { runtime, output, deadline, env }: Context,
+): Promise<void> {
+  const data = dataDirectoryOf(given, env);
+  const node = verifiedProcess(data, nodeOf(data, runtime));
+  const hasExited = force ? await killNode(node, deadline) : await stopNode(node, deadline);
+  if (!hasExited) {
+    throw new ProaError(
+      "LOCAL_RESOURCE",
+      `Cannot stop node ${String(node.id)}: process ${String(node.pid)} has not exited yet`,
+      {
+        hint: force
+          ? "its disk may hang; wait longer with --timeout 1m"
+          : "wait longer with --timeout 1m, or kill it with --force",
+        applied: "unknown",
+      },
+    );
+  }
+  output.confirmation(
+    { id: node.id, pid: node.pid, forced: force },
+    `stopped node ${String(node.id)} (pid ${String(node.pid)})`,
+  );
+}
+
+/** The process to signal. If the node runs in a container, the recorded pid can belong to another process. */
+export function verifiedProcess(data: string, recorded: NodeFile): Pick<NodeFile, "id" | "pid"> {
+  const pid = lockHolder(resolve(data), recorded.pid);
+  if (pid !== null) return { id: recorded.id, pid };
+  throw new ProaError("LOCAL_RESOURCE", `Cannot stop node ${recorded.id}: its process is not visible to this user`, {
+    hint: "the node runs as another user, in another container or on another host: stop it there",
+  });
+}
+
+/** Prints the status that one node reports. */
+export async function showNode({ data }: { readonly data: string | undefined }, context: Context): Promise<void> {
+  const { output, deadline } = context;
+  const endpoints =
+    data === undefined ? endpointsOf(context).slice(0, 1) : [localAddressOf(nodeOf(data, context.runtime))];
+  if (data !== undefined) await useAdministratorCertificate(data, context);
+  const client = clientOf(context, { endpoints, deadline });
+  const response = await client.read({
+    method: "GET",
+    path: "/api/status",
+    operationName: "ask the node for its status",
+  });
+  const status = parseJson(response.body);
+  if (!isRecord(status)) {
+    throw new ProaError("INTERNAL", `Cannot read the status that ${response.endpoint} sent: it is not a JSON object`, {
+      hint: "is it the service port of a node?",
+    });
+  }
+  output.result(status, () => statusTable(status));
+}
+
+/**
+ * Connects with the files in the `pki` directory of a managed node, unless flags specify certificates. The current
+ * context may belong to another cluster.
+ */
+async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
+  const { globals } = context;
+  if (globals.tls !== undefined && globals.context === undefined) return;
+  const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
+  const pki = new PkiDirectory(data);
+  if (!pki.has("member.json") || !pki.has("root.crt")) return;
+  const tls = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
+  await configureTls({ ...context, globals: { ...globals, tls } });
+}
+
+/** One line for each status field, with nested values as JSON. No field is omitted. */
+function statusTable(status: Readonly<Record<string, unknown>>): string {
+  const rows = Object.entries(status).map(([name, value]) => [
+    name,
+    typeof value === "string" ? value : JSON.stringify(value),
+  ]);
+  return table([{ title: "FACT" }, { title: "VALUE" }], rows);
+}
+
+/** The service address at which this machine reaches the node. */
+function localAddressOf({ service, localService = service }: NodeFile): string {
+  return localService;
+}
+
+/** The data directory that `proa node start` would use. */
+export function dataDirectoryOf(given: string | undefined, env: Context["env"]): string {
+  const data = given ?? env["PROA_DATA"] ?? defaultDataDirectory(env);
+  if (data !== null) return data;
+  throw new ProaError("USAGE", "--data is required", { hint: "add --data <directory>" });
+}
+
+/** The node that runs on a data directory. Throws NOT_FOUND if there is none. */
+export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
+  const directory = resolve(data);
+  const node = readNodeFile(directory);
+  if (node !== null && directoryInUse({ runtime, directory })) return node;
+  throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
+    hint: `start one with: ${restartCommand(data)}`,
+  });
+}
+
+/** The command that starts the node of a data directory, without the node's other flags. */
+export function restartCommand(data: string): string {
+  return etcdStartCommand(data) ?? `proa node start --data ${quoteWord(data)}`;
+}

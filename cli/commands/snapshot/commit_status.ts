@@ -1,0 +1,24 @@
+/** Reports which part of a survivor's store is known to be committed, as JSON fields and as text. */
+import type { Survivor } from "./survivor.ts";
+
+export function commitStatusFields({ certain, last, leftOut, alarm }: Survivor): Readonly<Record<string, unknown>> {
+  return {
+    committed_index: certain.index,
+    committed_revision: certain.revision,
+    uncertain_entries: last.index - certain.index,
+    left_out: leftOut,
+    ...(alarm !== null && { alarm }),
+  };
+}
+
+export function commitStatusText({ certain, last, store, leftOut, alarm }: Survivor): string {
+  if (alarm !== null) return `not certain: this data was quarantined by alarm ${alarm.kind}: ${alarm.message}`;
+  const committed = `certain: everything up to revision ${String(certain.revision)} (index ${String(certain.index)}) was committed`;
+  const count = last.index - certain.index;
+  if (count === 0) return leftOut.length === 0 ? `${committed}, and nothing follows it` : committed;
+  return (
+    `${committed}\nnot certain: ${count === 1 ? "one more log entry is" : `${String(count)} more log entries are`} ` +
+    `in it, up to revision ${String(store.revision)} (index ${String(last.index)}): this node does not know ` +
+    "whether a majority stored that"
+  );
+}

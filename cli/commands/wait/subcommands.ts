@@ -1,0 +1,86 @@
+/** The subcommands of `proa wait`, which poll the cluster. */
+import { clientOf } from "../../client/client.ts";
+import { hasQuorumSupport, leaderOf, roleLines, silentLines } from "../../client/cluster_view.ts";
+import type { Context } from "../../context.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import { surveyAll } from "../../client/survey.ts";
+import { sleep } from "../../../src/lib/sleep.ts";
+import { isRecord, parseJson } from "../../../src/lib/json.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+
+export async function waitForLeader(context: Context): Promise<void> {
+  const client = clientOf(context);
+  const found = await poll(context, "a leader", async () => {
+    const { reports, silent } = await surveyAll(client, endpointsOf(context));
+    const leader = leaderOf(reports);
+    if (leader !== null && hasQuorumSupport(leader, reports))
+      return { done: { leader: leader.node_id, term: leader.term } };
+    return { seen: [...roleLines(reports), ...silentLines(silent)] };
+  });
+  context.output.confirmation(found, `leader ${found.leader}, term ${found.term}`);
+}
+
+export async function waitUntilReady(context: Context): Promise<void> {
+  const client = clientOf(context);
+  const found = await poll(context, "a node that is ready", async () => {
+    const results = await client.queryEach(endpointsOf(context), { method: "GET", path: "/readyz" }, readyTimeoutMs);
+    const replies = results.map(({ endpoint, ...result }) => {
+      if (result.kind === "failed") return { endpoint, ready: false, reason: result.reason };
+      return { endpoint, ready: result.response.status === 200, reason: reasonsOf(result.response.body) };
+    });
+    const ready = replies.find((reply) => reply.ready);
+    if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
+    return { seen: replies.map(({ endpoint, reason }) => `${endpoint}: ${reason}`) };
+  });
+  context.output.confirmation(found, `ready ${found.endpoint}`);
+}
+
+export async function waitForMembers(ids: readonly number[], context: Context): Promise<void> {
+  const client = clientOf(context);
+  const found = await poll(context, `the voters ${ids.join(",")}`, async () => {
+    const { reports, silent } = await surveyAll(client, endpointsOf(context));
+    const leader = leaderOf(reports);
+    const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };
+    if (outgoing.length === 0 && voters.join() === ids.join()) return { done: { voters } };
+    const seen =
+      leader === null
+        ? []
+        : [`node ${leader.node_id} leads ${voters.join(",")}, leaving ${outgoing.join(",") || "none"}`];
+    return { seen: [...seen, ...silentLines(silent)] };
+  });
+  context.output.confirmation(found, `voters ${found.voters.join(",")}`);
+}
+
+/** The timeout of one readiness check, in milliseconds. */
+const readyTimeoutMs = 1000;
+/** The polling intervals in milliseconds. They start short, because most waits are short. */
+const pollIntervalMs = { first: 20, longest: 250 };
+
+/** The minimum remaining time for another poll, in milliseconds. With less, the nodes could not respond. */
+const remainingMsMin = 40;
+
+type PollResult<T> = { readonly done: T } | { readonly seen: readonly string[] };
+
+/** Polls until the condition holds. Throws WAIT_TIMEOUT at the deadline, with the last observed state. */
+async function poll<T>(context: Context, awaited: string, check: () => Promise<PollResult<T>>): Promise<T> {
+  let seen: readonly string[] = [];
+  for (let pause = pollIntervalMs.first; ; pause = Math.min(2 * pause, pollIntervalMs.longest)) {
+    const result = await check();
+    if ("done" in result) return result.done;
+    const remainingMs = context.deadline - performance.now();
+    if (remainingMs > 0 || seen.length === 0) ({ seen } = result); // ignore a poll that the deadline cut short
+    if (remainingMs < remainingMsMin) {
+      throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
+        hint: "see proa cluster status, or wait longer with --timeout 1m",
+        tried: seen,
+      });
+    }
+    await sleep(Math.min(pause, remainingMs / 2));
+  }
+}
+
+function reasonsOf(body: Uint8Array): string {
+  const json = parseJson(body);
+  const reasons = isRecord(json) && Array.isArray(json["reasons"]) ? json["reasons"].map(String) : [];
+  return reasons.join(", ") || "not ready";
+}

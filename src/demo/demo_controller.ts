@@ -1,0 +1,69 @@
+/**
+ * Runs demo commands on behalf of a node. The node spawns `proa demo`, so the command line's locks, owner and limits
+ * apply, and a command that kills this node still completes.
+ */
+import { spawn } from "node:child_process";
+import { dirname } from "node:path";
+import { readJsonText } from "../lib/json.ts";
+import { readClusterFile } from "./cluster_file.ts";
+import { faultJson, readFaults } from "./fault_files.ts";
+import { Layout } from "./layout.ts";
+import { readNodeFile } from "../host/node_file.ts";
+import { processIsPaused, processIsRunning } from "../host/processes.ts";
+
+/** What `proa demo` printed, and its exit status. */
+export interface DemoCommandResult {
+  readonly exit: number;
+  readonly output: unknown;
+}
+
+export class DemoController {
+  private constructor(
+    private readonly layout: Layout,
+    private readonly self: readonly string[],
+  ) {}
+
+  /** Opens the demo that owns this faults directory; null if no demo does. `self` is the command that runs proa. */
+  static of(faultsDirectory: string, self: readonly string[]): DemoController | null {
+    const layout = new Layout(dirname(faultsDirectory));
+    const isOurs = layout.faultsDirectory === faultsDirectory && readClusterFile(layout) !== null;
+    return isOurs ? new DemoController(layout, self) : null;
+  }
+
+  /** The injected faults and the state of each node's process. Cheap enough to poll twice a second. */
+  state(): object {
+    const nodes = (readClusterFile(this.layout)?.servers ?? []).map(({ id }) => {
+      const file = readNodeFile(this.layout.nodeDirectory(id));
+      const isRunning = file !== null && processIsRunning(file.pid);
+      return { id, state: !isRunning ? "stopped" : processIsPaused(file.pid) ? "paused" : "running" };
+    });
+    return { directory: this.layout.directory, links: readFaults(this.layout.faultsDirectory).map(faultJson), nodes };
+  }
+
+  /** Runs `proa demo` with `words` and waits for it to exit. Rejects if it cannot be started. */
+  run(words: readonly string[]): Promise<DemoCommandResult> {
+    const [program = "", ...first] = this.self;
+    const args = [...first, "demo", ...words, "--json", "--dir", this.layout.directory];
+    return new Promise((resolve, reject) => {
+      const child = spawn(program, args, {
+        detached: true,
+        stdio: ["ignore", "pipe", "pipe"],
+        env: plainEnvironment(),
+      });
+      let [stdout, stderr] = ["", ""];
+      child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
+      child.stderr.setEncoding("utf8").on("data", (text: string) => (stderr += text));
+      child.once("error", reject);
+      child.once("close", (code) => {
+        const lines = (stdout === "" ? stderr : stdout).trim().split("\n");
+        const result = readJsonText(lines.at(-1) ?? "");
+        resolve({ exit: code ?? 1, output: result.ok ? result.value : { printed: lines.join("\n") } });
+      });
+    });
+  }
+}
+
+/** The environment without proa's variables, because the arguments specify everything. */
+function plainEnvironment(): NodeJS.ProcessEnv {
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
+}

@@ -1,0 +1,145 @@
+/**
+ * The server side of TLS, on TCP connections that were accepted elsewhere. Detects TLS by the first byte, and
+ * identifies the client by its certificate. Each new connection uses the current certificates.
+ */
+import type { Socket } from "node:net";
+import { createServer, type Server, type TLSSocket } from "node:tls";
+import type { Logger } from "../../lib/logger.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { onNode } from "../../runtime/on_node.ts";
+import { type ClientConnection, PlainClient } from "../http/client_connection.ts";
+import { reportInternalError } from "../http/failure_boundary.ts";
+import { clientOf } from "./client_certificate.ts";
+import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
+import { parseCertificate, usagesIn } from "./inspect.ts";
+import { splitPem } from "./pem.ts";
+import { applyRestrictions, type TlsRestrictions } from "./restrictions.ts";
+
+export interface TlsServerOptions {
+  readonly credentials: TlsCredentials;
+  /** Whether clients without TLS are accepted. Otherwise their connections are closed. */
+  readonly acceptsPlain: boolean;
+  /** The ALPN protocols in order of preference, such as `h2`. If omitted, no protocol is negotiated. */
+  readonly protocols?: readonly string[] | undefined;
+  readonly restrictions?: TlsRestrictions | undefined;
+  readonly logger: Logger;
+}
+
+/** Takes over the connection. `socket` carries the plaintext, and is paused. */
+export type ConnectionCallback = (socket: Socket, client: ClientConnection) => void;
+
+/** The first byte of a TLS connection, which marks a handshake record. No HTTP method or proa frame begins with it. */
+const handshakeRecord = 0x16;
+/** How long the other end may take for a handshake. Milliseconds. */
+export const handshakeTimeoutMs = 20_000;
+
+export class TlsTerminator {
+  private cachedServer: { readonly material: TlsMaterial; readonly server: Server } | null = null;
+  /** Connections whose handshake is in progress, by {@link connectionKey}. */
+  private readonly pendingHandshakes = new Map<string, ConnectionCallback>();
+
+  constructor(private readonly options: TlsServerOptions) {}
+
+  /** `done` is called once, after the client's first bytes or its handshake, unless the connection closes first. */
+  unwrap(raw: Socket, done: ConnectionCallback): void {
+    raw.once("data", (first: Uint8Array) =>
+      runGuarded(raw, () => {
+        raw.pause();
+        raw.unshift(first);
+        if (first[0] === handshakeRecord) this.startHandshake(raw, done);
+        else if (this.options.acceptsPlain) done(raw, new PlainClient(() => raw.remoteAddress));
+        else raw.destroy();
+      }),
+    );
+  }
+
+  private startHandshake(raw: Socket, done: ConnectionCallback): void {
+    const key = connectionKey(raw);
+    let secure: Socket | null = null;
+    const onSecure: ConnectionCallback = (socket, client) => {
+      secure = socket;
+      done(socket, client);
+    };
+    this.pendingHandshakes.set(key, onSecure);
+    raw.once("close", () => {
+      if (this.pendingHandshakes.get(key) === onSecure) this.pendingHandshakes.delete(key);
+      // If a client closes right after its handshake, Bun closes `raw` while the TLS socket keeps the descriptor.
+      secure?.destroy();
+    });
+    this.server().emit("connection", raw);
+  }
+
+  private onSecure(socket: TLSSocket): void {
+    const key = connectionKey(socket);
+    const done = this.pendingHandshakes.get(key);
+    this.pendingHandshakes.delete(key);
+    if (done === undefined) return void socket.destroy();
+    socket.pause();
+    done(socket, applyRestrictions(clientOf(socket), socket, this.options.restrictions));
+  }
+
+  /** A server that never listens. Accepted connections are passed to it. */
+  private server(): Server {
+    const material = this.options.credentials.current();
+    if (this.cachedServer?.material === material) return this.cachedServer.server;
+    try {
+      this.cachedServer = { material, server: this.newServer(material) };
+    } catch (error) {
+      if (this.cachedServer === null) throw error;
+      reportInternalError("certificate", error);
+      this.cachedServer = { material, server: this.cachedServer.server }; // the previous certificate stays in use
+    }
+    return this.cachedServer.server;
+  }
+
+  private newServer(material: TlsMaterial): Server {
+    const { protocols } = this.options;
+    const server = createServer({
+      ...material,
+      ...(onNode && material.allowPartialTrustChain === true && { ca: splitPem(material.ca).map(toTrustAnchor) }),
+      minVersion: "TLSv1.2",
+      ...this.options.restrictions?.handshake,
+      requestCert: true,
+      rejectUnauthorized: false, // a response can explain the problem, and a TLS alert cannot
+      handshakeTimeout: handshakeTimeoutMs,
+      allowHalfOpen: true,
+      ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
+    });
+    server.on("secureConnection", (socket) => runGuarded(socket, () => this.onSecure(socket)));
+    server.on("tlsClientError", (error, socket) => {
+      this.options.logger.log("debug", "no TLS connection", { reason: errorCode(error) ?? error.message });
+      socket.destroy();
+    });
+    return server;
+  }
+}
+
+/** OpenSSL's trust settings in DER: a list of trusted usages that holds only `clientAuth`. */
+const trustedForClients = Buffer.from("300c300a06082b06010505070302", "hex");
+
+/**
+ * The servers of Node.js ignore `allowPartialTrustChain`. OpenSSL also ends a chain at a certificate that has trust
+ * settings, as `openssl x509 -addtrust` writes them. The settings would override the usages of the CA.
+ */
+function toTrustAnchor(pem: string): string {
+  const { raw } = parseCertificate(pem, "the CA file");
+  if (usagesIn(raw)?.includes("client") === false) return pem;
+  const lines = Buffer.concat([raw, trustedForClients])
+    .toString("base64")
+    .replace(/.{1,64}/g, "$&\n");
+  return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
+}
+
+function runGuarded(socket: Socket, run: () => void): void {
+  try {
+    run();
+  } catch (error) {
+    reportInternalError("connection", error);
+    socket.destroy();
+  }
+}
+
+/** A unique key for an open connection, which is the same for its TCP socket and its TLS socket. */
+function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}

@@ -1,0 +1,137 @@
+/** The background work of a managed node: it becomes a voter, keeps its certificates current, and notices its removal. */
+import { rootRole } from "../../auth/rules.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
+import { memberSubject } from "../../net/tls/member_certificate.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import type { Server } from "../../raft/mod.ts";
+import { changeMembers } from "../../service/cluster/members.ts";
+import { newestRecords } from "../../service/cluster/records.ts";
+import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
+import { inheritedSpaces, requireAuthority } from "../../service/join/join_records.ts";
+import { finishReplacement } from "../../service/join/replacement.ts";
+import { parseAddress } from "../addresses.ts";
+import type { BackgroundTask } from "../background_task.ts";
+import { revocationOf } from "./certificate_policy.ts";
+import type { ManagedOptions } from "./options.ts";
+import type { Member, PkiDirectory } from "./pki_directory.ts";
+
+const requestTimeoutMs = 5000;
+
+export class PkiMaintenance {
+  private announcedEndpoints = "";
+  /** The node's address on loopback, if its advertised address may be unreachable from its own host. */
+  private localEndpoints: readonly string[] = [];
+
+  constructor(
+    private readonly pki: PkiDirectory,
+    private readonly member: Member,
+    private readonly options: ManagedOptions,
+    private readonly logger: Logger,
+  ) {}
+
+  /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
+  async renewCertificates(): Promise<void> {
+    const { pki, member, options } = this;
+    const { id, replicate, service } = parseAddress(member.self);
+    const subject = memberSubject({ id, clusterId: member.clusterId }, [
+      replicate.host,
+      service.host,
+      ...options.hosts,
+    ]);
+    const isRenewal = pki.has("node.crt");
+    if ((await pki.renew("node", subject, options.certificateLifetimeMs)) && isRenewal)
+      this.logger.log("info", "certificate renewed");
+    await pki.renew("root", { commonName: rootRole }, options.certificateLifetimeMs);
+  }
+
+  /** Reports how the administrator on this host reaches the cluster, if that has changed. */
+  announceAdministrator(node: NodeService, isNewCluster = false): void {
+    const { pki, member } = this;
+    const advertised = [member.self, ...node.servers].map(({ service }) => service);
+    const endpoints = [...new Set([...this.localEndpoints, ...advertised])].map((address) => `https://${address}`);
+    if (endpoints.join() === this.announcedEndpoints || !pki.has("root.crt")) return;
+    this.announcedEndpoints = endpoints.join();
+    const files = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
+    this.options.onAdministrator({ cluster: member.cluster, isNewCluster, endpoints, ...files });
+  }
+
+  /** Keeps commands on this host working behind NAT, and while the advertised name does not resolve. */
+  localAccessTask(listen: ListenAddress): BackgroundTask {
+    const { service } = parseAddress(this.member.self);
+    const { host, port } = listenAt(service, listen);
+    return {
+      failure: "cannot update the administrator context",
+      intervalMs: 1000,
+      run: async ({ context: { node } }) => {
+        if (!["::", "0.0.0.0"].includes(host) || (await resolveHost(service.host))?.some(isOwnAddress)) return true;
+        this.localEndpoints = [`localhost:${port}`];
+        this.announceAdministrator(node);
+        return true;
+      },
+    };
+  }
+
+  /** Members accept no messages from a removed node, so a node that missed its removal must ask them. */
+  removalTask(): BackgroundTask {
+    return {
+      failure: "cannot check whether this node is still a member",
+      intervalMs: 2000,
+      run: async ({ context: { node, router } }) => {
+        const { leader, removed } = node.view(0);
+        if (removed || leader !== null) return removed;
+        const isRejectedBy = (peer: Server): Promise<boolean> =>
+          router.http
+            .fetch(peer, "/api/status", { method: "GET", headers: {}, signal: AbortSignal.timeout(requestTimeoutMs) })
+            .then(async (response) => (await response.text()).includes(revocationOf(node.id)))
+            .catch(() => false); // an unreachable peer is reported elsewhere
+        const peers = node.servers.filter(({ id }) => id !== node.id);
+        if (!(await Promise.all(peers.map(isRejectedBy))).includes(true)) return false;
+        const hint = "to add this host again, stop the node and join with an empty data directory";
+        this.logger.log("error", "this node was removed from the cluster", { hint });
+        return true;
+      },
+    };
+  }
+
+  renewalTask(): BackgroundTask {
+    return {
+      failure: "cannot renew the certificates",
+      intervalMs: Math.min(60_000, this.options.certificateLifetimeMs / 10),
+      run: async ({ context: { node } }) => {
+        if (node.view(0).removed) return true;
+        await this.renewCertificates();
+        return false;
+      },
+    };
+  }
+
+  /** Completes a join. Each step can be repeated, so the node may be restarted at any point. */
+  joinTask(): BackgroundTask {
+    const { pki, member } = this;
+    const { id, replicate, service } = member.self;
+    return {
+      failure: "this node has not finished joining",
+      intervalMs: 200,
+      run: async (call) => {
+        const { node } = call.context;
+        if (node.view(0).removed || member.seeds.length === 0) return true;
+        if (!node.view(0).ready && node.status(0).members.voters.includes(id)) return false; // an ordinary outage
+        if (!node.view(0).ready) throw new ProaError("NO_LEADER", `no leader has reached this node at ${replicate}`);
+        const records = await newestRecords(call);
+        pki.write("ca.key", requireAuthority(records).key);
+        await this.renewCertificates();
+        this.announceAdministrator(node);
+        if (!member.wantsPromotion) return true;
+        if (node.status(0).members.learners.includes(id)) {
+          await changeMembers(call, { request: { kind: "promote", id }, plan: false });
+        }
+        if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
+        pki.writeMember({ ...member, wantsPromotion: false });
+        this.logger.log("info", `node ${id} has caught up and is a voter`);
+        return true;
+      },
+    };
+  }
+}

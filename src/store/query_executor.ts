@@ -1,0 +1,167 @@
+/** Serves the queries of one request in order. Stops at the end of a slice, and can resume on the same state. */
+import { assert, unreachable } from "../lib/assert.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
+import {
+  type Query,
+  QueryCursor,
+  type RangeQuery,
+  writeAliasesResponse,
+  writeGetResponse,
+  writeSettingsResponse,
+} from "../wire/mod.ts";
+import { serveChanges } from "./changes.ts";
+import type { KeySpace } from "./key_space.ts";
+import { serveLease, serveLeases, type LeaseClock } from "./lease_queries.ts";
+import { batchKeysMax, KeyBatch, noRow } from "./memory/mod.ts";
+import { serveCount, serveGet, serveHistory, isReadable } from "./queries.ts";
+import { RangePage } from "./range_page.ts";
+import type { ReadableKeys } from "./readable_keys.ts";
+import type { PriorStore } from "./prior_store.ts";
+import type { StoreState } from "./store_state.ts";
+import { encodingCost, WorkBudget } from "./work.ts";
+
+export interface ReadOptions {
+  /** Reports the remaining time of leases; null if this node is not the leader. */
+  readonly clock: LeaseClock | null;
+  /** Limits the total response size, because a few small queries can request gigabytes. Bytes. */
+  readonly responsesBytesMax: number;
+  /**
+   * Called with the revision at which a listing will continue, either with its next page or with the rest of a page
+   * that takes several calls.
+   */
+  readonly onPage?: (revision: number) => void;
+  /** The budget of the call, which several requests may share; unlimited by default. */
+  readonly budget?: WorkBudget;
+}
+
+/**
+ * The outcome of a read. Except with `answered`, any responses already written must be discarded.
+ *
+ * - `needsClock`: a query needs a lease's remaining time, and no clock was given.
+ * - `tooLarge`: the responses exceed their limit.
+ * - `unsettled`: a query reads data that the entry being applied is changing. Retry after that entry.
+ * - `unfinished`: the budget ran out.
+ */
+export type ReadStatus = "answered" | "needsClock" | "tooLarge" | "unsettled" | "unfinished";
+
+/** What a read sees. */
+export interface ReadSource {
+  readonly state: StoreState;
+  /** The earlier state to show; null for the current state. */
+  readonly before: PriorStore | null;
+  /** Whether an entry is partly applied. Leases cannot be read then, because the entry changes them in place. */
+  readonly isApplying: boolean;
+}
+
+/** Shared by all reads: a batch is filled and served in one step. */
+const getBatch = new KeyBatch();
+const unlimited = new WorkBudget(Infinity);
+
+export class QueryExecutor {
+  private readonly query: QueryCursor;
+  private hasQuery: boolean;
+  /** The incomplete page of the current query. */
+  private page: RangePage | null = null;
+
+  constructor(
+    queries: Uint8Array,
+    private readonly responses: ByteWriter,
+  ) {
+    this.query = new QueryCursor(queries);
+    this.hasQuery = this.query.next();
+  }
+
+  /** Whether the query that comes next reads leases. */
+  get isAtLeaseQuery(): boolean {
+    return this.hasQuery && this.query.needsLeaseClock;
+  }
+
+  run(source: ReadSource, options: ReadOptions): ReadStatus {
+    const { query, responses } = this;
+    while (this.hasQuery) {
+      if (options.clock === null && query.needsLeaseClock) return "needsClock";
+      if (source.before === null && query.isGet) this.serveGets(source.state.keys);
+      else {
+        const status = this.serve(query.decode(), source, options);
+        if (status !== "answered") return status;
+        this.hasQuery = query.next();
+      }
+      if (responses.length > options.responsesBytesMax) return "tooLarge";
+    }
+    return "answered";
+  }
+
+  /** Serves a batch of consecutive gets. */
+  private serveGets(keys: KeySpace): void {
+    const { query, responses } = this;
+    getBatch.count = 0;
+    for (; this.hasQuery && query.isGet && getBatch.count < batchKeysMax; this.hasQuery = query.next())
+      getBatch.add(query);
+    keys.findAll(query.queries, getBatch);
+    const { found, count } = getBatch;
+    for (let i = 0; i < count; i++) writeGetResponse(responses, keys.revision, keys.show(found[i] ?? noRow));
+  }
+
+  private serve(query: Query, source: ReadSource, options: ReadOptions): ReadStatus {
+    const { responses } = this;
+    const { state, before } = source;
+    const { clock, onPage, budget = unlimited } = options;
+    const isLeaseQuery = query.kind === "lease" || query.kind === "leases";
+    if (isLeaseQuery ? source.isApplying : before?.canServe(query) === false) return "unsettled";
+    const keys = before?.keys ?? state.keys;
+    if (query.kind === "range") return this.serveRange(query, keys, options);
+    if (budget.isSpent && !isCheap(query)) return "unfinished";
+    const start = responses.length;
+    switch (query.kind) {
+      case "get":
+        serveGet(keys, query, responses);
+        break;
+      case "history":
+        serveHistory(keys, query, responses);
+        break;
+      case "settings":
+        writeSettingsResponse(responses, { revision: keys.revision, settings: (before?.summary ?? state).settings });
+        break;
+      case "lease":
+        assert(clock !== null, "lease query without a clock");
+        serveLease(state.keys, query, clock, responses);
+        break;
+      case "leases":
+        assert(clock !== null, "lease query without a clock");
+        serveLeases(state.keys, query, clock, responses);
+        break;
+      case "aliases":
+        writeAliasesResponse(
+          responses,
+          query.ids.map((id) => keys.aliasOf(id)),
+        );
+        break;
+      case "changes":
+        serveChanges(keys, query, responses, budget);
+        break;
+      case "count":
+        if (serveCount(keys, query, responses, budget)) onPage?.(query.revision ?? keys.revision);
+        break;
+      default:
+        unreachable(query);
+    }
+    if (!this.query.isGet) budget.spend(1 + encodingCost(responses.length - start) + keys.versions.takeSkipped());
+    return "answered";
+  }
+
+  private serveRange(query: RangeQuery, keys: ReadableKeys, { onPage, budget = unlimited }: ReadOptions): ReadStatus {
+    const revision = query.revision ?? keys.revision;
+    if (!isReadable(keys, revision, this.responses)) return "answered";
+    const page = this.page ?? new RangePage(query, this.responses, keys.revision);
+    const isComplete = page.fill(keys, budget);
+    this.page = isComplete ? null : page;
+    if (isComplete ? page.hasMore : query.revision !== null) onPage?.(revision); // the listing continues there
+    return isComplete ? "answered" : "unfinished";
+  }
+}
+
+/** Whether the query reads a single record. Such a query never waits for another slice. */
+function isCheap(query: Query): boolean {
+  if (query.kind === "history") return query.below === null && query.limit === 1;
+  return query.kind === "settings" || (query.kind === "get" && query.revision === null);
+}

@@ -1,0 +1,130 @@
+/** The actions for a node or a link, each with its command line and a description of its effect. Pure. */
+import type { ClusterView, LinkView, NodeView } from "./cluster_view.ts";
+import * as texts from "./texts.ts";
+
+export interface Action {
+  readonly title: string;
+  /** The arguments after `proa`. */
+  readonly command: string;
+  /** The effect, shown before the action runs. */
+  readonly effect: string;
+  /** Whether the action repairs a fault. */
+  readonly isRepair?: true;
+  /** The node that should not receive the request, if another node can. */
+  readonly avoidNode?: number;
+}
+
+/** The only action on a cluster that is not a demo, because real nodes cannot be killed remotely. */
+export function leaderActions(node: NodeView, { leader, space }: ClusterView): readonly Action[] {
+  if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
+  const effect = `Node ${String(leader)} transfers leadership. Writes pause for a few milliseconds.`;
+  return [
+    { title: "Make leader", command: `leader transfer${texts.spaceFlag(space)} --to ${String(node.id)}`, effect },
+  ];
+}
+
+export function nodeActions(node: NodeView, cluster: ClusterView): readonly Action[] {
+  const { id, state, label } = node;
+  const avoidNode = id;
+  const restart = `demo restart ${String(id)}`;
+  if (state === "paused") {
+    const resume = {
+      title: "Resume",
+      command: `demo resume ${String(id)}`,
+      effect: "The process resumes and catches up.",
+      isRepair: true,
+    } as const;
+    return [
+      resume,
+      { title: "Kill", command: `demo kill ${String(id)}`, effect: "The process is killed with SIGKILL.", avoidNode },
+    ];
+  }
+  if (state === "gone") {
+    const effect = "The node recovers its log from disk and catches up.";
+    return [{ title: label === "stopped" ? "Start" : "Restart", command: restart, effect, isRepair: true, avoidNode }];
+  }
+  const isIntact = ({ a, b, isCut }: LinkView): boolean => !isCut && (a === id || b === id);
+  const intactLinks = cluster.links.filter(isIntact).map(({ a, b }) => linkName(a, b));
+  const loss = nodeLossEffect(node, cluster);
+  return [
+    { title: "Kill", command: `demo kill ${String(id)}`, effect: loss, avoidNode },
+    {
+      title: "Pause",
+      command: `demo pause ${String(id)}`,
+      effect: `The process is suspended, as in a long garbage collection. ${loss}`,
+      avoidNode,
+    },
+    ...(intactLinks.length === 0
+      ? []
+      : [
+          {
+            title: "Isolate",
+            command: `demo cut ${intactLinks.join(",")}`,
+            effect: `The node keeps running, partitioned from its peers. ${loss}`,
+          },
+        ]),
+    ...leaderActions(node, cluster),
+  ];
+}
+
+/** Describes the effect of losing a node. */
+function nodeLossEffect({ state, isVoter, peer }: NodeView, { up, quorum, leader }: ClusterView): string {
+  const isActiveVoter = isVoter && (state === "leader" || peer?.active === true);
+  if (!isActiveVoter)
+    return leader === null
+      ? "The cluster already has no leader."
+      : `Node ${String(leader)} remains the leader: this node is not an active voter.`;
+  const spare = up - 1 - quorum;
+  if (spare < 0) return "The cluster loses its quorum: writes stop until a node is back.";
+  const after = spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
+  return state === "leader"
+    ? `The others elect a new leader. ${after}`
+    : `Node ${String(leader)} remains the leader. ${after}`;
+}
+
+export function linkActions(link: LinkView, cluster: ClusterView): readonly Action[] {
+  const name = linkName(link.a, link.b);
+  const from = `${String(link.a)}-${String(link.b)}`;
+  const stateOf = (id: number): string | undefined => cluster.nodes.find((node) => node.id === id)?.state;
+  const isLeaderLink = stateOf(link.a) === "leader" || stateOf(link.b) === "leader";
+  const impact = isLeaderLink ? "The leader replicates over this link" : "Followers use this link only in elections";
+  const heal: Action = {
+    title: "Heal",
+    command: `demo heal ${name}`,
+    effect: "The nodes reach each other again, without delay or loss.",
+    isRepair: true,
+  };
+  const cut: Action = { title: "Cut", command: `demo cut ${name}`, effect: `All messages are dropped. ${impact}.` };
+  const oneWay: Action = {
+    title: "Cut one way",
+    command: `demo cut --one-way ${from}`,
+    effect: `Messages from node ${String(link.a)} to node ${String(link.b)} are dropped; the other direction works.`,
+  };
+  return [
+    ...(link.fault === "" ? [] : [heal]),
+    ...(link.fault === "✕ cut" ? [] : [cut]),
+    ...(link.isCut ? [] : [oneWay]),
+    {
+      title: "Delay 50 ms",
+      command: `demo delay ${name} 50ms`,
+      effect: `Adds 50 ms of latency in each direction. ${impact}.`,
+    },
+    {
+      title: "Drop 20 %",
+      command: `demo drop ${name} 20%`,
+      effect: "One message in five is dropped. Retransmissions increase the latency.",
+    },
+  ];
+}
+
+/** Heals all links and resumes all paused nodes. */
+export const healAll: Action = {
+  title: "Heal all",
+  command: "demo heal",
+  effect: "Restores all links and resumes paused nodes. Killed nodes are not restarted.",
+  isRepair: true,
+};
+
+export function linkName(a: number, b: number): string {
+  return `${String(Math.min(a, b))}-${String(Math.max(a, b))}`;
+}
