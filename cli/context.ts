@@ -15,6 +15,8 @@ export interface Context {
   readonly commands: readonly CommandOutline[];
   /** The command's deadline on the clock of `performance.now()`: its start plus `--timeout`, or plus 5 s. */
   readonly deadline: number;
+  /** For a node: the `Authorization` header with which it joins. Other commands set theirs for the whole process. */
+  readonly authorization?: string | undefined;
 }
 
 /** A command's syntax and help text, without its implementation. */

@@ -1,13 +1,11 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
 import { commands } from "./commands/index.ts";
 import { version } from "./commands/version.ts";
-import { createContext } from "./context.ts";
-import type { Environment } from "./context.ts";
+import { createContext, type Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
 import { globalsInContext, usesContext, withContextHint } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
-import { fullPath, helpCommand, parseCommandLine } from "./parser/command_line.ts";
-import type { Invocation } from "./parser/command_line.ts";
+import { fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { helpPage } from "./parser/help.ts";
 import { err, out } from "./output/output.ts";
 import { withEndpointSourceHint } from "./client/endpoints.ts";
@@ -20,6 +18,7 @@ import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
+import { setProcessAuthorization } from "../src/client/credentials.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
@@ -71,6 +70,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     case "run": {
       const { command, input, globals } = invocation;
       const isServer = command.timeLimit === "served";
+      const isNode = ["node start", "etcd"].includes(command.path.join(" "));
       if (command.inSpace !== true && globals.space !== undefined) throw spaceNotSupportedError(command.path);
       const ignoredVariables = {
         ...(isServer && { PROA_TIMEOUT: "" }),
@@ -88,13 +88,15 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         enforceTimeout(context, processContext.json);
       }
       if (isInContext) await warnOfShadowedNode(context);
-      await configureTls(context);
-      if (context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"]) {
-        const { signIn } = await import("./client/sign_in.ts");
-        await signIn(context, command.path);
-      }
+      const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
+      // A node has its own certificates, and acts for its clients.
+      if (!isNode) await configureTls(context);
+      const authorization = hasUser
+        ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
+        : undefined;
+      if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
       try {
-        return await command.run(input, context);
+        return await command.run(input, { ...context, authorization });
       } catch (thrown) {
         const hinted = isInContext ? withConnectionHint(thrown, context) : thrown;
         const error = withContextHint(hinted, context, globals.context !== undefined);

@@ -15,7 +15,8 @@ const folder = "src/ui/page";
 /** A hash of the page's inputs. Unlike the compiler's output, it does not depend on the compiler's version. */
 function pageInputs(): string {
   const files = readdirSync(join(root, folder)).sort();
-  const inputs = ["scripts/build_page.ts", ...files.map((name) => `${folder}/${name}`)].map((path) => [
+  const shared = ["src/api/build_request.ts", "src/api/cluster_health.ts", "src/client/space_path.ts"];
+  const inputs = ["scripts/build_page.ts", ...shared, ...files.map((name) => `${folder}/${name}`)].map((path) => [
     path,
     readFileSync(join(root, path), "utf8"),
   ]);

@@ -28,6 +28,8 @@ export type {
   WriteResult,
   WriteResult as Written,
 } from "./client/calls.ts";
+export type { Admin, AdminCallOptions, MemberChangeOptions, MemberReference } from "./client/admin.ts";
+export type { Json as ApiJson } from "./api/types.ts";
 export type { Client } from "./client/client.ts";
 export { KeyValue, type Bytes, type KeyStamps } from "./client/keys/key_value.ts";
 export type { Consistency } from "./client/operation.ts";
@@ -51,7 +53,7 @@ export type { Election, Leader } from "./client/leases/election.ts";
 export { ValidationError, type Schema } from "./client/views/codec.ts";
 export type { Entry, FollowOptions, Update, View } from "./client/views/view.ts";
 export type { GrantedLease } from "./wire/mod.ts";
-export { ProaError, type Applied, type ErrorCode } from "./lib/errors.ts";
+export { ProaError, type Applied, type ErrorCode, type ErrorReason } from "./lib/errors.ts";
 
 /**
  * Creates a client for the cluster at `endpoints`. The client connects on its first call, so this succeeds even if the

@@ -4,7 +4,6 @@
  * docs/internals/architecture.md for the source layout.
  */
 import { silentLogger } from "./lib/logger.ts";
-import { formatHostPort } from "./api/server_list.ts";
 import { currentRuntime } from "./runtime/current.ts";
 import type { NodeOptions } from "./server/node_options.ts";
 
@@ -30,22 +29,14 @@ export interface NodeHandle {
  * guarantee durability.
  */
 export async function startNode(options: NodeOptions): Promise<NodeHandle> {
-  const { id, logger = silentLogger } = options;
+  const { logger = silentLogger } = options;
   const runtime = await currentRuntime();
-  const [{ settingsOf }, { startNode: start }] = await Promise.all([
+  const [{ startOptionsOf }, { startStoreNode }] = await Promise.all([
     import("./server/library_options.ts"), // only a program that embeds a node loads one
-    import("./server/start_node.ts"),
+    import("./server/store_node.ts"),
   ]);
-  const settings = await settingsOf(options);
-  const running = await start(settings, { runtime, logger });
-  const self = settings.servers.find((server) => server.id === id);
+  const { self, running } = await startStoreNode(await startOptionsOf(options), { runtime, logger });
   let stopped: Promise<void> | null = null;
   const stop = (): Promise<void> => (stopped ??= running.disposeAsync());
-  return {
-    id,
-    service: self === undefined ? "" : formatHostPort(self.service),
-    replicate: self === undefined ? "" : formatHostPort(self.replicate),
-    stop,
-    [Symbol.asyncDispose]: stop,
-  };
+  return { ...self, stop, [Symbol.asyncDispose]: stop };
 }

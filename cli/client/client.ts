@@ -1,8 +1,10 @@
 /** The HTTP client of a command: its endpoints, its deadline and its `--verbose` trace. */
-import type { Context } from "../context.ts";
-import { timeoutMsDefault } from "../context.ts";
+import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
+import { Admin } from "../../src/client/admin.ts";
+import { ClusterChoice } from "../../src/client/cluster_choice.ts";
+import type { ClusterAccess } from "../../src/recovery/cluster_source.ts";
 
 /**
  * A client with the command's deadline. Without --timeout, the default timeout starts now, so that slow input and
@@ -19,8 +21,34 @@ export function clientOf(
     endpoints,
     deadline,
     space: context.globals.space,
+    ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
     trace: (line) => {
       context.output.trace(line);
     },
   });
+}
+
+export function adminOf(context: Context): Admin {
+  return new Admin(() => clientOf(context));
+}
+
+/** By the output, which the copies of a context share. */
+const choices = new WeakMap<Context["output"], ClusterChoice>();
+
+/** All requests of a command go to one cluster. */
+export function clusterChoiceOf(context: Context): ClusterChoice {
+  const { output } = context;
+  const warn = (endpoint: string): void =>
+    output.note(`proa: warning: ${endpoint} belongs to another cluster, and is not used`);
+  const choice = choices.get(output) ?? new ClusterChoice(endpointsOf(context), warn);
+  choices.set(output, choice);
+  return choice;
+}
+
+/** Each space gets the full timeout, so that one without a quorum does not use up the time of the others. */
+export function clusterAccessOf(context: Context): ClusterAccess {
+  const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault;
+  const clientFor = (space: string): HttpClient =>
+    clientOf({ ...context, globals: { ...context.globals, space } }, { deadline: performance.now() + timeoutMs });
+  return { timeoutMs, clientFor };
 }

@@ -1,8 +1,8 @@
 /** Combines the status reports of the nodes into one view of the cluster. Sends no requests. */
-import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
-import { keyOf } from "../../src/client/node_status.ts";
+import { type NodeReport, type PeerReport, keyOf } from "../../src/api/node_status.ts";
 import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
 import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "../../src/api/cluster_health.ts";
+import type { EndpointFailure } from "../../src/client/discovery.ts";
 
 export { leaderOf } from "../../src/api/cluster_health.ts";
 
@@ -10,7 +10,7 @@ export { leaderOf } from "../../src/api/cluster_health.ts";
 export interface Survey {
   readonly reports: readonly NodeReport[];
   /** The endpoints that returned no report, with the reason. */
-  readonly silent: readonly { readonly endpoint: string; readonly reason: string }[];
+  readonly silent: readonly (EndpointFailure & { readonly endpoint: string })[];
 }
 
 /** One line for each endpoint without a report, in the format of error messages. */
@@ -139,7 +139,7 @@ interface RowSources {
 function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly NodeRow[] {
   const { voters, outgoing, learners } = authority.members;
   const members = new Set([...voters, ...outgoing, ...learners]);
-  const isDefaultSpace = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
+  const isDefaultSpace = authority.group === 0; // other spaces may be hosted by only some nodes
   const servers = authority.servers.filter(({ id }) => isDefaultSpace || members.has(id));
   return servers.map(({ id, service }) => {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;

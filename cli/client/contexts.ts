@@ -2,7 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Context, Environment, Globals } from "../context.ts";
-import { AtomicFile } from "../output/atomic_file.ts";
+import { AtomicFile } from "../../src/host/atomic_file.ts";
 import { serviceList } from "../parser/values.ts";
 import {
   contextsFile,
@@ -45,9 +45,7 @@ export function withContextHint(error: unknown, { globals, env }: Context, isNam
   const { context: name } = globals;
   if (name === undefined || !(error instanceof ProaError) || error.code !== "TLS_FAILED") return error;
   const { ca, cert, key } = readContexts(env).contexts.get(name) ?? {};
-  const isUnreadable = (path: string | undefined): boolean =>
-    path !== undefined && error.message.startsWith(`Cannot read ${path}:`);
-  if (![ca, cert, key].some(isUnreadable)) return error;
+  if (error.reason !== "unreadable_file" || ![ca, cert, key].some((path) => path === error.subject)) return error;
   const fix = errorCode(error.cause) === "EACCES" ? error.hint : undefined;
   const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
   const leaveHint = isNamedByFlag

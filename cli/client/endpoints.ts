@@ -22,24 +22,13 @@ function withoutScheme(endpoint: string): string {
 /** Replaces the hint to start a demo if PROA_ENDPOINTS or a context chose the endpoints: a demo would not be used. */
 export function withEndpointSourceHint(error: unknown, env: Environment, context?: string): unknown {
   const envEndpoints = env["PROA_ENDPOINTS"]?.trim() ?? "";
-  if (
-    (envEndpoints === "" && context === undefined) ||
-    !(error instanceof ProaError) ||
-    error.hint?.includes("proa demo") !== true
-  )
-    return error;
-  const { message, tried, applied, requestId } = error;
-  return new ProaError(error.code, message, {
-    hint:
-      envEndpoints === ""
-        ? `the context ${context ?? ""} sets these endpoints; to see the others: proa context ls`
-        : `the endpoints come from PROA_ENDPOINTS=${quoteLine([envEndpoints])}: start these nodes, or run: unset ` +
-          "PROA_ENDPOINTS",
-    tried,
-    applied,
-    ...(requestId !== undefined && { requestId }),
-    cause: error,
-  });
+  if (!(error instanceof ProaError) || error.reason !== "no_endpoint") return error;
+  if (envEndpoints !== "") {
+    const source = `PROA_ENDPOINTS=${quoteLine([envEndpoints])}`;
+    return error.with({ hint: `the endpoints come from ${source}: start these nodes, or run: unset PROA_ENDPOINTS` });
+  }
+  if (context === undefined) return error;
+  return error.with({ hint: `the context ${context} sets these endpoints; to see the others: proa context ls` });
 }
 
 export { demoServices };

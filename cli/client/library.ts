@@ -1,13 +1,17 @@
 /** The client library, for commands that send many requests on one connection. */
-import type { Context } from "../context.ts";
-import { timeoutMsDefault } from "../context.ts";
+import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { Client } from "../../src/client/client.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
+import { clusterChoiceOf } from "./client.ts";
 
 /** A client in which `--timeout` bounds each request, not the whole command. */
 export function libraryClient(context: Context): Client {
   const timeoutMs = context.globals.timeoutMs ?? timeoutMsDefault;
   const { space } = context.globals;
-  return new Client({ endpoints: endpointsOf(context), timeoutMs, ...(space !== null && { space }) }, systemClock);
+  return new Client(
+    { endpoints: endpointsOf(context), timeoutMs, ...(space !== null && { space }) },
+    systemClock,
+    clusterChoiceOf(context),
+  );
 }

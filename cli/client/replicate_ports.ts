@@ -1,10 +1,10 @@
 /** Detects a command that was sent to a node's replicate port instead of its service port. */
 import { defaultEndpoints } from "../../src/client/endpoints.ts";
 import { exchange } from "../../src/client/http/exchange.ts";
-import { isRecord, parseJson } from "../../src/lib/json.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
+import { parseNodeReport } from "../../src/api/node_status.ts";
 
 /**
  * The timeout for probing the service port, as measured by `stallAwareTimeout`, and its upper bound in real time. Milliseconds.
@@ -25,19 +25,12 @@ export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
-  const { message, tried, applied, requestId } = error;
   const reason = `${first.replicate} is the replicate port of node ${String(first.id)}, which is for peer traffic only`;
-  return new ProaError(
-    error.code,
-    `${message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
-    {
-      hint: `use the service port: --endpoints ${found.map(({ service }) => service).join(",")}`,
-      tried,
-      applied,
-      ...(requestId !== undefined && { requestId }),
-      cause: error,
-    },
-  );
+  return error.with({
+    reason: undefined,
+    message: `${error.message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
+    hint: `use the service port: --endpoints ${found.map(({ service }) => service).join(",")}`,
+  });
 }
 
 interface NodePorts {
@@ -55,12 +48,9 @@ async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
   const limits = { headersTimeoutMs: probeTimeoutMsMax, totalTimeoutMs: probeTimeoutMsMax };
   const pending = exchange(service, { method: "GET", path: "/api/status" }, limits);
   const result = await Promise.race([pending, stallAwareTimeout(probeTimeoutMs)]);
-  const status = result?.kind === "answered" ? parseJson(result.response.body) : null;
-  if (!isRecord(status) || !Array.isArray(status["servers"])) return null;
-  const servers: readonly unknown[] = status["servers"];
-  const isMatch = servers.some(
-    (server) =>
-      isRecord(server) && server["id"] === status["node_id"] && String(server["replicate"]).endsWith(`:${portText}`),
+  const status = result?.kind === "answered" ? parseNodeReport(result.response.body) : null;
+  const isMatch = status?.servers.some(
+    ({ id, replicate }) => id === status.node_id && replicate.endsWith(`:${portText}`),
   );
-  return isMatch ? { id: Number(status["node_id"]), replicate: endpoint, service } : null;
+  return status !== null && isMatch === true ? { id: status.node_id, replicate: endpoint, service } : null;
 }

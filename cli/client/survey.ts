@@ -1,12 +1,11 @@
 /** Queries the status of every node of a cluster concurrently. */
 import type { Survey } from "./cluster_view.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
-import { isNodeReport, parseNodeReport } from "../../src/client/node_status.ts";
-import type { NodeReport } from "../../src/client/node_status.ts";
+import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
-import { isRecord, parseJson } from "../../src/lib/json.ts";
+import { otherCluster } from "../../src/client/cluster_choice.ts";
 
 /** The timeout of a status request, in milliseconds. A node responds without waiting for other nodes. */
 const statusTimeoutMs = 1000;
@@ -22,7 +21,7 @@ export interface LocatedSurvey extends Survey {
  */
 export async function survey(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const queried = new Set(endpoints);
-  const replies = await queryAll(client, endpoints);
+  const replies = withoutOtherClusters(client, await queryAll(client, endpoints));
   const known = replies.flatMap(({ report }) => report ?? []);
   const rejection = replies.find((reply) => reply.rejection !== null)?.rejection ?? null;
   if (known.length === 0 && rejection !== null) throw rejection;
@@ -32,7 +31,12 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
     );
     return unknown.map(({ service }) => service);
   });
-  const all = [...replies, ...(await queryAll(client, [...new Set(others)]))];
+  const isForeign = ({ report }: Reply): boolean => report !== null && report.cluster_id !== known[0]?.cluster_id;
+  const learned = await queryAll(client, [...new Set(others)]);
+  const all = [
+    ...replies,
+    ...learned.map((reply) => (isForeign(reply) ? { ...reply, ...otherCluster, report: null } : reply)),
+  ];
   const reports = new Map<string, NodeReport>();
   const endpointOf = new Map<NodeReport, string>();
   for (const { endpoint, report } of all) {
@@ -40,7 +44,9 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
     reports.set(`${report.cluster_id}/${report.node_id}`, report);
     endpointOf.set(report, endpoint);
   }
-  const silent = all.flatMap(({ endpoint, report, reason }) => (report === null ? [{ endpoint, reason }] : []));
+  const silent = all.flatMap(({ endpoint, report, reason, isDown = false }) =>
+    report === null ? [{ endpoint, reason, isDown }] : [],
+  );
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
 }
 
@@ -52,13 +58,20 @@ export async function surveyAll(client: HttpClient, endpoints: readonly string[]
   const direct = await survey(client, endpoints);
   const [relay] = direct.endpointOf.values();
   if (relay === undefined || direct.silent.length === 0) return direct;
-  const result = await client.ask(relay, { method: "GET", path: "/v1/nodes" }, statusTimeoutMs);
-  const body = result.kind === "answered" ? parseJson(result.response.body) : null;
-  const nodes = isRecord(body) && Array.isArray(body["nodes"]) ? body["nodes"].filter(isRecord) : [];
+  const { nodes = [] } = (await client.tryCall(relay, "GET /v1/nodes", {}, statusTimeoutMs)) ?? {};
   const relayed = nodes
-    .flatMap(({ status, age_ms }) => (isNodeReport(status) && Number(age_ms) < statusTimeoutMs ? [status] : []))
+    .flatMap(({ status, age_ms }) => (isNodeReport(status) && age_ms < statusTimeoutMs ? [status] : []))
     .filter(({ node_id }) => !direct.reports.some((report) => report.node_id === node_id));
   return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
+}
+
+/** Reports the nodes of other clusters as silent, so that they cannot pass for members. */
+function withoutOtherClusters({ clusters }: HttpClient, replies: readonly Reply[]): readonly Reply[] {
+  for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report.cluster_id);
+  return replies.map((reply) => {
+    const failure = reply.report === null ? null : clusters?.failureOf(reply.endpoint);
+    return failure ? { ...reply, report: null, reason: failure.reason } : reply;
+  });
 }
 
 export interface Reply {
@@ -66,6 +79,7 @@ export interface Reply {
   readonly report: NodeReport | null;
   /** Why there is no report. */
   readonly reason: string;
+  readonly isDown?: boolean;
   /** The error if the node denied access to this user. */
   readonly rejection: ProaError | null;
 }
@@ -76,7 +90,8 @@ export async function queryAll(client: HttpClient, endpoints: readonly string[])
 }
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {
-  if (result.kind === "failed") return { endpoint, report: null, reason: result.reason, rejection: null };
+  if (result.kind === "failed")
+    return { endpoint, report: null, reason: result.reason, isDown: result.sent === "no", rejection: null };
   const { status, body } = result.response;
   const report = parseNodeReport(body);
   const rejection = status === 401 || status === 403 ? parseServerError(body, status) : null;

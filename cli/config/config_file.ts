@@ -5,11 +5,10 @@ import type { Environment } from "../context.ts";
 import { homePath } from "../parser/home_path.ts";
 import { readText } from "../input/text_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { settingNames, settingOf } from "./node_settings.ts";
-import type { NodeSettingName } from "./node_settings.ts";
-import { validateConfig, textOf } from "./schema.ts";
-import type { ConfigIssue } from "./schema.ts";
+import { settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
+import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
+import { readOnce } from "../../src/host/pipes.ts";
 
 /** A setting from the file, in its command-line form. */
 export interface FileValue {
@@ -77,7 +76,7 @@ const configBytesMax = 1024 * 1024;
 
 function contentOf(path: string): string {
   try {
-    return readText(path, { what: "the configuration", bytesMax: configBytesMax });
+    return readOnce(path, () => readText(path, { what: "the configuration", bytesMax: configBytesMax }));
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     throw new ProaError("USAGE", error.message, {

@@ -16,8 +16,6 @@ export interface Sources {
   readonly file: ConfigFile | null;
   /** Reads the owner of a data directory. Omitted if the directory must be new. */
   readonly ownerOf?: (data: string) => Pick<Owner, "nodeId" | "cluster"> | null;
-  /** Adds the settings that an existing data directory remembers. */
-  readonly inherit?: (data: string, resolved: Map<NodeSettingName, SourcedValue>) => void;
 }
 
 /** A value and its source: `--heartbeat`, `PROA_HEARTBEAT`, `node.toml:7` or `default`. */
@@ -58,7 +56,7 @@ export function resolveNode(sources: Sources): NodeValues {
   if (typeof data === "string" && owner !== null) {
     if (!resolved.has("id")) resolved.set("id", { value: owner.nodeId, source: data });
     if (resolved.get("cluster")?.source === "default") resolved.set("cluster", { value: owner.cluster, source: data });
-    sources.inherit?.(data, resolved);
+    if (resolved.get("transport")?.source === "default") resolved.delete("transport"); // the directory may have recorded one
   } else if (!isStatic) {
     // A cluster of one node. A host that joins with a token gets another id and the other members from the cluster.
     const { advertise } = valuesOf(resolved);
@@ -138,5 +136,25 @@ function missingSettingError(name: NodeSettingName): ProaError {
   const flag = `--${kebabCase(name)}`;
   return new ProaError("USAGE", `Cannot start a node without ${flag}`, {
     hint: `add ${flag} <${option.placeholder ?? ""}>: ${option.description}; or set ${key} in the --config file`,
+  });
+}
+
+/** The flags of a command that works on the directory of a node. */
+export interface DirectoryFlags {
+  readonly data: string | undefined;
+  readonly config: string | undefined;
+}
+
+/** The directory from `--data` or `--config`, with the other settings of that file. Throws USAGE without either. */
+export async function nodeDirectoryOf(
+  { data, config }: DirectoryFlags,
+  env: Environment,
+): Promise<Partial<NodeSettingValues> & { readonly data: string }> {
+  const file = config === undefined ? null : (await import("./config_file.ts")).configFileOf({ config }, env);
+  const values = file === null ? { data } : valuesOf(sourcedSettings({ typed: { data }, env, file }));
+  const directory = values.data ?? (file === null ? null : defaultDataDirectory(env));
+  if (directory !== null) return { ...values, data: directory };
+  throw new ProaError("USAGE", "--data is required", {
+    hint: "add --data <directory>, or --config with the node's file",
   });
 }

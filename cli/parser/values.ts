@@ -138,9 +138,22 @@ export const idList: Parse<readonly number[]> = (value) => {
   return ids.sort((a, b) => a - b);
 };
 
+/** A member of the cluster: its id, or a name, host or address that the command looks up. */
+export const member: Parse<number | string> = (value) => {
+  const text = value.trim();
+  if (!/^[\w[:]/.test(text) || /^[\d\s+-]*(?:[.,]\d*)?$/.test(text)) return integer(1, 0xffff_ffff)(text);
+  return text;
+};
+
+/** Distinct members in any order, such as `1,2,4` or `host-a,host-b`. */
+export const memberList: Parse<readonly (number | string)[]> = (value) => {
+  const members = value.split(/[,;]/).map((text) => member(text));
+  return members.every((each) => typeof each === "number") ? idList(value) : members;
+};
+
 /** The same, or a word that selects an alternative. */
-export function idListOr<const W extends string>(word: W): Parse<readonly number[] | W> {
-  return (value) => (value.toLowerCase() === word ? word : idList(value));
+export function memberListOr<const W extends string>(word: W): Parse<readonly (number | string)[] | W> {
+  return (value) => (value.toLowerCase() === word ? word : memberList(value));
 }
 
 /** Service ports, as `host:port,…`: each once; blanks and line ends may separate them, too. */

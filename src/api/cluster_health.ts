@@ -2,7 +2,8 @@
  * The health model: one verdict for a space from the statuses of its nodes. `proa cluster status`, `proa doctor`, the
  * dashboard and the metrics all use it.
  */
-import { type Alarm, blocksSpace, type HealthStatus, stopsNode } from "../lib/alarms.ts";
+import { type Alarm, blocksSpace, stopsNode } from "../lib/alarms.ts";
+import type { NodeReport } from "./node_status.ts";
 
 /**
  * Reads and writes succeed if the verdict is `healthy` or `degraded`. With `read_only`, reads and deletes succeed.
@@ -10,19 +11,11 @@ import { type Alarm, blocksSpace, type HealthStatus, stopsNode } from "../lib/al
  */
 export type HealthState = "healthy" | "degraded" | "read_only" | "no_leader" | "no_quorum" | "unreachable";
 
-/** The fields of `GET /api/status` that the model reads. */
-export interface ObservedStatus {
-  readonly node_id: number;
-  readonly group?: number;
-  /** `none` if the node does not host the space. */
-  readonly role: string;
-  readonly term: number;
-  readonly applied_index: number;
-  readonly members: Readonly<Record<"voters" | "outgoing" | "learners", readonly number[]>>;
-  readonly peers: readonly { readonly id: number; readonly state: string; readonly active: boolean }[];
-  /** Missing on older builds. */
-  readonly health?: HealthStatus;
-}
+/** The fields of a status that the model reads. */
+export type ObservedStatus = Pick<
+  NodeReport,
+  "node_id" | "group" | "role" | "term" | "applied_index" | "members" | "peers" | "health"
+>;
 
 export interface HealthAssessment<Status> {
   readonly verdict: HealthState;
@@ -51,7 +44,7 @@ export function assessHealth<Status extends ObservedStatus>(statuses: readonly S
   const active = leader === null ? responding : replicatingNodes(leader).filter((id) => !isStopped(id));
   const { voters, outgoing, learners } = authority.members;
   const members = [...voters, ...outgoing, ...learners];
-  const unavailableSpaces = (authority.group ?? 0) === 0 ? unavailableIn(leader === null ? serving : [leader]) : [];
+  const unavailableSpaces = authority.group === 0 ? unavailableIn(leader === null ? serving : [leader]) : [];
   const healthStateOf = (): HealthState => {
     if (spareVoters(authority.members, active) < 0) return "no_quorum";
     if (leader === null) return "no_leader";

@@ -40,8 +40,8 @@ export function formatListenAddress({ host, port }: ListenAddress): string {
 }
 
 /** The address to bind for a node that advertises `address`. */
-export function listenAt(address: HostPort, listen: ListenAddress | null): HostPort {
-  return listen === null ? address : { host: listen.host, port: listen.port ?? address.port };
+export function listenAt(address: HostPort, listen: ListenAddress | undefined): HostPort {
+  return listen === undefined ? address : { host: listen.host, port: listen.port ?? address.port };
 }
 
 /** The address at which local programs reach a socket bound to `address`. */

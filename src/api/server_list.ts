@@ -111,3 +111,6 @@ function invalid(reason: string): ProaError {
     hint: "a list looks like '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003'",
   });
 }
+
+/** The form of a member's address: `host:port`. */
+export const addressPattern = /^(\[[0-9A-Fa-f:.]{1,253}\]|[^:[\]\s,;]{1,253}):[0-9]{1,5}$/;

@@ -21,6 +21,8 @@ const call = { timeoutMs: "number", signal: "signal", consistency: ["linearizabl
 /** The options of each kind of call. */
 export const shapes = {
   call,
+  admin: { timeoutMs: "number" },
+  memberChange: { timeoutMs: "number", plan: "boolean" },
   connect: {
     endpoints: "array",
     tls: "object",

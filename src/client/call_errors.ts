@@ -1,7 +1,7 @@
 /** The errors that the client library creates itself, and the server errors that it retries. */
-import { ProaError } from "../lib/errors.ts";
-import type { ErrorCode } from "../lib/errors.ts";
+import { ProaError, type ErrorCode } from "../lib/errors.ts";
 import type { Operation } from "./operation.ts";
+import type { EndpointFailure, Discovery } from "./discovery.ts";
 
 /** Transient errors: a later attempt, or another node, may succeed. */
 export const transientCodes: ReadonlySet<ErrorCode> = new Set([
@@ -16,8 +16,9 @@ export const transientCodes: ReadonlySet<ErrorCode> = new Set([
   "READ_TIMEOUT",
 ]);
 
-/** The failure reason for an endpoint that serves plain HTTP but no WebSocket. */
-export const upgradeFailed = "HTTP works, but the WebSocket upgrade failed";
+/** The failure of an endpoint that serves plain HTTP but no WebSocket. */
+export const upgradeFailed: EndpointFailure = { reason: "HTTP works, but the WebSocket upgrade failed" };
+export const leaderUnknown: EndpointFailure = { reason: "it knows no leader" };
 
 const statusHint = "see which nodes serve: proa cluster status";
 
@@ -28,12 +29,12 @@ export function unreachable(operationName: string, tried: string): ProaError {
   });
 }
 
-export function noAvailableNodeError(operationName: string, tried: readonly string[]): ProaError {
-  if (tried.some((line) => line.endsWith(upgradeFailed))) {
+export function noAvailableNodeError(operationName: string, { failures, tried }: Discovery): ProaError {
+  if ([...failures.values()].includes(upgradeFailed)) {
     const hint = "a reverse proxy must forward the Upgrade and Connection headers: see docs/guides/contexts.md";
     return new ProaError("UNREACHABLE", `Cannot ${operationName}: no WebSocket connection`, { hint, tried });
   }
-  const [code, reason] = tried.some((line) => line.endsWith("it knows no leader"))
+  const [code, reason] = [...failures.values()].includes(leaderUnknown)
     ? (["NO_LEADER", "no node knows a leader"] as const)
     : (["UNREACHABLE", "no node responds"] as const);
   return new ProaError(code, `Cannot ${operationName}: ${reason}`, { hint: statusHint, tried });

@@ -4,8 +4,7 @@
 import { ProaError } from "../lib/errors.ts";
 import { isSpaceName, spaceNameError } from "../lib/space_name.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
-import { leaseError, readGrantedLease } from "../wire/mod.ts";
-import type { CommandResult, KeyRange, PutCommand } from "../wire/mod.ts";
+import { leaseError, readGrantedLease, type CommandResult, type KeyRange, type PutCommand } from "../wire/mod.ts";
 import type {
   CallOptions,
   Condition,
@@ -23,8 +22,7 @@ import type {
 } from "./calls.ts";
 import { authorizationOf } from "./credentials.ts";
 import { defaultEndpoints, hasSecureScheme, readClientEndpoint } from "./endpoints.ts";
-import { bytesOf } from "./keys/key_value.ts";
-import type { Bytes, KeyValue } from "./keys/key_value.ts";
+import { bytesOf, type Bytes, type KeyValue } from "./keys/key_value.ts";
 import {
   deleteOperation,
   deleteRangeOperation,
@@ -32,30 +30,29 @@ import {
   historyOperation,
   putOperation,
   rangeOperation,
+  type HistoryPage,
+  type RangePage,
 } from "./keys/operations.ts";
-import type { HistoryPage, RangePage } from "./keys/operations.ts";
-import { rangeOf, rangeToDelete, rangeToWatch } from "./keys/selection.ts";
-import type { Selection } from "./keys/selection.ts";
-import { txnOperation } from "./keys/txn.ts";
-import type { Txn, TxnOutcome } from "./keys/txn.ts";
+import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
+import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
-import { acquireLock } from "./leases/lock.ts";
-import type { Lock, LockOptions } from "./leases/lock.ts";
+import { acquireLock, type Lock, type LockOptions } from "./leases/lock.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
 import { Pipeline } from "./rpc/pipeline.ts";
-import { Router } from "./rpc/router.ts";
-import type { ClientClock } from "./rpc/router.ts";
-import { processSecurity } from "./security.ts";
-import type { Security } from "./security.ts";
+import { Router, type ClientClock } from "./rpc/router.ts";
+import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
-import { watchRange } from "./watch/watch.ts";
-import type { WatchedRevision } from "./watch/watch.ts";
+import { watchRange, type WatchedRevision } from "./watch/watch.ts";
 import { checkFields, shapes, wrongType } from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
 import { type Update, View } from "./views/view.ts";
+import { Admin } from "./admin.ts";
+import { ClusterChoice } from "./cluster_choice.ts";
+import { closedError } from "./call_errors.ts";
+import { HttpClient } from "./http/client.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -68,6 +65,8 @@ const emptyRange = { start: Uint8Array.of(0), end: Uint8Array.of(0) };
 export class Client {
   /** Grants, renews and revokes leases. */
   readonly lease: ClientLeases;
+  /** Manages members, spaces, users, roles, settings and backups. */
+  readonly admin: Admin;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
   private readonly closing = new AbortController();
@@ -77,7 +76,7 @@ export class Client {
   private readonly root: View<string>;
 
   /** Use `connect`, which supplies the clock. Throws a `NotAppliedError` for a malformed endpoint. */
-  constructor(options: ConnectOptions, clock: ClientClock) {
+  constructor(options: ConnectOptions, clock: ClientClock, choice?: ClusterChoice) {
     checkFields(options, shapes.connect, "connect options");
     if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
@@ -89,12 +88,12 @@ export class Client {
     const { credentials } = options;
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
     const security = securityFor(endpoints, options.tls);
-    this.router = new Router({
-      endpoints: addresses,
-      clock,
-      security,
-      authorization,
-      space: checkedSpace(options.space),
+    const clusters = choice ?? new ClusterChoice(addresses);
+    const target = { endpoints: addresses, security, authorization, clusters, space: checkedSpace(options.space) };
+    this.router = new Router({ ...target, clock });
+    this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
+      if (this.closing.signal.aborted) throw outcomeError(closedError("administer the cluster"));
+      return new HttpClient({ ...target, deadline: performance.now() + checkedTimeout(limitMs) });
     });
     this.pipeline = new Pipeline({ router: this.router, clock, repeatUnknown });
     this.updater = new Updater(this, clock, this.timeoutMs);

@@ -11,6 +11,7 @@ export interface EndpointFailure {
   readonly reason: string;
   /** The connection was refused, or the host is unknown. */
   readonly isDown?: boolean;
+  readonly isTimeout?: boolean | undefined;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly rejection?: ProaError | undefined;
   /** A retry would fail in the same way. */

@@ -29,11 +29,18 @@ export function spaceInPath(path: string): { readonly space: string; readonly pa
   };
 }
 
-/** Replaces the "unknown path" error of a node that predates spaces with UPGRADE_NEEDED. Keeps other errors. */
-export function withSpacesUpgradeError(error: ProaError, endpoint: string): ProaError {
-  if (error.code !== "INVALID_REQUEST" || !error.message.startsWith(`Cannot serve ${prefix.slice(0, -1)}`))
-    return error;
+/** Replaces the error of a node that predates spaces, for a `path` in a space, with UPGRADE_NEEDED. Keeps other errors. */
+export function withSpacesUpgradeError(
+  error: ProaError,
+  { endpoint, path }: { endpoint: string; path: string },
+): ProaError {
+  if (error.reason !== "unknown_route" || !path.startsWith(prefix.slice(0, -1))) return error;
   return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a version without spaces`, {
     hint: "upgrade all nodes first: proa cluster status --json shows their versions",
   });
+}
+
+/** The path of a route for a space other than `default`, as the documentation writes it. */
+export function pathInSpaces(path: string): string {
+  return pathInSpace(path, "space").replace("/space/", "/{space}/");
 }

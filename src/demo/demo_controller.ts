@@ -10,6 +10,7 @@ import { faultJson, readFaults } from "./fault_files.ts";
 import { Layout } from "./layout.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
+import type { Json } from "../api/types.ts";
 
 /** What `proa demo` printed, and its exit status. */
 export interface DemoCommandResult {
@@ -31,11 +32,11 @@ export class DemoController {
   }
 
   /** The injected faults and the state of each node's process. Cheap enough to poll twice a second. */
-  state(): object {
+  state(): Json<"demo"> {
     const nodes = (readClusterFile(this.layout)?.servers ?? []).map(({ id }) => {
       const file = readNodeFile(this.layout.nodeDirectory(id));
       const isRunning = file !== null && processIsRunning(file.pid);
-      return { id, state: !isRunning ? "stopped" : processIsPaused(file.pid) ? "paused" : "running" };
+      return { id, state: !isRunning ? "stopped" : processIsPaused(file.pid) ? "paused" : "running" } as const;
     });
     return { directory: this.layout.directory, links: readFaults(this.layout.faultsDirectory).map(faultJson), nodes };
   }

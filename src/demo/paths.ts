@@ -34,3 +34,9 @@ export function demoTlsPaths(directory: string): TlsPaths {
   const file = (name: string): string => join(demoTlsDirectory(directory), name);
   return { ca: file("ca.crt"), cert: file("admin.crt"), key: file("admin.key") };
 }
+
+/** Where this host records the members that it has run; null if the user has no home directory. */
+export function membersDirectory(env: PathEnvironment): string | null {
+  const node = defaultDataDirectory(env);
+  return node === null ? null : join(node, "..", "members");
+}

@@ -1,10 +1,19 @@
 /** The membership changes that clients can request, and their translation for the core. Pure. */
-import type { Membership, MembershipRejection, MembershipTarget, NodeId, Server } from "../raft/mod.ts";
+import {
+  type Membership,
+  type MembershipRejection,
+  type MembershipTarget,
+  type NodeId,
+  type Server,
+  membersOf,
+} from "../raft/mod.ts";
 import type { Rejection } from "./outcomes.ts";
 
 export type MembershipRequest =
   /** Adds a learner. */
   | { readonly kind: "add"; readonly server: Server }
+  /** Stores new addresses for a member. */
+  | { readonly kind: "move"; readonly server: Server }
   /** Promotes a learner that has caught up. */
   | { readonly kind: "promote"; readonly id: NodeId }
   /** Permanently removes a voter or learner. */
@@ -42,11 +51,14 @@ export function targetOf(
   const { voters, learners } = current;
   const nonMembers = idsOf(request).filter((id) => !voters.includes(id) && !learners.includes(id));
   switch (request.kind) {
-    case "add": {
-      const { server } = request;
-      if (nonMembers.length === 0) return { reason: "alreadyMember", nodes: [server.id] };
+    case "add":
+    case "move": {
+      const { kind, server } = request;
+      if (kind === "add" && nonMembers.length === 0) return { reason: "alreadyMember", nodes: [server.id] };
+      if (kind === "move" && nonMembers.length > 0) return { reason: "unknownNode", nodes: nonMembers };
       const conflicting = servers.filter((other) => other.id !== server.id && sharesAddress(other, server));
       if (conflicting.length > 0) return { reason: "addressTaken", nodes: conflicting.map(({ id }) => id) };
+      if (kind === "move") return { voters, learners, servers: [server] };
       return { voters, learners: [...learners, server.id], servers: [...servers, server] };
     }
     case "promote":
@@ -66,7 +78,7 @@ export function targetOf(
 }
 
 function idsOf(request: MembershipRequest): readonly NodeId[] {
-  if (request.kind === "add") return [request.server.id];
+  if ("server" in request) return [request.server.id];
   return request.kind === "set" ? request.voters : [request.id];
 }
 
@@ -74,11 +86,36 @@ function sharesAddress(a: Server, b: Server): boolean {
   return [a.replicate, a.service].some((address) => address === b.replicate || address === b.service);
 }
 
-/** The members' addresses. Addresses can change, so those given at startup override those in the log. */
-export function addressBook(membership: Membership, given: readonly Server[]): readonly Server[] {
-  const { voters, outgoing, learners } = membership;
-  if (voters.length === 0) return given; // a joining node knows no other addresses
-  const members = new Set([...voters, ...outgoing, ...learners]);
-  const addresses = new Map([...membership.servers, ...given].map((server) => [server.id, server]));
-  return [...addresses.values()].filter(({ id }) => members.has(id)).sort((a, b) => a.id - b.id);
+/** The members' addresses. Those from the settings, and those learned since the start, override the log. */
+export class AddressBook {
+  private readonly relocated = new Map<NodeId, Server>();
+  /** Every node heartbeat needs the addresses. */
+  private cache: {
+    readonly membership: Membership;
+    readonly given: readonly Server[];
+    readonly servers: readonly Server[];
+  } | null = null;
+
+  constructor(private readonly given: readonly Server[]) {}
+
+  of(membership: Membership): readonly Server[] {
+    const { cache, given } = this;
+    const isSame = cache?.given.length === given.length && given.every((server, at) => server === cache.given[at]);
+    if (isSame && cache.membership === membership) return cache.servers;
+    const members = membersOf(membership);
+    const addresses = new Map(
+      [...membership.servers, ...given, ...this.relocated.values()].map((server) => [server.id, server]),
+    );
+    // A joining node knows no members yet.
+    const servers = [...addresses.values()]
+      .filter(({ id }) => members.length === 0 || members.includes(id))
+      .sort((a, b) => a.id - b.id);
+    this.cache = { membership, given: [...given], servers };
+    return servers;
+  }
+
+  relocate(server: Server): void {
+    this.relocated.set(server.id, server);
+    this.cache = null;
+  }
 }

@@ -266,6 +266,8 @@ function directoryRejectedError(id: NodeId, { membership }: Readonly<RaftState>)
     `Cannot run as node ${id}: the cluster has registered another data directory, and this one does not hold ` +
       `the log and vote of node ${id}`,
     {
+      reason: "member_data_lost",
+      subject: id,
       hint:
         "start it on its original directory; if that is lost, replace the node by one with an id that was never " +
         `used: proa cluster remove ${id}, then proa cluster add ${unusedId} HOST:PORT, and on an empty directory ` +

@@ -1,8 +1,9 @@
 /** Finds the process that serves a data directory, and stops or kills it. */
 import type { Runtime } from "../runtime/runtime.ts";
-import { directoryInUse } from "../storage/mod.ts";
+import { directoryInUse, isEtcdMemberDirectory } from "../storage/mod.ts";
 import { type NodeFile, readNodeFile } from "./node_file.ts";
 import { waitForExit, processIsRunning, signalProcess } from "./processes.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
 
 /** How many milliseconds a graceful stop may take before the node is killed. */
 export const stopMs = 5000;
@@ -25,4 +26,11 @@ export async function stopNode({ pid }: { readonly pid: number }, deadline: numb
 /** Kills a node with SIGKILL and waits for it to exit. False if it still runs at `deadline`. */
 export async function killNode({ pid }: { readonly pid: number }, deadline: number): Promise<boolean> {
   return !signalProcess(pid, "SIGKILL") || (await waitForExit(pid, deadline));
+}
+
+/** The command that starts the node of a data directory, without its other flags. It can never found a cluster. */
+export function restartCommand(data: string): string {
+  return isEtcdMemberDirectory(data)
+    ? `proa etcd --initial-cluster-state existing --data-dir ${quoteWord(data)}`
+    : `proa node start --existing --data ${quoteWord(data)}`;
 }

@@ -2,10 +2,27 @@
  * The few errors that reach a user, each with a code that scripts may test and the exit status of `proa`.
  * Expected outcomes inside the node are values, never these; bugs are assertions.
  */
+import { isRecord } from "./json.ts";
 
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
 export class CorruptError extends Error {
   override readonly name = "CorruptError";
+}
+
+/** Bytes that are not in the expected format at all. `version` is their first byte, if that identifies the format. */
+export class WrongFormatError extends CorruptError {
+  constructor(
+    message: string,
+    readonly version: number | null = null,
+  ) {
+    super(message);
+  }
+}
+
+/** The {@link WrongFormatError} that `error` is, or that caused it. */
+export function wrongFormatIn(error: unknown): WrongFormatError | null {
+  if (error instanceof WrongFormatError) return error;
+  return error instanceof CorruptError ? wrongFormatIn(error.cause) : null;
 }
 
 /** Bytes that a newer program may have written: they are undamaged, but this version cannot read them (rule X4). */
@@ -68,10 +85,28 @@ export const exitOfCode = {
 
 export type ErrorCode = keyof typeof exitOfCode;
 
+/** Causes that a program can tell apart within one code. Code branches on these, never on a message. */
+export const errorReasons = [
+  "address_taken",
+  "certificate_revoked",
+  "duplicate_key",
+  "member_data_lost",
+  "no_endpoint",
+  "open_peer_port",
+  "tls_required",
+  "unknown_route",
+  "unreadable_file",
+] as const;
+
+export type ErrorReason = (typeof errorReasons)[number];
+
 /** Additional fields of an error. */
 export interface ErrorDetail {
+  readonly reason?: ErrorReason | undefined;
+  /** The node id or the path that `reason` refers to. */
+  readonly subject?: number | string | undefined;
   /** The suggested next step, naming a command if there is one. */
-  readonly hint?: string;
+  readonly hint?: string | undefined;
   /** Default: "unknown" for OUTCOME_UNKNOWN, else "no". */
   readonly applied?: Applied;
   /** The endpoints that were tried, with the result of each. */
@@ -80,9 +115,9 @@ export interface ErrorDetail {
    * After a failed precondition, the key's current revision. After a read of an unavailable revision, the nearest
    * readable one.
    */
-  readonly revision?: number;
+  readonly revision?: number | undefined;
   /** The id under which the request can be retried, so that it is applied at most once. */
-  readonly requestId?: string;
+  readonly requestId?: string | undefined;
   /** Whether the failure is transient, so that a retry may succeed. */
   readonly passing?: boolean;
   /** Marks a permanent failure whose code normally has exit status 3. The exit status becomes 2. */
@@ -95,6 +130,8 @@ export class ProaError extends Error {
   override readonly name: string = "ProaError";
   readonly code: ErrorCode;
   readonly exit: number;
+  readonly reason: ErrorReason | undefined;
+  readonly subject: number | string | undefined;
   readonly hint: string | undefined;
   readonly applied: Applied;
   readonly tried: readonly string[];
@@ -106,6 +143,8 @@ export class ProaError extends Error {
     super(message, detail.cause === undefined ? undefined : { cause: detail.cause });
     this.code = code;
     this.exit = detail.final === true && exitOfCode[code] === 3 ? 2 : exitOfCode[code];
+    this.reason = detail.reason;
+    this.subject = detail.subject;
     this.hint = detail.hint;
     this.applied = detail.applied ?? (code === "OUTCOME_UNKNOWN" ? "unknown" : "no");
     this.tried = detail.tried ?? [];
@@ -114,10 +153,17 @@ export class ProaError extends Error {
     this.passing = detail.passing ?? false;
   }
 
+  /** A copy with other details, or with another message. */
+  with({ message = this.message, ...changes }: ErrorDetail & { readonly message?: string }): ProaError {
+    const { code, exit, reason, subject, hint, applied, tried, revision, requestId, passing } = this;
+    const detail = { reason, subject, hint, applied, tried, revision, requestId, passing };
+    return new ProaError(code, message, { ...detail, final: exit === 2, cause: this, ...changes });
+  }
+
   /** The object that the CLI prints with `--json` and that the service port responds with. */
   toJSON(): { error: Record<string, unknown> } {
-    const { code, exit, message, hint, applied, tried, revision, requestId } = this;
-    return { error: { code, exit, message, hint, applied, tried, revision, request_id: requestId } };
+    const { code, exit, reason, message, hint, applied, tried, revision, requestId } = this;
+    return { error: { code, exit, reason, message, hint, applied, tried, revision, request_id: requestId } };
   }
 }
 
@@ -130,3 +176,36 @@ export function invalidRequest(action: string, reason: string, hint?: string): P
 export function invalidRequestTo(action: string, hint: string): (reason: string) => ProaError {
   return (reason) => invalidRequest(action, reason, hint);
 }
+
+/** The inverse of {@link ProaError.toJSON}, for untrusted input; null if `json` is not an error object. */
+export function errorFromJson(
+  json: unknown,
+  defaults: { readonly code: ErrorCode; readonly applied?: Applied },
+): ProaError | null {
+  const error = isRecord(json) ? json["error"] : null;
+  if (!isRecord(error) || typeof error["message"] !== "string") return null;
+  const { code, exit, reason, message, hint, tried, revision } = error;
+  const applied = (["no", "unknown", "yes"] as const).find((known) => known === error["applied"]) ?? defaults.applied;
+  return new ProaError(typeof code === "string" && isErrorCode(code) ? code : defaults.code, message, {
+    reason:
+      errorReasons.find((known) => known === reason) ?? reasonsOfOlderNodes.find(([text]) => text.test(message))?.[1],
+    hint: typeof hint === "string" ? hint : undefined,
+    tried: Array.isArray(tried) ? tried.filter((line) => typeof line === "string") : [],
+    revision: typeof revision === "number" ? revision : undefined,
+    final: exit === 2,
+    ...(applied !== undefined && { applied }),
+  });
+}
+
+function isErrorCode(code: string): code is ErrorCode {
+  return Object.hasOwn(exitOfCode, code);
+}
+
+/** Nodes up to 0.2.0 send no reason. Their messages no longer change. */
+const reasonsOfOlderNodes: readonly (readonly [RegExp, ErrorReason])[] = [
+  [/^Cannot change the members: nodes? [\d, ]+ has that address already$/, "address_taken"],
+  [/^Cannot serve this client: node \d+ was removed from the cluster,/, "certificate_revoked"],
+  [/^Cannot run the transaction: it puts a key /, "duplicate_key"],
+  [/^Cannot serve this client: this node requires TLS$/, "tls_required"],
+  [/^Cannot serve \/.*: there is no such route$/, "unknown_route"],
+];

@@ -228,3 +228,8 @@ export type Message =
   | Pulse;
 
 export type MessageKind = Message["kind"];
+
+/** Whether only a leader that has the receiver in its configuration sends this kind of message. */
+export function isFromLeader({ kind }: Message): boolean {
+  return kind === "AppendEntries" || kind === "InstallSnapshot" || kind === "Heartbeat";
+}

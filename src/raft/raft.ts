@@ -16,7 +16,7 @@ import { neededIndex, restoreSnapshot, takeSnapshot } from "./log_compaction.ts"
 import { Log } from "./log.ts";
 import { changeMembership, planMembership } from "./membership_change.ts";
 import type { MembershipTarget } from "./membership.ts";
-import type { Message } from "./message.ts";
+import { type Message, isFromLeader } from "./message.ts";
 import type { RaftOptions } from "./options.ts";
 import { propose } from "./proposals.ts";
 import { forwardReads, read, stepReadIndex, stepReadIndexResponse } from "./read_index.ts";
@@ -42,7 +42,7 @@ import {
 import { suspectLeader, wake, shouldWake } from "./quiescence.ts";
 import { newFollower } from "./roles.ts";
 import { onSnapshotCorrupted } from "./send_snapshot.ts";
-import { RaftState } from "./state.ts";
+import { RaftState, emitStored } from "./state.ts";
 import { becomeFollower } from "./transitions.ts";
 import type { EntryId, Index, LogReader, Millis, Restored, SnapshotInfo } from "./types.ts";
 
@@ -492,16 +492,4 @@ export class Raft {
     assert(now >= this.state.now, "the clock went back");
     this.state.now = now;
   }
-}
-
-/** Emits an event for the entries after `before` that became durable, excluding those that a snapshot covers. */
-function emitStored(state: RaftState, before: Index): void {
-  const first = Math.max(before + 1, state.log.firstIndex);
-  const last = state.log.stableIndex;
-  if (last >= first) state.emit({ kind: "entries-stored", facts: { first, last, entryTerm: state.log.termAt(last) } });
-}
-
-/** Whether only the leader of its term sends such a message. */
-function isFromLeader({ kind }: Message): boolean {
-  return kind === "AppendEntries" || kind === "InstallSnapshot" || kind === "Heartbeat";
 }

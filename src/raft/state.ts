@@ -356,3 +356,10 @@ export class RaftState {
     return { group, from: this.id, to, term: this.term, directory };
   }
 }
+
+/** Emits an event for the entries after `before` that became durable, excluding those that a snapshot covers. */
+export function emitStored(state: RaftState, before: Index): void {
+  const first = Math.max(before + 1, state.log.firstIndex);
+  const last = state.log.stableIndex;
+  if (last >= first) state.emit({ kind: "entries-stored", facts: { first, last, entryTerm: state.log.termAt(last) } });
+}

@@ -5,7 +5,6 @@ import { DurationHistogram } from "../lib/duration_histogram.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { membersOf, type Millis, type NodeId, type Propose, type Server } from "../raft/mod.ts";
 import {
-  addressBook,
   assertLimits,
   type Consistency,
   Group,
@@ -20,6 +19,7 @@ import {
   replicaStatus,
   type TransferOutcome,
   Turns,
+  AddressBook,
 } from "../driver/mod.ts";
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
 import { checkCommandDepth, messagePack } from "./codec.ts";
@@ -55,10 +55,12 @@ const noBytes = new Uint8Array(0);
 
 export class MachineNode {
   readonly id: NodeId;
+  readonly clusterId: string;
   readonly group: Group<MachineAdapter>;
   readonly syncs = new DurationHistogram();
   /** Called after each change of role, term, leader, readiness or membership. */
   readonly listeners = new Set<() => void>();
+  private readonly addresses: AddressBook;
   private readonly hosted: HostedGroup;
   private readonly turns: Turns;
   private readonly proposer: Proposer;
@@ -80,6 +82,8 @@ export class MachineNode {
     const now = (): Millis => clock.now();
     const { timeOfDay = now } = ports;
     this.id = id;
+    this.clusterId = config.clusterId;
+    this.addresses = new AddressBook(config.servers);
     this.startedAt = now();
     const restored = storage.load(0, config.bootstrap);
     const { boot } = restored;
@@ -140,7 +144,12 @@ export class MachineNode {
   }
 
   get servers(): readonly Server[] {
-    return addressBook(this.group.raft.view.membership, this.config.servers);
+    return this.addresses.of(this.group.raft.view.membership);
+  }
+
+  relocate(server: Server): void {
+    this.addresses.relocate(server);
+    this.notify();
   }
 
   get leadership(): Leadership {

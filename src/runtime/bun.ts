@@ -15,9 +15,10 @@ export const bunRuntime: Runtime = {
   name: "bun",
   version: Bun.version,
   self: [process.execPath, ...self],
-  prepareToServe: (memory = "normal") => {
+  prepareToServe: (memory = "normal", mayReexecute = true) => {
     Bun.unsafe.setJITPolicy(1);
-    applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
+    if (mayReexecute)
+      applyEngineSettings([...(self.length === 0 ? [] : process.execArgv), ...self, ...process.argv.slice(2)], memory);
   },
   nodeEnvironment: nodeEngineSettings,
   openSqlite: openBunSqlite,

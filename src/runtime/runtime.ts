@@ -17,7 +17,7 @@ export interface Runtime {
    * Tunes this process for long-running service. May re-execute the program once in the same process, so call it before
    * opening or writing anything.
    */
-  prepareToServe(memory?: MemoryMode): void;
+  prepareToServe(memory?: MemoryMode, mayReexecute?: boolean): void;
   /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** Opens (and creates) a SQLite database. Throws {@link SqliteError}. */

@@ -1,17 +1,24 @@
 /** Derives the addresses of a node and its peers from its settings and the membership. */
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { networkInterfaces } from "node:os";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { formatHostPort, parseServers, type ServerAddress } from "../api/server_list.ts";
-import type { Node } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";
-import type { NodeSettings } from "./settings.ts";
+import type { NodeSettings, StartOptions } from "./settings.ts";
+import type { Member } from "./member.ts";
+import { writeStateFile } from "../storage/mod.ts";
+import type { ListenAddress } from "../api/listen_address.ts";
+import { isLoopback } from "../transport/mod.ts";
 
-export function selfOf(node: Node, settings: NodeSettings): ServerAddress {
-  const { id } = settings;
+/** The addresses of this node: from its settings, else from its log, else as the cluster reported them. */
+export function selfOf({ servers }: Pick<Member, "servers">, settings: NodeSettings): ServerAddress {
+  const { id, joined } = settings;
   // The log of a joining node may end before the entry that adds it.
-  const self = [...node.servers, ...serversOf(settings)].find((server) => server.id === id);
+  const self = [...serversOf(settings), ...servers, ...(joined ?? [])].find((server) => server.id === id);
   if (self !== undefined) return parseAddress(self);
-  throw notListed(id, node.servers);
+  throw notListed(id, servers);
 }
 
 export function notListed(id: number, servers: readonly { readonly id: number }[]): ProaError {
@@ -23,20 +30,20 @@ export function notListed(id: number, servers: readonly { readonly id: number }[
   });
 }
 
-/** The node addresses from the settings and from the cluster being joined. */
-export function serversOf({ servers, join, advertised }: NodeSettings): readonly Server[] {
-  const serversById = new Map((join?.servers ?? []).map((server) => [server.id, server]));
-  for (const server of servers) serversById.set(server.id, addressesOf(server));
-  if (advertised !== undefined) serversById.set(advertised.id, addressesOf(advertised));
-  return [...serversById.values()].sort((a, b) => a.id - b.id);
+/** The node addresses that the operator gave. */
+export function serversOf({
+  id,
+  servers,
+  advertise,
+}: Pick<StartOptions, "id" | "servers" | "advertise">): readonly Server[] {
+  const book = new Map(servers.map((server) => [server.id, addressesOf(server)]));
+  if (advertise !== undefined) book.set(id, addressesOf({ ...advertise, id }));
+  return [...book.values()].sort((a, b) => a.id - b.id);
 }
 
 /** The advertised etcd address: the etcd port on the host of the service port. */
-export function etcdAddressOf(
-  { service }: Pick<ServerAddress, "service">,
-  { etcdPort = null }: NodeSettings,
-): string | null {
-  return etcdPort === null ? null : formatHostPort({ host: service.host, port: etcdPort });
+export function etcdAddressOf({ service }: Pick<ServerAddress, "service">, { etcdPort }: NodeSettings): string | null {
+  return etcdPort === undefined ? null : formatHostPort({ host: service.host, port: etcdPort });
 }
 
 export function parseAddress({ id, replicate, service }: Server): ServerAddress {
@@ -47,4 +54,44 @@ export function parseAddress({ id, replicate, service }: Server): ServerAddress 
 
 export function addressesOf({ id, replicate, service }: ServerAddress): Server {
   return { id, replicate: formatHostPort(replicate), service: formatHostPort(service) };
+}
+
+/** Stores the members until a start finds this node in its own log. After that, the addresses would only go stale. */
+export function keepJoinedServers({ data, cluster, clusterId, joined }: NodeSettings, isListed: boolean): void {
+  if (isListed) rmSync(joiningPath(data), { force: true });
+  else if (joined !== null)
+    writeStateFile(joiningPath(data), `${JSON.stringify({ cluster, cluster_id: clusterId, servers: joined })}\n`);
+}
+
+export function joiningPath(data: string): string {
+  return join(data, "joining.json");
+}
+
+/** Lets a node without a token list the members. */
+export function peerHeadersOf({ clusterKey }: NodeSettings): Readonly<Record<string, string>> {
+  return { "x-proa-cluster-key": clusterKey?.fingerprint ?? "none" };
+}
+
+export function isSameAddress(a: Server | undefined, b: Server | undefined): boolean {
+  return a?.replicate === b?.replicate && a?.service === b?.service;
+}
+
+/**
+ * A managed node listens on all interfaces unless it advertises a loopback address. Its own name often resolves
+ * differently on the host itself (127.0.1.1 on Debian), or is the address of a NAT gateway.
+ */
+export function listenAddresses({
+  listen,
+  listenService,
+  advertise: advertised,
+}: NodeSettings): Record<"listen" | "listenService", ListenAddress> {
+  const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some(({ family }) => family === "IPv6"));
+  const fallback = (host = ""): ListenAddress => ({
+    host: isLoopback(host) ? host : hasIpv6 ? "::" : "0.0.0.0",
+    port: null,
+  });
+  return {
+    listen: listen ?? fallback(advertised?.replicate.host),
+    listenService: listenService ?? fallback(advertised?.service.host),
+  };
 }

@@ -1,10 +1,11 @@
 /** Opens the ports that clients connect to: the service port and the etcd port. */
+import { existsSync, rmSync } from "node:fs";
+import { resolve } from "node:path";
 import { AuditLog } from "../auth/audit_log.ts";
-import type { Disposals } from "../lib/disposals.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { errorCode } from "../lib/system_errors.ts";
-import { formatHostPort, type HostPort, type ServerAddress } from "../api/server_list.ts";
+import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../store/groups/mod.ts";
@@ -22,31 +23,30 @@ import { createService } from "./service_port.ts";
 import type { NodeSettings, NodeEnvironment } from "./settings.ts";
 import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
+import type { Ports, NodeParts } from "./startup.ts";
 
 /** The parts of a starting node that its client ports use. */
-interface NodeParts {
+interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
   readonly node: Node;
-  readonly secure: NodeSecurity | null;
   readonly faultInjection: FaultInjection | null;
-  /** The advertised addresses of the node. */
-  readonly self: ServerAddress;
-  readonly replicateHere: HostPort;
-  readonly localService: HostPort;
-  /** Collects everything that must be closed when the node stops. */
-  readonly running: Disposals;
 }
 
 /** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
 export async function openClientPorts(
   settings: NodeSettings,
-  { node, secure, faultInjection, self, replicateHere, localService, running }: NodeParts,
+  { node, secure, faultInjection, self, bound, followMember, running }: ClientPortParts,
   { runtime, logger }: NodeEnvironment,
 ): ReturnType<typeof createService> {
   const { data, id } = settings;
   running.defer(containInternalErrors(logger));
+  const { host: hostname, port } = bound.service;
+  const { auditLog = "" } = settings;
+  let isUnusedAuditLog = !existsSync(auditLog);
   const audit = auditOf(settings, logger);
-  if (audit !== null) running.defer(() => audit.close());
-  const { host: hostname, port } = localService;
+  running.defer(async () => {
+    await audit?.close();
+    if (audit !== null && isUnusedAuditLog) rmSync(auditLog, { force: true }); // the start has failed
+  });
   const service = await createService({
     node: withFailureBoundary(node),
     runtime,
@@ -58,14 +58,15 @@ export async function openClientPorts(
     allowedHosts: settings.allowedHosts ?? [],
     spareDescriptors: spareDescriptors(),
     faultInjection,
+    followMember,
     audit,
     demo: faultInjection?.demo ?? null,
-    page: settings.ui === false ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
+    page: settings.noUi === true ? null : async (request) => (await import("../ui/serve.ts")).servePage(request),
     machine: machineOf(runtime, { directory: data, snapshots: snapshotsDirectory }),
     tls: secure?.service ?? null,
     start: {
-      replicate: formatHostPort(replicateHere),
-      service: formatHostPort(localService),
+      replicate: formatHostPort(bound.replicate),
+      service: formatHostPort(bound.service),
       directory: data,
       election_timeout_ms: settings.limits.electionTimeoutMs,
       heartbeat_ms: settings.limits.heartbeatMs,
@@ -74,7 +75,8 @@ export async function openClientPorts(
     },
   });
   running.defer(() => service.stop());
-  if (settings.retention) running.defer(startTask(compactionTask(settings.retention), service.context, logger));
+  const retention = settings.etcdMember?.retention;
+  if (retention) running.defer(startTask(compactionTask(retention), service.context, logger));
   const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
   if (listener !== undefined) {
     const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // loaded only if configured
@@ -91,12 +93,14 @@ export async function openClientPorts(
     const urls = settings.etcd?.clientUrls?.join() ?? `${scheme}://${etcdAddressOf(self, settings) ?? ""}`;
     logger.log("info", `node ${String(id)} serves etcd's API at ${urls}`);
   }
+  isUnusedAuditLog = false;
   return service;
 }
 
 /** Throws LOCAL_RESOURCE if the file cannot be opened: a node must not start without its configured audit log. */
-function auditOf({ id, audit = null }: NodeSettings, logger: Logger): AuditLog | null {
-  if (audit === null) return null;
+function auditOf({ id, auditLog, auditWrites = false }: NodeSettings, logger: Logger): AuditLog | null {
+  if (auditLog === undefined) return null;
+  const audit = { path: resolve(auditLog), writes: auditWrites };
   try {
     return new AuditLog({ ...audit, node: id, logger });
   } catch (error) {
@@ -113,16 +117,16 @@ const listenOptions = { respondsToPlain: true, protocols: ["h2", "http/1.1"] };
 
 /** Empty for a node without the etcd API. By default the API has the host and the certificates of the service port. */
 async function etcdListenersOf(
-  { etcdPort = null, etcdListeners }: NodeSettings,
+  { etcdPort, etcdMember }: NodeSettings,
   { hostname, secure }: { readonly hostname: string; readonly secure: NodeSecurity | null },
   logger: Logger,
 ): Promise<readonly EtcdListener[]> {
-  if (etcdListeners === undefined) {
-    if (etcdPort === null) return [];
+  if (etcdMember === undefined) {
+    if (etcdPort === undefined) return [];
     const tls = secure === null ? null : { ...secure.service, listen: secure.tls.listener(listenOptions) };
     return [{ hostname, port: etcdPort, tls }];
   }
-  const { addresses, tls: settings } = etcdListeners;
+  const { listeners: addresses, clientTls: settings } = etcdMember;
   const tls =
     settings === null ? null : new (await import("../net/tls/node_tls.ts")).NodeTls(settings, logger, () => false);
   const needsCertificate = settings?.clientCertificates === "required";

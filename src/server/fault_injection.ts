@@ -1,7 +1,6 @@
 /** Network fault injection for a node started with `--allow-faults`. Other nodes do not load this file. */
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
-import type { DemoControl } from "../protocols/rest/cluster/demo_routes.ts";
-import type { FaultControl } from "../protocols/rest/cluster/fault_routes.ts";
+import type { FaultControl, DemoControl } from "../protocols/rest/cluster/fault_routes.ts";
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { faultLine } from "../faults/fault_text.ts";
 import { FaultyRequests } from "../faults/faulty_requests.ts";

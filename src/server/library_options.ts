@@ -1,16 +1,15 @@
-/** Turns the options of an embedded node into its settings. */
+/** Turns the options of an embedded node into those of the startup sequence. */
 import { resolve } from "node:path";
 import { ProaError } from "../lib/errors.ts";
-import { type ListenAddress, parseListenAddress } from "../api/listen_address.ts";
+import { parseListenAddress } from "../api/listen_address.ts";
 import { parseServers } from "../api/server_list.ts";
-import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { defaultLimits } from "../store/groups/mod.ts";
 import { memoryLimit } from "../runtime/memory_limit.ts";
 import type { NodeOptions } from "./node_options.ts";
-import type { NodeSettings } from "./settings.ts";
+import type { StartOptions } from "./settings.ts";
 
 /** Throws USAGE for invalid options. */
-export async function settingsOf(options: NodeOptions): Promise<NodeSettings> {
+export async function startOptionsOf(options: NodeOptions): Promise<StartOptions> {
   const { id, data, cluster = "proa" } = options;
   const servers = parseServers(options.servers);
   const { default: packageFile } = await import("../../package.json", { with: { type: "json" } });
@@ -21,31 +20,46 @@ export async function settingsOf(options: NodeOptions): Promise<NodeSettings> {
     });
   }
   const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };
-  const transport = { kind: options.transport ?? "tcp", mtu: null, clusterKeyFile: options.clusterKeyFile ?? null };
-  return {
-    id,
-    servers,
-    observers: [],
-    listen: { replicate: listenAddress(options.listen), service: listenAddress(options.listenService) },
-    join: null,
-    data: resolve(data),
-    cluster,
-    limits,
-    memoryLimitBytes: memoryLimit(),
+  const {
+    tls,
+    listen,
+    listenService,
     transport,
-    tls: tlsOf(options.tls),
-    allowedHosts: options.allowedHosts ?? [],
-    etcdPort: options.etcdPort ?? null,
-    etcd: options.etcd,
-    ...(options.etcdSpace !== undefined && { etcdSpace: options.etcdSpace }),
+    clusterKeyFile,
+    allowedHosts,
+    etcdPort,
+    etcdSpace,
+    etcd,
+    existing,
+    insecure,
+  } = options;
+  return {
+    ...{
+      id,
+      servers,
+      cluster,
+      limits,
+      transport,
+      clusterKeyFile,
+      allowedHosts,
+      etcdPort,
+      etcdSpace,
+      etcd,
+      existing,
+      insecure,
+    },
+    ...{
+      cert: tls?.cert,
+      key: tls?.key ?? undefined,
+      ca: tls?.ca ?? undefined,
+      tlsMode: tls?.mode,
+      clientCerts: tls?.clientCertificates,
+    },
+    observers: [],
+    listen: listen === undefined ? listen : parseListenAddress(listen),
+    listenService: listenService === undefined ? listenService : parseListenAddress(listenService),
+    data: resolve(data),
+    memoryLimitBytes: memoryLimit(),
     version: packageFile.version,
   };
-}
-
-function listenAddress(text: string | undefined): ListenAddress | null {
-  return text === undefined ? null : parseListenAddress(text);
-}
-
-function tlsOf(tls: NodeOptions["tls"]): NodeTlsSettings | null {
-  return tls === undefined ? null : { ca: null, key: null, mode: "required", clientCertificates: "required", ...tls };
 }

@@ -15,6 +15,13 @@ export interface NodeOptions {
   readonly listenService?: string;
   /** The data directory, created if missing. */
   readonly data: string;
+  /** Fails unless `data` holds a node, so that a volume that is not mounted never becomes a new cluster. */
+  readonly existing?: boolean;
+  /**
+   * Drops the TLS and cluster key settings that the directory remembers from the last start, and allows an
+   * unauthenticated peer port in a cluster with users.
+   */
+  readonly insecure?: boolean;
   /** The name of the cluster. Peers with a different name are rejected. Default: `proa`. */
   readonly cluster?: string;
   /** The peer transport, which must be the same on all nodes. Default: `tcp`. */

@@ -1,63 +1,175 @@
 /**
- * Decides which peers the transport connects to and, with TLS, accepts. The log alone is not enough: a node that is
- * joining, or that was down while members were added, has an old configuration that may not list the leader, and only
- * the leader can update it. While a node has no address of a leader, it therefore asks the nodes that it does know.
+ * Decides which peers the transport connects to and, with TLS, accepts, and keeps their addresses current. The log alone
+ * is not enough. A node that is joining, or that was down while members were added or moved, may not know the leader,
+ * and only the leader can update its log. Such a node asks the nodes that it does know. A node that has moved tells them.
  */
-import { ProaError } from "../lib/errors.ts";
-import { parseClusterView } from "../demo/node_view.ts";
-import type { NodeId, RaftState, Server } from "../raft/mod.ts";
-import { systemClock } from "../runtime/system_clock.ts";
-import type { PeerHttp } from "../service/routing/peer_http.ts";
+import type { NodeSettings } from "./settings.ts";
+import type { Member } from "./member.ts";
+import type { Server, NodeId, RaftState } from "../raft/mod.ts";
 import type { TcpPeer } from "../transport/mod.ts";
-import { parseAddress } from "./addresses.ts";
+import type { Logger } from "../lib/logger.ts";
+import type { NodeReport } from "../api/node_status.ts";
+import type { PeerApi, Peer } from "../service/routing/peer_api.ts";
+import { detach } from "../net/http/failure_boundary.ts";
+import { isSameAddress, peerHeadersOf, parseAddress } from "./addresses.ts";
+import { assert } from "../lib/assert.ts";
+import { ProaError } from "../lib/errors.ts";
 
-const intervalMs = 2000;
+const intervalMs = 1000;
+const timeoutMs = 2000;
+/** After this many rounds, a move that was not stored is reported. */
+const roundsBeforeWarning = 15;
 
 export interface DiscoveryOptions {
+  readonly settings: NodeSettings;
   readonly clusterId: string;
-  /** The state of group 0. */
-  readonly state: () => Readonly<RaftState>;
-  /** The members that this node knows from its log and its settings. */
-  readonly servers: () => readonly Server[];
-  /** The members that the cluster reported to a joining node. */
-  readonly joined: readonly Server[];
-  readonly transport: { setPeers(peers: readonly TcpPeer[]): void };
+  readonly member: Member;
+  /** The addresses at which this node listens. */
+  readonly self: Server;
+  readonly transport: { setPeers(peers: readonly TcpPeer[]): void; connected(peer: NodeId): boolean };
+  readonly logger: Logger;
 }
 
-/** Resolves to the JSON in which `peer` lists the members, or to null. Never rejects. */
-export type QueryPeer = (peer: Server, timeoutMs: number) => Promise<unknown>;
+type ClusterView = Pick<NodeReport, "cluster" | "cluster_id" | "servers">;
 
 export class PeerDiscovery {
   private readonly discovered = new Map<NodeId, Server>();
-  private cancelTimer: () => void = () => undefined;
-  private isStopped = false;
+  /** The service addresses that have responded. */
+  private readonly checked = new Set<string>();
+  /** The addresses in the log at the last update. */
+  private logged: readonly Server[];
+  private isMoving: boolean;
+  private moveFailure = "no member responds";
+  /** Null before the start and after the stop. */
+  private api: PeerApi | null = null;
 
   constructor(private readonly options: DiscoveryOptions) {
-    this.add(options.joined);
+    this.logged = this.state.membership.servers;
+    this.isMoving = this.isUnstored;
+    this.add(options.settings.joined ?? []);
+    options.member.onChange(() => this.update());
   }
 
-  /** Passes the peers to the transport. Call it after each change of the configuration. */
-  update(): void {
-    this.options.transport.setPeers(this.peers.map((peer) => ({ id: peer.id, ...parseAddress(peer).replicate })));
-  }
-
-  start(queryPeer: QueryPeer): void {
-    const { clusterId, state, servers } = this.options;
-    const discoverFrom = async (peer: Server): Promise<void> => {
-      const view = parseClusterView(await queryPeer(peer, intervalMs));
-      if (!this.isStopped && view?.clusterId === clusterId) this.add(view.servers);
+  /** Returns the function that stops the discovery. */
+  start(api: PeerApi): () => void {
+    this.api = api;
+    const run = async (round: number): Promise<void> => {
+      await this.runRound(round);
+      if (this.api !== null) timer = setTimeout(() => detach(run(round + 1)), intervalMs);
     };
-    this.cancelTimer = systemClock.at(systemClock.now() + intervalMs, () => {
-      const { leader, isRemoved } = state();
-      const isListed = servers().some(({ id }) => id === leader);
-      if (!isListed && !isRemoved) for (const peer of this.peers) void discoverFrom(peer);
-      this.start(queryPeer);
-    });
+    let timer = setTimeout(() => detach(run(0)), 0);
+    return () => {
+      this.api = null;
+      clearTimeout(timer);
+    };
   }
 
-  stop(): void {
-    this.isStopped = true;
-    this.cancelTimer();
+  /**
+   * Switches to other addresses of a member once it responds there and reports them as its own, so that a typo cannot
+   * cost the quorum. A copy of a member cannot displace the original while that runs.
+   */
+  async follow(server: Server): Promise<boolean> {
+    const { member, logger } = this.options;
+    const current = addressIn(member.servers, server.id);
+    if (isSameAddress(current, server)) return true;
+    if (current === undefined || server.id === member.id || !hasValidAddresses(server)) return false;
+    const [there, before] = await Promise.all([this.ownAddressAt(server), this.ownAddressAt(current, timeoutMs / 4)]);
+    if (!isSameAddress(there, server) || (before !== undefined && !isSameAddress(before, server)) || this.api === null)
+      return false;
+    if (addressIn(member.servers, server.id) !== current)
+      return isSameAddress(addressIn(member.servers, server.id), server);
+    logger.log("info", `node ${server.id} has moved`, { from: current.replicate, to: server.replicate });
+    member.relocate(server);
+    return true;
+  }
+
+  private async runRound(round: number): Promise<void> {
+    const { member, self, settings, transport, logger } = this.options;
+    const { leader, isRemoved, membership } = this.state;
+    if (isRemoved) return;
+    const { isUnstored } = this;
+    if (isUnstored && leader === self.id) member.storeAddress(self);
+    if (isUnstored && round === roundsBeforeWarning) {
+      const hint = "if other members have moved too, name their new addresses with --join or --servers";
+      logger.log("warn", "the cluster has not stored this node's address", {
+        address: self.replicate,
+        reason: this.moveFailure,
+        hint,
+      });
+    }
+    const isCutOff = leader === null || (leader !== self.id && !transport.connected(leader));
+    const asksAll =
+      (isUnstored && round <= roundsBeforeWarning) || ((isCutOff || isUnstored) && round > 0 && round % 2 === 0);
+    // Each peer is asked until it has responded once, with growing pauses.
+    const checksPeers = round > 0 && (round % 32 === 0 || Number.isInteger(Math.log2(round)));
+    const peers: Peer[] = this.peers.filter(({ service }) => asksAll || (checksPeers && !this.checked.has(service)));
+    for (const service of asksAll ? [...(settings.join ?? []), ...(settings.etcdMember?.contacts ?? [])] : [])
+      if (![self, ...peers].some((peer) => peer.service === service)) peers.push({ id: 0, service });
+    // The settings may still name the address that a member has left.
+    const stored = membership.servers.filter(({ id }) => id !== self.id && !transport.connected(id));
+    await Promise.all([
+      ...peers.map((peer) => this.visit(peer, isCutOff)),
+      ...stored.map((server) => this.follow(server)),
+    ]);
+  }
+
+  private async visit(peer: Peer, isCutOff: boolean): Promise<void> {
+    const { clusterId, self, transport } = this.options;
+    const view = await this.viewOf(peer);
+    if (view === null || this.api === null) return;
+    const isFirst = !this.checked.has(peer.service);
+    this.checked.add(peer.service);
+    if (view.cluster_id !== clusterId)
+      return isFirst && peer.id !== 0 ? this.reportOtherCluster(peer, view) : undefined;
+    this.add(view.servers);
+    const unreached = view.servers.filter(({ id }) => isCutOff && id !== self.id && !transport.connected(id));
+    const following = Promise.all(unreached.map((server) => this.follow(server)));
+    const known = addressIn(view.servers, self.id);
+    if (this.isUnstored || (isCutOff && known !== undefined && !isSameAddress(known, self) && isReachable(self))) {
+      const input = { body: { move: self }, headers: { "x-proa-timeout-ms": String(timeoutMs) } };
+      const { failure } = await this.api.call(peer, "POST /v1/members", input, { timeoutMs: timeoutMs + 500 });
+      this.moveFailure = failure ?? this.moveFailure;
+    }
+    await following;
+  }
+
+  /**
+   * The status needs a token, which a node cannot sign if it missed the entry that enabled users. The route for joining
+   * nodes accepts its certificate or the fingerprint of its cluster key instead.
+   */
+  private async viewOf(peer: Peer, limitMs = timeoutMs): Promise<ClusterView | null> {
+    const { api } = this;
+    if (api === null) return null;
+    const { value, error } = await api.statusOf(peer, { timeoutMs: limitMs });
+    if (error === null) return value;
+    const input = { headers: peerHeadersOf(this.options.settings) };
+    return (await api.call(peer, "GET /v1/join/members", input, { timeoutMs: limitMs })).value;
+  }
+
+  /** The addresses that the member reports as its own when it is asked at `server`. */
+  private async ownAddressAt(server: Server, limitMs?: number): Promise<Server | undefined> {
+    const view = await this.viewOf(server, limitMs);
+    return view?.cluster_id === this.options.clusterId ? addressIn(view.servers, server.id) : undefined;
+  }
+
+  /** Nodes of different clusters reject each other's messages with any transport and key. */
+  private reportOtherCluster({ id }: Peer, other: ClusterView): void {
+    const {
+      settings: { cluster },
+      member,
+      logger,
+    } = this.options;
+    const flags =
+      other.cluster === cluster
+        ? "--servers"
+        : `--servers and --cluster (it has ${other.cluster}, this one ${cluster})`;
+    const listOf = (servers: readonly Server[]): string =>
+      servers.map((one) => `${one.id},${one.replicate},${one.service}`).join(";");
+    logger.log("error", `node ${id} belongs to another cluster`, {
+      its_servers: listOf(other.servers),
+      our_servers: listOf(member.servers),
+      change: `give all nodes the same ${flags}, and start the one that was wrong with an empty --data directory`,
+    });
   }
 
   private add(servers: readonly Server[]): void {
@@ -65,28 +177,51 @@ export class PeerDiscovery {
     this.update();
   }
 
+  private update(): void {
+    const { member, self, transport, logger } = this.options;
+    const [before, logged] = [this.logged, this.state.membership.servers];
+    this.logged = logged;
+    // A setting that only repeated the log must not hide a move.
+    for (const server of logged === before ? [] : logged) {
+      const [old, used] = [addressIn(before, server.id), addressIn(member.servers, server.id)];
+      if (server.id !== self.id && isSameAddress(old, used) && !isSameAddress(old, server)) member.relocate(server);
+    }
+    const wasMoving = this.isMoving;
+    this.isMoving = this.isUnstored;
+    if (wasMoving && !this.isMoving)
+      logger.log("info", "the cluster has stored this node's address", { address: self.replicate });
+    transport.setPeers(this.peers.map((peer) => ({ id: peer.id, ...parseAddress(peer).replicate })));
+  }
+
+  /** Whether the committed configuration has other addresses for this node. */
+  private get isUnstored(): boolean {
+    const { self } = this.options;
+    const stored = addressIn(this.state.committedMembership.servers, self.id);
+    return stored !== undefined && !isSameAddress(stored, self) && isReachable(self);
+  }
+
   /** The node's own addresses take precedence over discovered ones. */
   private get peers(): readonly Server[] {
-    const { id: self, membership } = this.options.state();
-    const servers = this.options.servers();
-    const known = new Set([...membership.retired, ...servers.map(({ id }) => id)]);
+    const { id: self, servers } = this.options.member;
+    const known = new Set([...this.state.membership.retired, ...servers.map(({ id }) => id)]);
     const unknown = [...this.discovered.values()].filter(({ id }) => !known.has(id));
     return [...servers, ...unknown].filter(({ id }) => id !== self);
   }
+
+  private get state(): Readonly<RaftState> {
+    const state = this.options.member.stateOf(0);
+    assert(state !== null, "a node does not host group 0");
+    return state;
+  }
 }
 
-/**
- * Asks a node of the store. The status needs a token, which a node cannot sign if it missed the entry that enabled
- * users. The route for joining nodes accepts its certificate or the fingerprint of its cluster key instead.
- */
-export function queryStoreNode(http: PeerHttp, keyFingerprint: string | null): QueryPeer {
-  const headers = { "x-proa-cluster-key": keyFingerprint ?? "none" };
-  return async (peer, timeoutMs) =>
-    (await http.get(peer, "/api/status", timeoutMs)) ??
-    http
-      .fetch(peer, "/v1/join/members", { method: "GET", headers, signal: AbortSignal.timeout(timeoutMs) })
-      .then((response): Promise<unknown> => response.json())
-      .catch(() => null); // an unreachable peer is reported elsewhere
+function addressIn(servers: readonly Server[], id: NodeId): Server | undefined {
+  return servers.find((server) => server.id === id);
+}
+
+/** A server list may give the node itself a wildcard address, only to bind it. */
+function isReachable({ replicate, service }: Server): boolean {
+  return ![replicate, service].some((address) => /^(?:0\.0\.0\.0|\[::\]):/.test(address));
 }
 
 function hasValidAddresses(server: Server): boolean {

@@ -4,6 +4,11 @@ import { isIP } from "node:net";
 import type { Logger } from "../lib/logger.ts";
 import { sleep } from "../lib/sleep.ts";
 import type { Server } from "../raft/mod.ts";
+import type { HostPort } from "../api/server_list.ts";
+import { isLoopback } from "../transport/mod.ts";
+import { resolveHost } from "../service/join/host_lookup.ts";
+import { parseAddress } from "./addresses.ts";
+import { detach } from "../net/http/failure_boundary.ts";
 
 const lookupIntervalMs = 1000;
 /** A peer is reported when two consecutive checks find it disconnected, so a quick restart stays quiet. */
@@ -19,6 +24,20 @@ export async function waitForName(host: string, logger: Logger): Promise<void> {
   }
 }
 
+/** Debian maps the name of a host to 127.0.1.1 on that host. Returns that address, and leaves other names as they are. */
+export async function withLoopbackResolved({ host, port }: HostPort): Promise<HostPort> {
+  const [address] = (isIP(host) === 0 && !isLoopback(host) ? await resolveHost(host) : null) ?? [];
+  return { host: address !== undefined && isLoopback(address) ? address : host, port };
+}
+
+interface ReachabilityOptions {
+  readonly peers: () => readonly Server[];
+  readonly transport: PeerConnections;
+  readonly logger: Logger;
+  readonly advertised: HostPort;
+  readonly bound: HostPort;
+}
+
 interface PeerConnections {
   connected(peer: number): boolean;
   /** Why the last connection attempt failed. */
@@ -26,11 +45,27 @@ interface PeerConnections {
 }
 
 /** Logs a warning for each peer that stays unreachable, and again if the reason changes. Returns a stop function. */
-export function reportUnreachablePeers(
-  peers: () => readonly Server[],
-  transport: PeerConnections,
-  logger: Logger,
-): () => void {
+export function reportUnreachablePeers({
+  peers,
+  transport,
+  logger,
+  advertised,
+  bound,
+}: ReachabilityOptions): () => void {
+  let mayBeHidden = isLoopback(bound.host) && !isLoopback(advertised.host);
+  const checkLoopback = async (): Promise<void> => {
+    const others = mayBeHidden ? peers() : [];
+    const found = await Promise.all(others.map((peer) => withLoopbackResolved(parseAddress(peer).replicate)));
+    if (!mayBeHidden || found.every(({ host }) => isLoopback(host))) return;
+    mayBeHidden = false;
+    const hint = "add --listen 0.0.0.0 --listen-service 0.0.0.0, or correct /etc/hosts";
+    logger.log("warn", "this node listens on a loopback address, which other hosts cannot reach", {
+      name: advertised.host,
+      address: bound.host,
+      hint,
+    });
+  };
+  detach(checkLoopback());
   /** The reason logged for each disconnected peer; null before the first warning. */
   const reported = new Map<number, string | null>();
   const check = ({ id, replicate }: Server): void => {
@@ -40,7 +75,10 @@ export function reportUnreachablePeers(
     if (reported.get(id) !== reason) logger.log("warn", "peer unreachable", { peer: id, address: replicate, reason });
     reported.set(id, reason);
   };
-  const timer = setInterval(() => peers().forEach(check), checkIntervalMs);
+  const timer = setInterval(() => {
+    peers().forEach(check);
+    detach(checkLoopback());
+  }, checkIntervalMs);
   return () => clearInterval(timer);
 }
 

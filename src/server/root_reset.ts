@@ -8,7 +8,7 @@ import { Caller } from "../service/access/caller.ts";
 import { changeRules, readPolicy } from "../service/access/users.ts";
 import type { RulesChange } from "../wire/mod.ts";
 import type { BackgroundTask } from "./background_task.ts";
-import { readStateFile } from "./state_files.ts";
+import { readStateFile } from "../storage/mod.ts";
 
 /** The file holds the digest of the new password in base64. The node deletes it once the change is committed. */
 export function resetRequestPath(data: string): string {

@@ -6,14 +6,18 @@ import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
 import type { Clock, NodeService } from "../store/groups/mod.ts";
-import { type DemoControl, demoRoute } from "../protocols/rest/cluster/demo_routes.ts";
-import { type FaultControl, faultRoute } from "../protocols/rest/cluster/fault_routes.ts";
+import {
+  type FaultControl,
+  type DemoControl,
+  faultHandlers,
+  demoHandlers,
+} from "../protocols/rest/cluster/fault_routes.ts";
 import { type Page, wantsPage } from "../protocols/rest/page.ts";
 import { type Route, timeoutOf } from "../protocols/rest/request/exchange.ts";
 import { errorResponse } from "../protocols/rest/request/responses.ts";
 import { parseTarget } from "../protocols/rest/request/target.ts";
-import { serveRoute, awaitCaughtUp, routeOf, routes } from "../protocols/rest/routes.ts";
-import { serveInSpace, pathInSpaces, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
+import { serveRoute, awaitCaughtUp, routeOf, routesWith } from "../protocols/rest/routes.ts";
+import { serveInSpace, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
 import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
 import type { Machine } from "../runtime/host_statistics.ts";
 import type { Runtime } from "../runtime/runtime.ts";
@@ -38,11 +42,12 @@ import { forwardTargetOf } from "../service/routing/peer_http.ts";
 import type { PeerLinks } from "../service/routing/peer_links.ts";
 import { Router } from "../service/routing/router.ts";
 import { type NamedSpace, ServedSpaces } from "../service/spaces/served_spaces.ts";
-import type { StartupInfo } from "../service/startup_info.ts";
 import { Watches } from "../service/watch/watches.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { newConnectionLimit } from "./connection_limit.ts";
 import { containedClock } from "./node_boundary.ts";
+import type { Json } from "../api/types.ts";
+import { pathInSpaces } from "../client/space_path.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -69,8 +74,10 @@ export interface ServiceOptions {
   readonly machine?: Machine;
   /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
+  /** Switches to the new addresses of a member if it responds there. Default: members never move. */
+  readonly followMember?: ServiceContext["followMember"];
   /** The start settings that the node reports to clients. */
-  readonly start?: StartupInfo;
+  readonly start?: Json<"machine">["start"];
 }
 
 export interface Service {
@@ -82,8 +89,7 @@ export interface Service {
   drain(): Promise<void>;
   /** The context of the request handlers, shared with protocols on other ports. */
   readonly context: ServiceContext;
-  /** The headers for this node's requests to the service ports of peers. */
-  headersForPeers(): Readonly<Record<string, string>>;
+
   /** Responds to every waiting request, then closes every connection. Stop the node afterwards. */
   stop(): Promise<void>;
 }
@@ -116,15 +122,14 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
   const snapshots = new SnapshotStreams({ node, clock, limits });
-  const surveys = new NodeSurveys({ node, clock, access, security, router });
+  const surveys = new NodeSurveys({ node, clock, access, router });
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
   const { page = null, demo = null } = options;
-  const allRoutes = [
-    ...routes,
-    ...(faultInjection === null ? [] : [faultRoute(faultInjection.control)]),
-    ...(demo === null ? [] : [demoRoute(demo)]),
-  ];
+  const allRoutes = routesWith({
+    ...(faultInjection && faultHandlers(faultInjection.control)),
+    ...(demo && demoHandlers(demo)),
+  });
   const { machine = null, start = null } = options;
   const spaces: ServedSpaces<ServiceContext> = new ServedSpaces({
     node,
@@ -158,6 +163,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     requests,
     machine,
     start,
+    followMember: options.followMember ?? (() => Promise.resolve(false)),
     certificates: tls?.certificates ?? (() => []),
   };
   const admission = new Admission({
@@ -189,7 +195,6 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     port: server.port,
     connectionLimit,
     counters,
-    headersForPeers: () => access.headersFor(),
     drain: () => router.drain(),
     context,
     async stop() {
@@ -264,7 +269,7 @@ async function handleRequest(
     }
     const inSpace = spaceTargetOf(target.path);
     const route = routeOf(routes, target.path, inSpace);
-    matched.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route);
+    matched.route = route === undefined ? null : inSpace === null ? route.path : pathInSpaces(route.path);
     const caller = context.access.callerOf(request);
     const label = `${request.method} ${matched.route ?? "other"}`;
     const forwardedTo = forwardTargetOf(request.headers);

@@ -1,69 +1,129 @@
-/** The settings and the environment that a node is started with. */
+/** The options that an entry point starts a node with, and the settings that the startup sequence derives from them. */
 import type { EtcdListener, EtcdOptions } from "../protocols/etcd/mod.ts";
 import type { Logger } from "../lib/logger.ts";
 import type { ListenAddress } from "../api/listen_address.ts";
 import type { HostPort, ServerAddress } from "../api/server_list.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
-import type { Node, NodeLimits, NodeService } from "../store/groups/mod.ts";
+import type { NodeLimits } from "../store/groups/mod.ts";
 import type { Server } from "../raft/mod.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import type { Disposals } from "../lib/disposals.ts";
-import type { ServiceContext } from "../service/context.ts";
 import type { Retention } from "./auto_compaction.ts";
-import type { CertificatePolicy } from "./managed/certificate_policy.ts";
+import type { JoinToken } from "../auth/join_token.ts";
+import type { ClusterKey } from "../transport/mod.ts";
+import type { Member } from "./member.ts";
 
-export interface NodeSettings {
+/** The options that a data directory records in `security.json`. A start that omits one inherits it. */
+export interface SecurityOptions {
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  readonly ca?: string | undefined;
+  readonly tlsMode?: NodeTlsSettings["mode"] | undefined;
+  readonly clientCerts?: NodeTlsSettings["clientCertificates"] | undefined;
+  /** Additional names for a certificate that the cluster's own CA issues, and its lifetime in milliseconds. */
+  readonly tlsSan?: readonly string[] | undefined;
+  readonly certLifetime?: number | undefined;
+  readonly clusterKeyFile?: string | undefined;
+  readonly auditLog?: string | undefined;
+  /** Whether the audit log also records every write to a key. */
+  readonly auditWrites?: boolean | undefined;
+  /** The bind addresses for peers and for clients, if they differ from the advertised addresses. */
+  readonly listen?: ListenAddress | undefined;
+  readonly listenService?: ListenAddress | undefined;
+  /** Host names that browsers may use besides those of the members. */
+  readonly allowedHosts?: readonly string[] | undefined;
+  readonly transport?: "tcp" | "udp" | undefined;
+}
+
+export interface StartOptions extends SecurityOptions {
   readonly id: number;
-  /** The node addresses that the operator gave. A new cluster needs all of them; a restart needs none. */
-  readonly servers: readonly ServerAddress[];
-  /** The ids in `servers` that are learners in a new cluster. */
-  readonly observers: readonly number[];
-  /** The bind addresses for peers and clients, if they differ from the advertised addresses. */
-  readonly listen?: { readonly replicate: ListenAddress | null; readonly service: ListenAddress | null };
-  /**
-   * The running cluster that a new node joins. The node starts with an empty configuration and learns it from the log.
-   */
-  readonly join: { readonly clusterId: string; readonly servers: readonly Server[] } | null;
-  /** The addresses of this node, if they replace those in `servers` and in the log. */
-  readonly advertised?: ServerAddress;
-  /** The id of a new cluster. By default it is derived from `servers`. */
-  readonly clusterId?: string;
   /** The data directory, an absolute path. */
   readonly data: string;
   readonly cluster: string;
+  /** The id of a new cluster. By default it is derived from `servers`. */
+  readonly clusterId?: string | undefined;
+  /** The node addresses that the operator gave. A new cluster needs all of them; a restart needs none. */
+  readonly servers: readonly ServerAddress[];
+  /** Set if the operator named no cluster, so that `id` and `servers` are the defaults for a single node. */
+  readonly hasDefaultServers?: boolean;
+  /** The ids in `servers` that are learners in a new cluster. */
+  readonly observers: readonly number[];
+  /** The addresses of this node, if they replace those in `servers` and in the log. */
+  readonly advertise?: Addresses | undefined;
+  /** Service addresses of other members. A new node joins their cluster, and a moved node finds its peers there. */
+  readonly join?: readonly string[] | undefined;
+  /** The `Authorization` header and the timeout for those requests. */
+  readonly joinAuthorization?: string | undefined;
+  readonly joinTimeoutMs?: number | undefined;
+  /** Whether the start must fail unless the directory holds a node. */
+  readonly existing?: boolean | undefined;
+  /** Drops the recorded security settings, and allows an open peer port in a cluster with users. */
+  readonly insecure?: boolean | undefined;
+  readonly managed?: ManagedOptions;
   readonly limits: NodeLimits;
   /** The memory that the process must stay under. */
   readonly memoryLimitBytes: number;
-  readonly transport: TransportSettings;
-  /** The certificates and the TLS modes. Null or omitted: no TLS. */
-  readonly tls?: NodeTlsSettings | null;
-  /** Host names that browsers may use besides those of the members. */
-  readonly allowedHosts?: readonly string[];
-  /** The port of the etcd API. Null or omitted: none. */
-  readonly etcdPort?: number | null;
+  /** The largest datagram, in bytes. By default it is chosen for each peer. */
+  readonly mtu?: number | undefined;
+  /** The port of the etcd API. Default: none. */
+  readonly etcdPort?: number | undefined;
   /** The space for etcd clients that do not select one. Default: `default`. */
-  readonly etcdSpace?: string;
+  readonly etcdSpace?: string | undefined;
   readonly etcd?: EtcdOptions | undefined;
-  /** Listeners and certificates for the etcd API, instead of the host and the certificates of the service port. */
-  readonly etcdListeners?: { readonly addresses: readonly EtcdListenAddress[]; readonly tls: NodeTlsSettings | null };
-  /** Compacts the space `default` on etcd's schedule. */
-  readonly retention?: Retention | null;
-  /** The absolute path of the audit log, and whether it also records every write to a key. */
-  readonly audit?: { readonly path: string; readonly writes: boolean } | null;
-  /** The absolute path of the directory that lists the network faults to inject. Without it, fault injection is off. */
-  readonly allowFaults?: string | null;
-  /** Whether to serve the dashboard at `/`. Default: true. */
-  readonly ui?: boolean;
+  readonly etcdMember?: EtcdMemberOptions;
+  /** The directory that lists the network faults to inject. Without it, fault injection is off. */
+  readonly allowFaults?: string | undefined;
+  /** Whether to omit the dashboard at `/`. */
+  readonly noUi?: boolean | undefined;
   readonly version: string;
 }
 
-/** The peer transport. */
-export interface TransportSettings {
-  readonly kind: "tcp" | "udp";
-  /** The largest datagram, in bytes; null chooses a size for each peer. Only for `udp`. */
-  readonly mtu: number | null;
-  /** The file with the cluster key; null if peers are not authenticated by a key. */
-  readonly clusterKeyFile: string | null;
+export type Addresses = Omit<ServerAddress, "id">;
+
+/** For a cluster with its own CA. A restart of such a node needs none of them. */
+export interface ManagedOptions {
+  readonly init: boolean;
+  /** Replaces the CA of a one-node cluster. */
+  readonly newCa: boolean;
+  /** Called only when the token is needed, so that a token file may be deleted after the first start. */
+  readonly token: (() => JoinToken) | null;
+  readonly learner: boolean;
+  /** Called once the node serves, if this start has initialized the cluster. */
+  readonly onInitialized: (token: JoinToken, endpoint: string) => void;
+  /** Called when the node serves and has the administrator's certificate, and when the members change. */
+  readonly onAdministrator: (access: AdministratorAccess) => void;
+}
+
+export interface AdministratorAccess {
+  readonly cluster: string;
+  readonly isNewCluster: boolean;
+  readonly endpoints: readonly string[];
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/** What only etcd's flags can express. */
+export interface EtcdMemberOptions {
+  readonly name: string;
+  /** The advertised peer addresses. If none is the stored one, the member moves to the first. */
+  readonly peerAddresses: readonly HostPort[];
+  /** Service addresses that the other members may have, for a member that has moved. */
+  readonly contacts: readonly string[];
+  /** The listeners and certificates of the etcd API, instead of the host and the certificates of the service port. */
+  readonly listeners: readonly EtcdListenAddress[];
+  readonly clientTls: NodeTlsSettings | null;
+  /** For the peer port and the service port, with etcd's restrictions. */
+  readonly peerTls: NodeTlsSettings | null;
+  /** Compacts the space `default` on etcd's schedule. */
+  readonly retention: Retention | null;
+}
+
+export interface NodeSettings extends StartOptions {
+  readonly transport: "tcp" | "udp";
+  readonly tls: NodeTlsSettings | null;
+  readonly clusterKey: ClusterKey | null;
+  /** The members that the cluster reported to a joining node. Such a node learns its configuration from the log. */
+  readonly joined: readonly Server[] | null;
 }
 
 export interface EtcdListenAddress extends HostPort, Required<Pick<EtcdListener, "serves">> {
@@ -74,18 +134,8 @@ export interface EtcdListenAddress extends HostPort, Required<Pick<EtcdListener,
 export interface NodeEnvironment {
   readonly runtime: Runtime;
   readonly logger: Logger;
+  /** Where this host records the members that it has run, outside their data directories. Without it, nothing is recorded. */
+  readonly membersDirectory?: string | null;
   /** Called when the data is loaded and no port is open yet. A rejection aborts the start. */
-  readonly beforeListening?: (node: Node) => Promise<void>;
-  /** For a cluster that has its own CA. */
-  readonly certificatePolicy?: (node: () => Node) => CertificatePolicy;
-  /** Called once the node serves; it may not be ready yet. */
-  readonly onServing?: (node: NodeService, serving: ServingState) => void;
-}
-
-export interface ServingState {
-  readonly context: ServiceContext;
-  /** Collects cleanup for when the node stops. Valid only during `onServing`. */
-  readonly running: Disposals;
-  /** Reads the certificates again and reopens the audit log. */
-  readonly reload: () => void;
+  readonly beforeListening?: (member: Member) => Promise<void> | void;
 }

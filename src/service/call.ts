@@ -9,13 +9,13 @@ import { ownCaller } from "./access/access.ts";
 import { auditDenial } from "./access/audit.ts";
 import type { Caller } from "./access/caller.ts";
 import { emptyQuery } from "./access/freshness.ts";
-import type { AccessRequirement } from "./access/requirement.ts";
 import type { ServiceContext } from "./context.ts";
 import { waitError } from "./errors.ts";
 import { groupZero } from "./group.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 import type { ForwardTarget } from "./routing/peer_http.ts";
+import type { AccessRequirement } from "../api/route_definition.ts";
 
 export interface Call {
   readonly context: ServiceContext;

@@ -1,6 +1,6 @@
 /** The parts of the service layer that an operation may use. */
 import type { Clock, NodeService } from "../store/groups/mod.ts";
-import type { GroupId } from "../raft/mod.ts";
+import type { GroupId, Server } from "../raft/mod.ts";
 import type { Machine } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";
 import type { ActiveCertificate } from "./access/tls.ts";
@@ -13,8 +13,8 @@ import type { Pipeline } from "./pipeline.ts";
 import type { BodyReceiver } from "./request_bodies.ts";
 import type { Router } from "./routing/router.ts";
 import type { ServedSpaces } from "./spaces/served_spaces.ts";
-import type { StartupInfo } from "./startup_info.ts";
 import type { Watches } from "./watch/watches.ts";
+import type { Json } from "../api/types.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
 export interface ServiceContext {
@@ -35,9 +35,11 @@ export interface ServiceContext {
   /** Null if process and disk statistics are unavailable. */
   readonly machine: Machine | null;
   /** Null if the start parameters are unknown. */
-  readonly start: StartupInfo | null;
+  readonly start: Json<"machine">["start"];
   /** The certificates in use; empty without TLS. */
   readonly certificates: () => readonly ActiveCertificate[];
   readonly clock: Clock;
   readonly limits: ServiceLimits;
+  /** Switches to the new addresses of a member if it responds there. Resolves to whether they are in use. */
+  readonly followMember: (server: Server) => Promise<boolean>;
 }

@@ -4,9 +4,9 @@ import { parseJson } from "../lib/json.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { auditChange } from "./access/audit.ts";
 import type { AuditEvent } from "./access/audit_events.ts";
-import type { AccessRequirement } from "./access/requirement.ts";
 import { type Call, type Check, confirmPolicy, deny, ensureAllowed } from "./call.ts";
 import { rejectionError } from "./errors.ts";
+import type { AccessRequirement } from "../api/route_definition.ts";
 
 export interface OperationDefinition<Input, Output> {
   /** Completes "Cannot …" in error messages. */

@@ -11,12 +11,12 @@ import type { Clock, NodeService } from "../store/groups/mod.ts";
 import {
   hasRequestId,
   supportedLevel,
-  featureLevels,
   CommandCursor,
   decodeOnce,
   leaseError,
   readResult,
   writeResult,
+  validationError,
 } from "../wire/mod.ts";
 import type { Access } from "./access/access.ts";
 import { auditDenial, auditRequest } from "./access/audit.ts";
@@ -58,14 +58,7 @@ interface Attempt {
   isRefreshed: boolean;
 }
 
-/** How long one attempt to agree on the level for request owners may take, and the pause between attempts. */
-const ownerLevelTimeoutMs = 2000;
-const ownerLevelRetryMs = 10_000;
-
 export class Pipeline {
-  private ownerLevelTriedAt = -Infinity;
-  /** The requests that wait for the first attempt, in order; null before and after it. */
-  private awaitingOwnerLevel: Attempt[] | null = null;
   private readonly validator: Validator;
 
   constructor(private readonly options: PipelineOptions) {
@@ -79,7 +72,7 @@ export class Pipeline {
     const invalid = this.validator.check(request);
     if (invalid === null) this.authorizeAndRoute(attempt);
     else if (invalid.code === "UPGRADE_NEEDED") this.raiseLevel(attempt, this.validator.levelNeeded(request));
-    else done(failed(new ProaError(invalid.code, invalid.message)));
+    else done(failed(validationError(invalid)));
   }
 
   /** Whether `request` is valid and permitted. It may then be merged with others, and must end in {@link complete}. */
@@ -90,7 +83,7 @@ export class Pipeline {
   /** Why `request` is invalid at every feature level, or is not permitted under the applied policy; otherwise null. */
   precheck(request: ServiceRequest): ProaError | null {
     const invalid = this.validator.check(request, supportedLevel);
-    return invalid === null ? this.denialOf(request) : new ProaError(invalid.code, invalid.message);
+    return invalid === null ? this.denialOf(request) : validationError(invalid);
   }
 
   /** False if {@link complete} has nothing to do, because there is neither authentication nor an audit log. */
@@ -113,7 +106,6 @@ export class Pipeline {
     const { rules } = access;
     const denial = this.denialOf(request);
     if (denial !== null) return this.refreshOrDeny(attempt, denial);
-    if (rules.enabled && this.waitsForOwnerLevel(attempt)) return;
     const bound = this.bind(request);
     const routed = bound === null ? request : { ...request, body: bound.commands, inFrame: true };
     router.route(routed, rules, deadline, (outcome) => {
@@ -136,33 +128,6 @@ export class Pipeline {
     const { enabled } = access.rules;
     if (hops > 0 && (!enabled || caller.isForwarded)) return null;
     return bindRequestIds(request, enabled ? caller.user : null, node.view(groupZero).level);
-  }
-
-  /**
-   * Request ids have an owner from feature level 4, so the first id of an authenticated user raises the level. Requests
-   * wait only for the first attempt. If a member is older or down, they continue unowned while later attempts run.
-   */
-  private waitsForOwnerLevel(attempt: Attempt): boolean {
-    const { node, clock, raiseLevel } = this.options;
-    const { kind, body, caller = anonymousCaller } = attempt.request;
-    if (kind !== "write" || caller.isForwarded || !hasRequestId(body)) return false;
-    const now = clock.now();
-    if (now >= this.ownerLevelTriedAt + ownerLevelRetryMs && node.view(groupZero).level < featureLevels.origins) {
-      if (this.ownerLevelTriedAt === -Infinity) this.awaitingOwnerLevel = [];
-      this.ownerLevelTriedAt = now;
-      const deadline = now + Math.min(ownerLevelTimeoutMs, (attempt.deadline - now) / 2);
-      raiseLevel(this.callOf(attempt.request, deadline), featureLevels.origins)
-        .finally(() => {
-          const waiting = this.awaitingOwnerLevel ?? [];
-          this.awaitingOwnerLevel = null;
-          for (const one of waiting) this.authorizeAndRoute(one);
-        })
-        .catch((error: unknown) => {
-          if (!(error instanceof ProaError)) report(error);
-        });
-    }
-    this.awaitingOwnerLevel?.push(attempt);
-    return this.awaitingOwnerLevel !== null;
   }
 
   private callOf(request: ServiceRequest, deadline: number): LevelCall {
@@ -206,7 +171,7 @@ export class Pipeline {
     const { request, deadline } = attempt;
     const { access, raiseLevel } = this.options;
     const invalid = this.validator.check(request, level);
-    if (invalid !== null) return attempt.done(failed(new ProaError(invalid.code, invalid.message)));
+    if (invalid !== null) return attempt.done(failed(validationError(invalid)));
     access.decide(
       request.caller ?? anonymousCaller,
       () => this.denialOf(request),

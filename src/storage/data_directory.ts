@@ -162,6 +162,15 @@ function foreignStoreError(storage: SqliteStorage, directory: string): ProaError
 }
 
 function createIdentity(storage: SqliteStorage, directory: string, owner: Owner): Identity {
+  if (!storage.hasGroups && namesIn(join(directory, snapshotsDirectory)).length > 0) {
+    throw new ProaError(
+      "DATA_CORRUPT",
+      `Cannot open ${directory}: it has snapshots, but no log and no ${identityFile}`,
+      {
+        hint: "if a restore was interrupted, empty the directory and restore again",
+      },
+    );
+  }
   if (storage.hasGroups) {
     throw new ProaError(
       "DATA_FOREIGN",

@@ -1,7 +1,9 @@
-/** Recognises a data directory of etcd, which proa never opens or changes. */
-import { existsSync } from "node:fs";
+/** Keeps etcd and proa from using each other's data directory. */
+import { existsSync, statSync, chownSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
+import { hasIdentity } from "./identity.ts";
+import { writeStateFile } from "./state_files.ts";
 
 /** Throws DATA_FOREIGN, with the steps to migrate, if `directory` holds the data of an etcd member. */
 export function rejectEtcdDirectory(directory: string): void {
@@ -13,4 +15,36 @@ export function rejectEtcdDirectory(directory: string): void {
       "3. on each member, run proa snapshot restore etcd.db with its --name, --initial-cluster and --data-dir; " +
       "4. start proa etcd with the old flags. See docs/guides/migrating_from_etcd.md",
   });
+}
+
+/** etcd keeps all its data in a directory of this name. */
+const etcdEntry = "member";
+
+/** Throws DATA_FOREIGN if etcd has written to `data`. */
+export function rejectEtcdData(data: string): void {
+  if (!hasIdentity(data)) return rejectEtcdDirectory(data);
+  const path = join(data, etcdEntry);
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
+  throw new ProaError("DATA_FOREIGN", `${data} holds data of both proa and etcd, and was left unchanged`, {
+    hint: `etcd does not read proa's data, so it started empty here; to continue with proa's data, move ${path} aside`,
+  });
+}
+
+/** A package upgrade can put etcd back in place of proa. etcd then fails on this file instead of starting empty. */
+export function lockOutEtcd(data: string): void {
+  const path = join(data, etcdEntry);
+  writeStateFile(path, "This is a data directory of proa. This file keeps etcd from starting here.\n");
+  const { uid, gid } = statSync(data); // root may restore into the directory of the user that runs the member
+  if (uid !== 0 && statSync(path).uid === 0) chownSync(path, uid, gid);
+}
+
+/** The entries of `data` that `proa etcd` created besides the store: the lockout file and the `--auto-tls` files. */
+export function etcdMemberFiles(data: string): readonly string[] {
+  return isEtcdMemberDirectory(data) ? [etcdEntry, "fixtures"] : [];
+}
+
+/** Whether `proa etcd` runs this directory. */
+export function isEtcdMemberDirectory(data: string): boolean {
+  const path = join(data, etcdEntry);
+  return existsSync(path) && statSync(path).isFile();
 }

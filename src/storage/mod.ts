@@ -7,21 +7,41 @@ export {
   snapshotsDirectory,
   type DataDirectory,
 } from "./data_directory.ts";
-export { directoryInUse, lockDirectory, lockUsedDirectory, type DirectoryLock } from "./directory_lock.ts";
+export {
+  directoryInUse,
+  lockDirectory,
+  lockUsedDirectory,
+  type DirectoryLocation,
+  type DirectoryLock,
+} from "./directory_lock.ts";
 export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
-export { createDirectory, wrapFileErrors, openRandomAccessFile, readTextFile, replaceFileDurably } from "./files.ts";
+export {
+  createDirectory,
+  syncDirectory,
+  wrapFileErrors,
+  openRandomAccessFile,
+  readTextFile,
+  replaceFileDurably,
+} from "./files.ts";
 export type { RandomAccessFile } from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
-export { createRestoredDirectory, type RestoredGroup } from "./restored_directory.ts";
+export {
+  createRestoredDirectory,
+  restoreDirectory,
+  type RestoredGroup,
+  type RestoreOptions,
+} from "./restored_directory.ts";
 export { DigestCheck, SavedSnapshot, SavedSnapshotEncoder, type SavedSnapshotMetadata } from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 export { DiskSpace } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";
-export { rejectEtcdDirectory } from "./etcd_directory.ts";
+export * from "./etcd_directory.ts";
+export * from "./state_files.ts";
+export * from "./incomplete_recovery.ts";

@@ -1,54 +1,56 @@
 /** Replaces the contents of a data directory and keeps the old files. Works on a mount point too. */
-import { existsSync, mkdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { existsSync, renameSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { errorCode } from "../lib/system_errors.ts";
 import { lockFile } from "./directory_lock.ts";
-import { copyDurably, wrapFileErrors, namesIn, syncDirectory } from "./files.ts";
+import { copyDurably, wrapFileErrors, namesIn, syncDirectory, createDirectory } from "./files.ts";
 import { identityFile } from "./identity.ts";
 import { copyOwner, isStoreFile } from "./restored_directory.ts";
 import { databaseFile } from "./sqlite_database.ts";
+import { incompleteMarks } from "./incomplete_recovery.ts";
 
 /** Subdirectories of the data directory. Their presence records how far a replacement in place has come. */
 const buildingDirectory = "recovery.new";
-const readyDirectory = "recovery.ready";
+const readyDirectory = incompleteMarks.recover;
 const outgoingDirectory = "recovery.outgoing";
 const oldDirectory = "recovery.old";
 
 /**
- * Builds the new directory with `create` and exchanges the two. The entries named in `preserved` stay with the node.
- * Returns where the old files are: beside `directory`, or inside it if it is a mount point or its parent is read-only.
- * Throws what `create` throws, LOCAL_RESOURCE or DISK_FAILED.
+ * Builds a new store with `create`, and exchanges the two inside `directory`, which therefore never disappears. Other
+ * entries stay, and those named in `copied` are also kept with the old store. Returns where that is: beside `directory`,
+ * or inside it if it is a mount point or its parent is read-only. Throws what `create` throws, LOCAL_RESOURCE or DISK_FAILED.
  */
 export function replaceDirectory(
   directory: string,
   create: (path: string) => void,
-  preserved: readonly string[] = [],
+  copied: readonly string[] = [],
 ): string {
   return wrapFileErrors(`replace ${directory}`, () => {
-    const innerPath = join(directory, buildingDirectory);
-    const siblingPath = unusedPath(`${directory}.new`);
-    rmSync(innerPath, { recursive: true, force: true });
-    create(innerPath);
+    const [building, outgoing] = [join(directory, buildingDirectory), join(directory, outgoingDirectory)];
+    for (const path of [building, outgoing]) rmSync(path, { recursive: true, force: true });
     try {
-      renameSync(innerPath, siblingPath);
+      create(building);
     } catch (error) {
-      if (!["EXDEV", "EACCES", "EPERM", "EROFS"].includes(errorCode(error) ?? "")) throw error;
-      mkdirSync(join(directory, outgoingDirectory), { recursive: true, mode: 0o700 });
-      // The root of a volume often belongs to root even if the node runs as another user.
-      for (const name of [buildingDirectory, outgoingDirectory])
-        copyOwner(join(directory, databaseFile), join(directory, name));
-      syncDirectory(directory);
-      renameSync(innerPath, join(directory, readyDirectory));
-      syncDirectory(directory);
-      return exchangeInPlace(directory);
+      rmSync(building, { recursive: true, force: true });
+      throw error;
     }
+    createDirectory(outgoing);
+    copyDurably(directory, outgoing, copied);
+    // The root of a volume often belongs to root even if the node runs as another user.
+    const reference = statSync(directory).uid === 0 ? join(directory, databaseFile) : directory;
+    for (const path of [building, outgoing]) copyOwner(reference, path);
+    renameSync(building, join(directory, readyDirectory));
+    syncDirectory(directory);
+    const inner = exchangeInPlace(directory);
+    const sibling = unusedPath(`${directory}.old`);
     try {
-      copyDurably(directory, siblingPath, preserved);
-      copyOwner(directory, siblingPath);
-      return exchange(directory, siblingPath);
-    } finally {
-      rmSync(siblingPath, { recursive: true, force: true });
+      renameSync(inner, sibling);
+    } catch (error) {
+      if (["EXDEV", "EACCES", "EPERM", "EROFS"].includes(errorCode(error) ?? "")) return inner;
+      throw error;
     }
+    syncDirectory(dirname(directory));
+    return sibling;
   });
 }
 
@@ -56,19 +58,6 @@ export function replaceDirectory(
 export function resumeReplacement(directory: string): void {
   if (existsSync(join(directory, readyDirectory)))
     wrapFileErrors(`replace ${directory}`, () => exchangeInPlace(directory));
-}
-
-function exchange(directory: string, fresh: string): string {
-  const backupPath = unusedPath(`${directory}.old`);
-  renameSync(directory, backupPath);
-  try {
-    renameSync(fresh, directory);
-  } catch (error) {
-    renameSync(backupPath, directory);
-    throw error;
-  }
-  syncDirectory(dirname(directory));
-  return backupPath;
 }
 
 /** The old identity leaves first and the new one arrives last, so no node starts on a mixture. Idempotent. */
@@ -85,6 +74,7 @@ function exchangeInPlace(directory: string): string {
   moveFiles(from, directory, (name) => name !== identityFile);
   moveFiles(from, directory, () => true);
   rmdirSync(from);
+  syncDirectory(directory);
   return backupPath;
 }
 

@@ -16,6 +16,7 @@ import type { SnapshotMeta } from "./snapshots.ts";
 import { finishClose } from "./sqlite_abandon.ts";
 import { databaseFile, diskError, openDatabase } from "./sqlite_database.ts";
 import { prepareAll } from "./sqlite_statements.ts";
+import { markIncomplete, markComplete } from "./incomplete_recovery.ts";
 
 /** The caller holds the directory lock. The node's state changes only in {@link commit}, so a repair can be repeated. */
 export class ReplicaRepair {
@@ -51,6 +52,7 @@ export class ReplicaRepair {
 
   commit(): void {
     const { directory } = this.location;
+    markIncomplete(directory, "repair");
     rmSync(join(directory, commitFile), { force: true });
     this.replaceLogs();
     const { uid, gid } = statSync(join(directory, identityFile));
@@ -58,6 +60,7 @@ export class ReplicaRepair {
     for (const name of readdirSync(folder))
       if (statSync(join(folder, name)).uid !== uid) chownSync(join(folder, name), uid, gid); // root ran the repair
     liftQuarantine(directory);
+    markComplete(directory, "repair");
   }
 
   private replaceLogs(): void {

@@ -1,25 +1,27 @@
 /**
- * Creates the data directory of a node whose log begins with a snapshot of another cluster. `identity.json` is written
- * last. No node starts on a directory that has a group but no identity, so an interrupted restore is never mistaken for
- * a complete one.
+ * Creates the data directory of a node whose log begins with a snapshot of another cluster.
  */
-import { chownSync, existsSync, rmSync, statSync } from "node:fs";
+import { chownSync, existsSync, rmSync, statSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import type { GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
-import type { DirectoryLocation } from "./directory_lock.ts";
+import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
 import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
 import { encodeIdentity, identityFile, newDirectoryNumber, writeIdentity, type Owner } from "./identity.ts";
 import { openSnapshotFiles } from "./snapshot_files.ts";
 import { openSqliteStorage } from "./sqlite.ts";
 import { databaseFile } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
+import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
+import { lockOutEtcd } from "./etcd_directory.ts";
 
 export interface RestoreOptions extends RestoredGroup {
   readonly owner: Owner;
   /** Additional groups to restore. */
   readonly others?: readonly RestoredGroup[];
+  /** Whether `proa etcd` will run the node. */
+  readonly isEtcdMember?: boolean;
 }
 
 export interface RestoredGroup {
@@ -34,28 +36,65 @@ export interface RestoredGroup {
 }
 
 /**
- * Creates the directory, which must be empty or missing. The result is durable on return. Throws a `ProaError` and
- * leaves the directory unchanged: DATA_FOREIGN, LOCAL_RESOURCE or DISK_FAILED.
+ * Fills a directory that is empty or missing, or whose restore was interrupted. The directory is marked before `load`
+ * runs, and until the result is durable, so no node starts there as a new, empty cluster. If the backup cannot be used,
+ * the directory is left as it was. Throws what `load` throws, DATA_FOREIGN, DATA_LOCKED, LOCAL_RESOURCE or DISK_FAILED.
  */
-export function createRestoredDirectory({ runtime, directory }: DirectoryLocation, options: RestoreOptions): void {
+export async function restoreDirectory<T extends RestoreOptions>(
+  location: DirectoryLocation,
+  load: () => Promise<T>,
+): Promise<T> {
+  const { directory } = location;
+  const change = (work: () => void): void => wrapFileErrors(`restore to ${directory}`, work);
   const existed = existsSync(directory);
-  wrapFileErrors(`restore to ${directory}`, () => {
-    rejectNonEmpty(directory);
+  const isRetry = existsSync(join(directory, incompleteMarks.restore));
+  const clear = (): void => {
+    for (const name of namesIn(directory))
+      if (name !== incompleteMarks.restore && name !== lockFile) rmSync(join(directory, name), { recursive: true });
+  };
+  change(() => {
+    if (!isRetry && namesIn(directory).length > 0) {
+      throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
+        hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
+      });
+    }
     createDirectory(directory);
+    markIncomplete(directory, "restore");
+  });
+  const lock = lockDirectory(location);
+  let contents: T;
+  try {
+    change(clear);
+    contents = await load();
+    lock.release();
+  } catch (error) {
+    lock.release();
+    if (isRetry) throw error;
+    change(() => {
+      for (const name of [lockFile, incompleteMarks.restore]) rmSync(join(directory, name));
+      if (!existed) rmdirSync(directory);
+    });
+    throw error;
+  }
+  change(() => {
     try {
-      populateDirectory({ runtime, directory }, options);
-      if (existed) copyOwner(directory, directory);
+      createRestoredDirectory(location, contents, () => {
+        if (contents.isEtcdMember === true) lockOutEtcd(directory);
+        copyOwner(directory, directory);
+        markComplete(directory, "restore");
+      });
     } catch (error) {
-      for (const name of namesIn(directory)) rmSync(join(directory, name), { recursive: true, force: true });
-      if (!existed) rmSync(directory, { recursive: true, force: true });
+      // Frees the disk. Without the mark, the restore is complete; with another lock holder, the files are not ours.
+      if (existsSync(join(directory, incompleteMarks.restore)) && !directoryInUse(location)) clear();
       throw error;
     }
   });
+  return contents;
 }
 
 /** Whether an entry of a data directory belongs to the log, the snapshots or the identity. */
 export function isStoreFile(name: string): boolean {
-  if (name === quarantineFile) return true; // it applies to these files, not to their replacements
+  if ([quarantineFile, incompleteMarks.repair, "node.json", "joining.json"].includes(name)) return true; // they describe these files
   return name === snapshotsDirectory || name.startsWith(databaseFile) || name.startsWith(identityFile);
 }
 
@@ -67,22 +106,22 @@ export function copyOwner(reference: string, path: string): void {
   if (status.isDirectory()) for (const name of namesIn(path)) copyOwner(reference, join(path, name));
 }
 
-function rejectNonEmpty(directory: string): void {
-  if (namesIn(directory).length === 0) return;
-  throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
-    hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
-  });
-}
-
-function populateDirectory(location: DirectoryLocation, { owner, others = [], ...first }: RestoreOptions): void {
+/** Writes the store and the identity to a new directory. `finish` runs while the lock is still held. */
+export function createRestoredDirectory(
+  location: DirectoryLocation,
+  options: RestoreOptions,
+  finish?: () => void,
+): void {
+  const { owner, others = [] } = options;
   const { directory } = location;
+  createDirectory(directory);
   const identity = { ...owner, directoryNumber: newDirectoryNumber() };
-  const groups: readonly RestoredGroup[] = [first, ...others];
+  const groups: readonly RestoredGroup[] = [options, ...others];
   const storage = openSqliteStorage(location);
   try {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
-    for (const { copyImage, ...meta } of groups) {
-      const writer = snapshots.create(meta);
+    for (const { copyImage, group, index, term, membership } of groups) {
+      const writer = snapshots.create({ group, index, term, membership });
       try {
         copyImage((slice) => writer.append(slice));
         writer.commit();
@@ -107,6 +146,7 @@ function populateDirectory(location: DirectoryLocation, { owner, others = [], ..
       }),
     );
     writeIdentity(directory, identity);
+    finish?.();
   } finally {
     storage.close();
   }

@@ -12,7 +12,7 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
-import { CorruptError } from "../lib/errors.ts";
+import { CorruptError, WrongFormatError } from "../lib/errors.ts";
 import { legacyMembershipDefaults } from "./rows.ts";
 import type { SnapshotMeta } from "./snapshots.ts";
 
@@ -63,7 +63,7 @@ export function encodeHeader(meta: SnapshotMeta, chunkBytes: number): { bytes: U
 /** The length of the header that begins with `fixed`. Throws {@link CorruptError} if it is not a valid header. */
 export function headerBytes(fixed: Uint8Array): number {
   const reader = new ByteReader(fixed);
-  if (reader.u32() !== magic) throw new CorruptError("not a snapshot");
+  if (reader.u32() !== magic) throw new WrongFormatError("not a snapshot");
   const found = reader.u32();
   if (found !== format) throw new CorruptError(`format ${found}, but this proa supports only ${format}`);
   reader.skip(4);

@@ -230,9 +230,6 @@ export class Store implements StateMachine {
   }
 
   /** Replaces the cluster records. Only for a store that is being restored and has no log yet. */
-  replaceRecords(records: Records): void {
-    this.state.records = records;
-  }
 
   /** Skips revisions. Only for a store that is being restored and has no log yet. */
   bumpRevision(by: number): void {

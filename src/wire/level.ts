@@ -30,6 +30,19 @@ export const featureLevels = {
 /** The level of this build. */
 export const supportedLevel = Math.max(...Object.values(featureLevels));
 
+/** What levels 1, 2 and so on add, for operators. */
+const descriptions = [
+  "users and roles",
+  "spaces",
+  "transactions that compare ranges",
+  "join tokens, scheduled backups, etcd's leases, compaction and member names, and request ids that belong to a user",
+];
+
+/** Describes the features above level `before`, up to level `after`. */
+export function featuresBetween(before: number, after: number): readonly string[] {
+  return Array.from({ length: after - before }, (_, at) => descriptions[before + at] ?? `level ${before + at + 1}`);
+}
+
 /** Appends the command by which a cluster agrees on a level. */
 export function writeLevel(writer: ByteWriter, level: number): void {
   const body = new ByteWriter(8);

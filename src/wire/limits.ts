@@ -2,7 +2,7 @@
  * Size limits for keys, values and range bounds. Checked when a request is built and when it is received; apply trusts
  * the log.
  */
-import { ProaError } from "../lib/errors.ts";
+import { ProaError, type ErrorReason } from "../lib/errors.ts";
 
 /** The longest key, in bytes. Must be equal on all nodes, or one could accept a key that another cannot serve. */
 export const keyBytesMax = 8192;
@@ -41,6 +41,7 @@ export interface ValidationFailure {
   readonly code: "TOO_LARGE" | "INVALID_REQUEST" | "UPGRADE_NEEDED";
   /** "Cannot <do>: <reason>", naming the limit where one is exceeded. */
   readonly message: string;
+  readonly reason?: ErrorReason;
 }
 
 /** The result of validating a batch: its number of commands or queries, or the reason for rejection. */
@@ -48,6 +49,10 @@ export type BatchCheck = { readonly ok: true; readonly count: number } | Validat
 
 export function validationFailure(code: ValidationFailure["code"], message: string): ValidationFailure {
   return { ok: false, code, message };
+}
+
+export function validationError({ code, message, reason }: ValidationFailure): ProaError {
+  return new ProaError(code, message, { reason });
 }
 
 /** Validates a key of `length` bytes for `action` ("put", "get"). Returns null if it is valid. */
@@ -70,7 +75,7 @@ export function validateValueLength(action: string, length: number, limits: Comm
 
 /** Throws a validation failure as a {@link ProaError}. For encoders, which must not write what decoders reject. */
 export function throwIfInvalid(failure: ValidationFailure | null): void {
-  if (failure !== null) throw new ProaError(failure.code, failure.message);
+  if (failure !== null) throw validationError(failure);
 }
 
 function tooLarge(subject: string, length: number, limit: { readonly bytesMax: number }): ValidationFailure {

@@ -2,11 +2,18 @@
 import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { CorruptError } from "../lib/errors.ts";
+import { CorruptError, WrongFormatError } from "../lib/errors.ts";
 import { decodeAsUser, decodeWithRights } from "./as_codec.ts";
 import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
-import type { BatchCheck, CommandLimits, ValidationFailure } from "./limits.ts";
-import { validateBoundLength, validateKeyLength, validationFailure, validateValueLength } from "./limits.ts";
+import {
+  type BatchCheck,
+  type CommandLimits,
+  type ValidationFailure,
+  validateBoundLength,
+  validateKeyLength,
+  validationFailure,
+  validateValueLength,
+} from "./limits.ts";
 import { decodeLease, validateClientLeaseCommand, validateTtl } from "./lease_codec.ts";
 import { decodeLevel, featureLevels } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
@@ -173,7 +180,7 @@ function validateOnceBatch(commands: Uint8Array, limits: CommandLimits): Validat
 export function payloadCursor(payload: Uint8Array): CommandCursor {
   const version = payload[0];
   if (version !== payloadVersion && version !== stampedPayloadVersion)
-    throw new CorruptError(`unknown payload version ${version}`);
+    throw new WrongFormatError(`unknown payload version ${version}`, version);
   const stamp = payloadStamp(payload);
   const commands = payload.subarray(payloadHeaderBytes(stamp));
   const check = new CommandCursor(commands);

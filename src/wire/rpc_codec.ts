@@ -12,8 +12,8 @@
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { Applied, ErrorCode } from "../lib/errors.ts";
-import { CorruptError, exitOfCode, ProaError } from "../lib/errors.ts";
+import { CorruptError, type ProaError, errorFromJson } from "../lib/errors.ts";
+import { parseJson, isRecord } from "../lib/json.ts";
 
 /** The first byte of every frame. */
 export const rpcVersion = 1;
@@ -164,51 +164,16 @@ export function decodeResponse(frame: Uint8Array): RpcResponse {
   };
 }
 
-/**
- * Decodes the error in an RPC or HTTP response body: `{"error":{…}}`. A code that this version does not know becomes
- * INTERNAL and keeps its message. Throws {@link CorruptError} for anything else.
- */
+/** Throws {@link CorruptError}. If the error does not say whether the request took effect, the outcome is unknown. */
 export function decodeError(body: Uint8Array): ProaError {
-  const error = field(parseJson(body), "error");
-  const code = field(error, "code");
-  const message = field(error, "message");
-  if (typeof code !== "string" || typeof message !== "string")
-    throw new CorruptError("an error without code or message");
-  const hint = field(error, "hint");
-  const tried = field(error, "tried");
-  const revision = field(error, "revision");
-  return new ProaError(isErrorCode(code) ? code : "INTERNAL", message, {
-    applied: appliedOf(field(error, "applied")),
-    ...(typeof hint === "string" && { hint }),
-    ...(Array.isArray(tried) && { tried: tried.filter((line) => typeof line === "string") }),
-    ...(typeof revision === "number" && { revision }),
-  });
+  const json = parseJson(body);
+  const hasCode = isRecord(json) && isRecord(json["error"]) && typeof json["error"]["code"] === "string";
+  const error = hasCode ? errorFromJson(json, { code: "INTERNAL", applied: "unknown" }) : null;
+  if (error === null) throw new CorruptError("an error that is not an error object");
+  return error;
 }
 
 function readVersion(reader: ByteReader): void {
   const version = reader.u8();
   if (version !== rpcVersion) throw new CorruptError(`unknown version ${version}`);
-}
-
-function parseJson(body: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(body));
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    throw new CorruptError("an error that is not JSON", { cause: error });
-  }
-}
-
-function field(value: unknown, name: string): unknown {
-  if (typeof value !== "object" || value === null) throw new CorruptError("an error that is not an object");
-  return (value as Readonly<Record<string, unknown>>)[name];
-}
-
-function isErrorCode(code: string): code is ErrorCode {
-  return Object.hasOwn(exitOfCode, code);
-}
-
-/** If the error does not specify whether the request took effect, the outcome is unknown. */
-function appliedOf(value: unknown): Applied {
-  return value === "no" || value === "yes" ? value : "unknown";
 }

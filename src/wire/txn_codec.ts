@@ -241,14 +241,19 @@ function validateNoDuplicateKeys(branch: Uint8Array): ValidationFailure | null {
     if (operation.kind === "query") continue;
     const key = operation.keyText();
     if (operation.kind === "put") {
-      if (puts.has(key)) return validationFailure("INVALID_REQUEST", "Cannot run the transaction: it puts a key twice");
+      if (puts.has(key)) return duplicateKey("twice");
       puts.add(key);
     } else {
       deleted.push({ start: key, end: operation.kind === "delete" ? `${key}\0` : operation.endText() });
     }
   }
   if (!overlaps(puts, deleted)) return null;
-  return validationFailure("INVALID_REQUEST", "Cannot run the transaction: it puts a key and deletes it, too");
+  return duplicateKey("and deletes it, too");
+}
+
+function duplicateKey(conflict: string): ValidationFailure {
+  const message = `Cannot run the transaction: it puts a key ${conflict}`;
+  return { ...validationFailure("INVALID_REQUEST", message), reason: "duplicate_key" };
 }
 
 /** Whether a key lies in one of the ranges. Sorts both, because a forwarded transaction may have 65,535 operations. */

@@ -25,7 +25,7 @@ for (const [text, host, port] of [
 }
 
 test("the listen address defaults to the advertised address", () => {
-  expect(listenAt(known, null)).toEqual(known);
+  expect(listenAt(known, undefined)).toEqual(known);
 });
 
 for (const text of ["", "a b", "0.0.0.0:0", "0.0.0.0:70000", "0.0.0.0:x", "1,0.0.0.0:4001", "0.0.0.0:1:2", "/socket"])

@@ -3,7 +3,7 @@ import { describe, expect, test } from "bun:test";
 import type { ClusterView, NodeRow } from "../../cli/client/cluster_view.ts";
 import { clusterView, hasQuorumSupport, leaderOf } from "../../cli/client/cluster_view.ts";
 import { statusText } from "../../cli/commands/cluster/status.ts";
-import type { NodeReport } from "../../src/client/node_status.ts";
+import type { NodeReport } from "../../src/api/node_status.ts";
 import { peer, report } from "./reports.ts";
 
 const plain = { paint: (_style: string, text: string): string => text };

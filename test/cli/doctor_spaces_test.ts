@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { spaceFindings } from "../../cli/commands/doctor/checks/spaces.ts";
 import { clusterView } from "../../cli/client/cluster_view.ts";
 
-const space = (name: string, more = {}) => ({ name, leader: 1, bytes: 10, quota: null, ...more });
+const space = (name: string, more = {}) => ({ name, leader: 1, bytes: 10, quota_bytes: null, ...more });
 
 const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[] =>
   spaceFindings({ spaces, leader: null, view: clusterView({ reports: [], silent: [] }) }).map(
@@ -11,12 +11,12 @@ const said = (...spaces: readonly ReturnType<typeof space>[]): readonly string[]
   );
 
 test("spaces with a leader and free quota produce no findings", () => {
-  expect(said(space("default"), space("a", { quota: 100 }), space("b", { bytes: 0 }))).toEqual([]);
+  expect(said(space("default"), space("a", { quota_bytes: 100 }), space("b", { bytes: 0 }))).toEqual([]);
 });
 
 test("leaderless spaces share one finding, and each nearly full space gets its own", () => {
   const unled = ["a", "b", "c", "d", "e", "f", "g"].map((name) => space(name, { leader: null, bytes: null }));
-  expect(said(space("default"), ...unled, space("full", { bytes: 1000, quota: 1024 }))).toEqual([
+  expect(said(space("default"), ...unled, space("full", { bytes: 1000, quota_bytes: 1024 }))).toEqual([
     "critical | spaces | spaces a, b, c, d, e and 2 more have no leader: too few voters can reach each other | proa cluster status --space a",
     "warning | quota | the space full uses 97% of its quota of 1 KiB: puts are rejected when it is full | proa space set full --quota 2048",
   ]);

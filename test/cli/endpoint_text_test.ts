@@ -1,4 +1,5 @@
 /** Accepted endpoint formats, and the errors for invalid endpoints. */
+import { report } from "./reports.ts";
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -61,7 +62,9 @@ test("a replicate port is detected by probing the corresponding service port", a
   const server = createServer((_, response) => {
     const { port } = server.address() as AddressInfo;
     const servers = [{ id: 2, replicate: `127.0.0.1:${port - 1000}`, service: `127.0.0.1:${port}` }];
-    response.writeHead(200, nodeHeaders).end(JSON.stringify({ node_id: 2, servers }));
+    response
+      .writeHead(200, nodeHeaders)
+      .end(JSON.stringify(report({ id: 2, role: "leader", term: 1, leader: 2 }, { servers })));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;

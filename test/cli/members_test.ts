@@ -86,9 +86,9 @@ test("add adds and promotes, --learner skips the promotion, and an existing lear
   });
   expect(sent).toEqual([
     { add: { id: 5, replicate: "h:4005", service: "h:80" }, plan: false },
-    { promote: 5 },
+    { promote: 5, plan: false },
     { add: { id: 5, replicate: "h:4005", service: "h:5005" }, plan: false },
-    { promote: 4 },
+    { promote: 4, plan: false },
   ]);
 });
 

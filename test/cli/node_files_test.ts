@@ -1,14 +1,15 @@
 /** The small files in a data directory, as version 0.2.0 writes them, and the addresses that `node start` accepts. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { storedJoin } from "../../cli/commands/node/join.ts";
-import { type NodeSettingValues, nodeSettings, type NodeValues } from "../../cli/config/node_settings.ts";
-import { inheritSettings } from "../../cli/config/saved_settings.ts";
-import { resolveNode } from "../../cli/config/resolve.ts";
-import { managedMember } from "../../src/server/managed/start.ts";
-import { writeStateFile } from "../../src/server/state_files.ts";
-import { readIdentity } from "../../src/storage/mod.ts";
+import { nodeSettings } from "../../cli/config/node_settings.ts";
+import { writeStateFile } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { managedMember } from "../../src/server/managed/pki_directory.ts";
+import { startOptionsOf } from "../../src/server/library_options.ts";
+import type { StartOptions } from "../../src/server/settings.ts";
+import type { NodeSettings } from "../../src/server/settings.ts";
+import { enforceRecordedSecurity } from "../../src/server/recorded_security.ts";
+import { joinCluster } from "../../src/server/join.ts";
 
 const clusterId = "0123456789abcdef".repeat(2);
 const self = '{"id":2,"replicate":"b:4001","service":"b:5001"}';
@@ -21,14 +22,17 @@ const samples = {
 };
 
 test("a restart reads the stored membership and inherits security settings", () =>
-  inTempDirectory((data) => {
+  inTempDirectory(async (data) => {
     for (const [name, text] of Object.entries(samples)) writeStateFile(join(data, name), text);
-    expect([managedMember(data)?.self.service, storedJoin(data)?.servers[0]?.id]).toEqual(["b:5001", 2]);
-    const restart = (typed: Partial<NodeSettingValues>): NodeValues =>
-      resolveNode({ typed: { data, ...typed }, env: {}, file: null, ownerOf: readIdentity, inherit: inheritSettings });
-    const { cert, tls, listenService } = restart({});
-    expect([cert, tls, listenService?.host]).toEqual(["/n.crt", "both", "127.0.0.1"]);
-    expect([restart({ cert: "/n.crt" }).tls, restart({ insecure: true }).cert]).toEqual([undefined, undefined]);
+    const options = { ...(await startOptionsOf({ id: 2, servers: "2,b:4001", data })), servers: [] };
+    const restart = (given: Partial<StartOptions>): NodeSettings => enforceRecordedSecurity({ ...options, ...given });
+    expect([managedMember(data)?.self.service, (await joinCluster(restart({}))).joined?.[0]?.id]).toEqual([
+      "b:5001",
+      2,
+    ]);
+    const { cert, tlsMode, listenService } = restart({});
+    expect([cert, tlsMode, listenService?.host]).toEqual(["/n.crt", "both", "127.0.0.1"]);
+    expect([restart({ cert: "/n.crt" }).tlsMode, restart({ insecure: true }).cert]).toEqual([undefined, undefined]);
     expect(() => restart({ transport: "udp" })).toThrow("Cannot switch to UDP");
     writeStateFile(join(data, "security.json"), "{");
     expect(() => restart({})).toThrow("is corrupt");

@@ -1,5 +1,5 @@
 /** What nodes of a cluster of three say about themselves, for tests. */
-import type { NodeReport, PeerReport } from "../../src/client/node_status.ts";
+import type { NodeReport, PeerReport } from "../../src/api/node_status.ts";
 
 export const servers = [1, 2, 3].map((id) => ({ id, service: `127.0.0.1:500${id}` }));
 

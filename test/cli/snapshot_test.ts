@@ -37,8 +37,9 @@ async function withNode(
   end: "end" | "cut" | "hang",
   use: (endpoint: string) => Promise<void>,
 ): Promise<void> {
-  const server = createServer((_, response) => {
+  const server = createServer((request, response) => {
     response.writeHead(200, nodeHeaders);
+    if (request.url?.startsWith("/v1/spaces") === true) return void response.end('{"spaces":[]}');
     response.write(bytes, () => {
       if (end === "end") response.end();
       else if (end === "cut") response.destroy();

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { commands } from "../../cli/commands/index.ts";
-import { routes } from "../../src/protocols/rest/routes.ts";
 import { stepsOf } from "../e2e/transcript.ts";
+import { routesWith } from "../../src/protocols/rest/routes.ts";
 
 const folder = join(dirname(dirname(fileURLToPath(import.meta.url))), "e2e");
 
@@ -68,7 +68,7 @@ test("every subcommand listed as tested elsewhere appears in that test file", ()
 
 test("every method of every route is covered by test/e2e/routes.txt", () => {
   const lines = commandsIn("routes.txt").split(/\n|; | \| /);
-  const served = routes.flatMap(({ path, methods }) => Object.keys(methods).map((method) => ({ path, method })));
+  const served = routesWith().flatMap(({ path, methods }) => Object.keys(methods).map((method) => ({ path, method })));
   const missing = served.filter(({ path, method }) => !lines.some((line) => asks(line, method, path)));
   expect(
     missing.map(

@@ -45,7 +45,7 @@ const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "may
 
 for (const [name, error, sent, reason] of cases) {
   test(name, () => {
-    expect(classifyFetchFailure(error)).toEqual({ sent, reason });
+    expect(classifyFetchFailure(error)).toEqual({ sent, reason, ...(reason === "no response" && { isTimeout: true }) });
   });
 }
 
@@ -76,6 +76,7 @@ test("the current runtime reports a missing response", async () => {
       kind: "failed",
       sent: "maybe",
       reason: "no response",
+      isTimeout: true,
     });
   });
 });

@@ -1,6 +1,6 @@
 /** Parsing of node errors and reports from arbitrary bytes. */
 import { expect, test } from "bun:test";
-import { parseNodeReport } from "../../src/client/node_status.ts";
+import { parseNodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
 import { report } from "../cli/reports.ts";
 

@@ -1,15 +1,14 @@
 /** The name of every call that a node serves, taken from the tables that dispatch them. */
 import { plainPathNames } from "../../src/protocols/etcd/plain_paths.ts";
 import { rpcsOf } from "../../src/protocols/etcd/server.ts";
-import { demoRoute } from "../../src/protocols/rest/cluster/demo_routes.ts";
-import { faultRoute } from "../../src/protocols/rest/cluster/fault_routes.ts";
-import { routes } from "../../src/protocols/rest/routes.ts";
 import { requestKinds } from "../../src/wire/rpc_codec.ts";
+import { routesWith } from "../../src/protocols/rest/routes.ts";
+import { faultHandlers, demoHandlers } from "../../src/protocols/rest/cluster/fault_routes.ts";
 
 /** The tables are only listed, so their handlers need no dependencies. */
 const unused = undefined as never;
 
-export const restRoutes = [...routes, faultRoute(unused), demoRoute(unused)];
+export const restRoutes = routesWith({ ...faultHandlers(unused), ...demoHandlers(unused) });
 export const etcdMethods = rpcsOf(unused, unused, unused);
 
 /** For example `PUT /v1/kv/{key}`, `frame write`, `/etcdserverpb.KV/Put` and `etcd GET /health`. */

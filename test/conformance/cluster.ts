@@ -6,19 +6,18 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { Disposals } from "../../src/lib/disposals.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
-import { parseServers } from "../../src/api/server_list.ts";
-import type { Node } from "../../src/store/groups/mod.ts";
-import { defaultLimits } from "../../src/store/groups/mod.ts";
+import { type Node, defaultLimits } from "../../src/store/groups/mod.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
-import { startNode } from "../../src/server/start_node.ts";
 import { writeRules } from "../../src/wire/mod.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
-import type { Target } from "./client.ts";
-import { request } from "./client.ts";
+import { type Target, request } from "./client.ts";
 import type { Setup } from "./matrix.ts";
 import { rest } from "./rest_client.ts";
+import { startOptionsOf } from "../../src/server/library_options.ts";
+import { startStoreNode } from "../../src/server/store_node.ts";
+import type { RaftState } from "../../src/raft/mod.ts";
 
 export const quotaBytes = 100_000;
 export const nodeIds = [1, 2, 3];
@@ -78,7 +77,7 @@ export class ConformanceCluster {
 
   /** Stalls or resumes the application of committed entries of `default`. The node still replicates them. */
   setApplying(id: number, isApplying: boolean): void {
-    setApplying(this.node(id), isApplying);
+    setApplying(this.node(id).inspect(0), isApplying);
   }
 
   /** Cuts node 3 off from `peers`, and heals all other links. */
@@ -212,47 +211,30 @@ export class ConformanceCluster {
     const servers = (isJoining ? [id] : nodeIds).map(
       (one) => `${one},127.0.0.1:${this.port(one, 0)},127.0.0.1:${this.port(one, 1)}`,
     );
-    const started = Promise.withResolvers<Node>();
-    const stop = await startNode(
+    const files = { ca: path("ca"), cert: path("cert"), key: path("key"), clientCertificates: "optional" } as const;
+    const options = await startOptionsOf({
+      ...{ id, servers: servers.join(";"), data: path("data"), cluster: "test", etcdPort: this.port(id, 2) },
+      ...(material !== undefined && { tls: files }),
+      electionTimeoutMs: 1000, // no elections on a busy machine
+    });
+    const { handle, running } = await startStoreNode(
       {
-        id,
-        servers: parseServers(servers.join(";")),
-        observers: [],
-        join: isJoining ? { clusterId: this.node(1).status(0).cluster_id, servers: this.node(1).servers } : null,
-        data: path("data"),
-        cluster: "test",
-        version: "0.0.0",
-        limits: { ...defaultLimits, electionTimeoutMs: 1000 }, // no elections on a busy machine
-        memoryLimitBytes: Infinity,
-        transport: { kind: "tcp", mtu: null, clusterKeyFile: null },
-        tls:
-          material === undefined
-            ? null
-            : {
-                ca: path("ca"),
-                cert: path("cert"),
-                key: path("key"),
-                mode: "required",
-                clientCertificates: "optional",
-              },
-        etcdPort: this.port(id, 2),
+        ...options,
+        ...{ version: "0.0.0", memoryLimitBytes: Infinity, auditLog: path("audit"), auditWrites: true },
         allowFaults: join(this.directory, "faults"),
-        audit: { path: path("audit"), writes: true },
+        ...(isJoining && { join: [`127.0.0.1:${this.port(1, 1)}`] }),
       },
       {
         runtime: bunRuntime,
         logger: silentLogger,
-        async beforeListening(node) {
-          setApplying(node, isApplying);
-          started.resolve(node);
-        },
+        beforeListening: (member) => setApplying(member.stateOf(0), isApplying),
       },
     );
-    this.running.set(id, { node: await started.promise, stop });
+    this.running.set(id, { node: handle.node, stop: running });
   }
 }
 
 /** The core hands out no committed entries while its limit is 0. */
-function setApplying(node: Node, isApplying: boolean): void {
-  Object.assign(node.inspect(0).options, { applyBytesMax: isApplying ? defaultLimits.applyBytesMax : 0 });
+function setApplying(state: Readonly<RaftState> | null, isApplying: boolean): void {
+  Object.assign(state?.options ?? {}, { applyBytesMax: isApplying ? defaultLimits.applyBytesMax : 0 });
 }

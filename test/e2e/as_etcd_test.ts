@@ -208,7 +208,7 @@ siteTest("etcd cannot start an empty member on proa's data", async (site) => {
   expect(createEtcdData).toThrow("ENOTDIR");
 
   const recovered = await site.run(proa, "node", "recover", "--data=m1", "--yes");
-  expect(recovered).toContain("proa etcd --data-dir m1");
+  expect(recovered).toContain("proa etcd --initial-cluster-state existing --data-dir m1");
   expect(createEtcdData).toThrow("ENOTDIR");
 
   rmSync(site.path("m1/member"));

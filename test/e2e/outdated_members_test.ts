@@ -28,8 +28,7 @@ test(
 
 test("a joining node takes its address from the cluster until its own log lists it", () => {
   const node = new TestCluster({ nodes: 1 }).node(1);
-  const settings = (servers: readonly object[]) =>
-    ({ id: 2, servers: [], join: { servers } }) as unknown as NodeSettings;
+  const settings = (servers: readonly object[]) => ({ id: 2, servers: [], joined: servers }) as unknown as NodeSettings;
   const own = { id: 2, replicate: "127.0.0.1:4002", service: "127.0.0.1:5002" };
   expect(selfOf(node, settings([own])).service.port).toBe(5002);
   expect(() => selfOf(node, settings([]))).toThrow(ProaError);

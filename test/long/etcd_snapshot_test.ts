@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { readEtcdSnapshot } from "../../cli/commands/snapshot/etcd_snapshot.ts";
+import { readEtcdSnapshot } from "../../src/recovery/etcd_snapshot.ts";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";

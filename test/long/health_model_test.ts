@@ -2,14 +2,13 @@
  * Stages random faults on real processes and compares every verdict with a real put and a linearizable get.
  * HEALTH_SEED and HEALTH_STEPS select another or a longer run.
  */
-import { expect, test } from "bun:test";
 import process from "node:process";
+import { expect, test } from "bun:test";
 import { clusterView } from "../../cli/client/cluster_view.ts";
 import { surveyAll } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
-import { faultsPath } from "../../src/protocols/rest/cluster/fault_routes.ts";
 import { RealCluster, withLogs } from "../e2e/cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -57,7 +56,7 @@ class Stage {
     );
     const order = { method: "POST", headers: { "x-proa-secret": ensureSecret(this.directory) } };
     for (const node of [...this.connected, ...isolated])
-      expect((await fetch(`http://${cluster.endpoint(node)}${faultsPath}`, order)).status).toBe(200);
+      expect((await fetch(`http://${cluster.endpoint(node)}/v1/faults`, order)).status).toBe(200);
   }
 }
 

@@ -5,7 +5,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "bun:test";
 import { writeToken } from "../../src/auth/tokens.ts";
-import { routes } from "../../src/protocols/rest/routes.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import {
   decodeError,
@@ -17,6 +16,7 @@ import {
 } from "../../src/wire/mod.ts";
 import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers } from "./users.ts";
+import { routesWith } from "../../src/protocols/rest/routes.ts";
 
 const page = new URL("../../docs/operating/users.md", import.meta.url);
 const [begin, end] = ["<!-- Who is let in: test/service/access_test.ts -->\n\n", "\n<!-- end -->"];
@@ -59,7 +59,7 @@ test("access to each route and frame kind matches the table in the manual", asyn
     await prepare(node.url);
     const clients = clientsOf(node);
     const rows: string[] = [];
-    for (const { path, methods } of routes) {
+    for (const { path, methods } of routesWith()) {
       for (const method of Object.keys(methods)) {
         const cells = [];
         for (const headers of Object.values(clients)) cells.push(await cellOf(node.url, `${method} ${path}`, headers));

@@ -73,19 +73,18 @@ function frameAs(
 
 function withUsers(use: (node: ClusterNode) => Promise<void>): Promise<void> {
   return withCluster(1, async (cluster) => {
+    await cluster.upgrade();
     await enableUsers(cluster);
     await send(cluster.one.url, "PUT /v1/kv/secret", { body: "classified", headers: basic("root") });
     await use(cluster.one);
   });
 }
 
-test("request ids are scoped per user, and the first id raises the feature level", () =>
+test("request ids are scoped per user", () =>
   withUsers(async (node) => {
     const first = await txnAs("root", node, "secret");
-    expect(node.node.view(0).level).toBe(featureLevels.origins);
     const second = await txnAs("writer", node, "app/a");
     expect(second.answer).toMatchObject({ revision: 4, results: [{ found: false }, { op: "put" }] });
-    expect(node.node.view(0).level).toBe(featureLevels.origins);
     expect((await txnAs("root", node, "secret")).answer).toEqual(first.answer);
     expect((await txnAs("writer", node, "app/a")).answer).toEqual(second.answer);
     const headers = { ...basic("writer"), "idempotency-key": "1-job" };
@@ -93,11 +92,10 @@ test("request ids are scoped per user, and the first id raises the feature level
     expect(node.node.view(0).revision).toBe(4);
   }));
 
-test("while the feature level cannot be raised, a second user of a request id is rejected", () =>
+test("a request id does not raise the feature level, and below level 4 its second user is rejected", () =>
   withCluster(3, async (cluster) => {
     await enableUsers(cluster);
     const leader = await cluster.leader();
-    await (await cluster.follower()).service.stop();
     expect((await txnAs("root", leader, "secret")).status).toBe(200);
     expect(errorIn((await txnAs("writer", leader, "app/a")).answer).code).toBe("REQUEST_REUSED");
     const own = { body: readAndWrite("app/a"), headers: { ...basic("writer"), ...sameId, "idempotency-key": "1-own" } };

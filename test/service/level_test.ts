@@ -1,4 +1,5 @@
 /** Raising the feature level, which enables log entries that older builds cannot read. */
+import { report } from "../cli/reports.ts";
 import { describe, expect, test } from "bun:test";
 import { connect } from "../../src/connect.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
@@ -43,11 +44,12 @@ describe("the cluster feature level", () => {
     await withCluster(3, async (cluster) => {
       const leader = await cluster.leader();
       const { id } = await cluster.follower();
+      const status = JSON.stringify(report({ id, role: "follower", term: 1, leader: leader.id }));
       const old = serve({
         hostname: "127.0.0.1",
         port: 0,
         fetch: () =>
-          Promise.resolve(new ServerResponse(JSON.stringify({ node_id: id, version: "0.1.0" }), { status: 200 })),
+          Promise.resolve(new ServerResponse(status, { status: 200, headers: { "x-proa-node": String(id) } })),
         webSocket: { messageBytesMax: 1, open: () => ({ message: () => undefined, close: () => undefined }) },
       });
       await old.bound;

@@ -3,10 +3,8 @@
  * delivers by itself and can be partitioned. Time is real, elections are short.
  */
 import { tmpdir } from "node:os";
-import { createService } from "../../src/server/service_port.ts";
-import { defaultServiceLimits } from "../../src/service/limits.ts";
-import type { Service, ServiceOptions } from "../../src/server/service_port.ts";
-import type { ServiceLimits } from "../../src/service/limits.ts";
+import { createService, type Service, type ServiceOptions } from "../../src/server/service_port.ts";
+import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
 import { seededRandom } from "../../src/lib/random.ts";
@@ -17,8 +15,10 @@ import { machineOf } from "../../src/runtime/host_statistics.ts";
 import type { Runtime } from "../../src/runtime/runtime.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
-import type { Transport } from "../../src/transport/mod.ts";
+import { MemoryNetwork, type Transport } from "../../src/transport/mod.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { writeLevel, supportedLevel } from "../../src/wire/mod.ts";
+import { isSameAddress } from "../../src/server/addresses.ts";
 
 const clusterId = "0123456789abcdef0123456789abcdef";
 
@@ -79,6 +79,15 @@ export class ServiceCluster {
     const joined = await this.start(id, noMembership);
     this.nodes.push(joined);
     return joined;
+  }
+
+  /** Raises the feature level to that of a new cluster. These nodes start at level 0, like an upgraded cluster. */
+  async upgrade(): Promise<void> {
+    const writer = new ByteWriter();
+    writeLevel(writer, supportedLevel);
+    const { node } = await this.leader();
+    node.write(0, { commands: writer.peek(), count: 1, stamp: node.rules(0).stamp }, () => undefined);
+    await until(() => this.nodes.every((each) => each.node.view(0).level === supportedLevel));
   }
 
   /** Where a node listens. */
@@ -170,6 +179,7 @@ export class ServiceCluster {
       limits: this.limits,
       hostname: "127.0.0.1",
       port: 0,
+      followMember: (server) => Promise.resolve(isSameAddress(server, this.serverOf(server.id))), // these nodes never move
       ...this.more,
       machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),
       start: {

@@ -1,6 +1,6 @@
 /** Saved snapshots: round trips, corruption detection, and the atomic restore of a data directory. */
 import { describe, expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
 import { newMembership } from "../../src/raft/mod.ts";
@@ -11,6 +11,7 @@ import {
   openRandomAccessFile,
   SavedSnapshot,
   SavedSnapshotEncoder,
+  restoreDirectory,
 } from "../../src/storage/mod.ts";
 import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -163,20 +164,15 @@ describe("a restored directory", () => {
     }));
 
   test("cannot be created in a non-empty directory", () =>
-    inTempDirectory((directory) => {
+    inTempDirectory(async (directory) => {
       writeFileSync(join(directory, "mine"), "text");
-      let refusal: unknown = null;
-      try {
-        createRestoredDirectory({ runtime, directory }, restoring);
-      } catch (error) {
-        refusal = error;
-      }
-      expect(refusal instanceof ProaError && refusal.code).toBe("DATA_FOREIGN");
+      const restored = restoreDirectory({ runtime, directory }, () => Promise.resolve(restoring));
+      await expect(restored).rejects.toMatchObject({ code: "DATA_FOREIGN" });
       expect(readdirSync(directory)).toEqual(["mine"]);
     }));
 
-  test("is cleaned up if the restore fails partway", () =>
-    inTempDirectory((root) => {
+  test("holds no data and stays marked as incomplete if the restore fails partway", () =>
+    inTempDirectory(async (directory) => {
       const failing = {
         ...restoring,
         copyImage: (append: (slice: Uint8Array) => void) => {
@@ -184,13 +180,8 @@ describe("a restored directory", () => {
           throw new CorruptError("it is damaged");
         },
       };
-      const missing = join(root, "missing");
-      expect(() => createRestoredDirectory({ runtime, directory: missing }, failing)).toThrow("it is damaged");
-      expect(existsSync(missing)).toBe(false);
-      const empty = join(root, "empty");
-      mkdirSync(empty);
-      expect(() => createRestoredDirectory({ runtime, directory: empty }, failing)).toThrow("it is damaged");
-      expect(readdirSync(empty)).toEqual([]);
+      await expect(restoreDirectory({ runtime, directory }, () => Promise.resolve(failing))).rejects.toThrow("damaged");
+      expect(readdirSync(directory).sort()).toEqual(["lock", "restore.incomplete"]);
     }));
 
   test("is rejected if a power cut left it without its identity file", () =>

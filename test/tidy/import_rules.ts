@@ -20,16 +20,25 @@ const reaches: Readonly<Record<string, Reach>> = {
   wire: { uses: ["lib"], types: ["raft"], builtins: [] },
   auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
   store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
-  driver: { uses: ["events", "raft", "lib"], types: ["storage", "transport"], builtins: [] },
+  driver: { uses: ["events", "raft", "lib"], types: ["api", "storage", "transport"], builtins: [] },
   raft_app: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
-  groups: { uses: ["driver", "events", "raft", "wire", "store", "lib"], types: ["auth", ...ports], builtins: [] },
+  groups: {
+    uses: ["driver", "events", "raft", "wire", "store", "lib"],
+    types: ["api", "auth", ...ports],
+    builtins: [],
+  },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
     uses: ["lib", "wire"],
     types: ["raft", "runtime", "tls"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
-  api: { uses: ["client", "lib"], types: [], builtins: [] },
+  api: { uses: ["client", "events", "wire", "lib"], types: [], builtins: [] },
+  recovery: {
+    uses: ["api", "auth", "client", "etcd", "host", "raft", "storage", "store", "wire", "lib"],
+    types: ["runtime"],
+    builtins: null,
+  },
   host: { uses: ["storage", "lib"], types: ["runtime"], builtins: null },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
   service: {
@@ -43,7 +52,7 @@ const reaches: Readonly<Record<string, Reach>> = {
     builtins: null,
   },
   rpc: { uses: ["service", "auth", "http", "wire", "lib"], types: ["groups", "raft"], builtins: [] },
-  client: { uses: ["wire", "lib", "tls"], types: [], builtins: null },
+  client: { uses: ["api", "wire", "lib", "tls"], types: [], builtins: null },
   http: { uses: ["lib"], types: [], builtins: null },
   runtime: { uses: ["http", "lib"], types: ["groups", "tls"], builtins: null },
   http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
@@ -70,6 +79,13 @@ const reaches: Readonly<Record<string, Reach>> = {
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
+  { from: /^src\/net\/tls\//, to: /^src\/host\/pipes\.ts$/, because: "a certificate may come from a pipe" },
+  {
+    from: /^src\/recovery\/backup_location/,
+    to: /^src\/service\/backup\//,
+    because: "it reads the targets of scheduled backups",
+  },
+  { from: /^src\/ui\/page\//, to: /^src\/client\/space_path\.ts$/, because: "the paths of spaces" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
@@ -79,7 +95,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "a socket that no proxy sees is opened differently on Deno",
   },
   {
-    from: /^src\/(client\/http\/exchange|service\/routing\/peer_http)\.ts$/,
+    from: /^src\/(client\/http\/exchange|service\/routing\/peer_api)\.ts$/,
     to: /^src\/runtime\/fetch_once\.ts$/,
     because: "Deno's fetch sends a request twice",
   },
@@ -140,7 +156,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "uplot", in: /^src\/ui\/page\// },
   {
     name: "zod",
-    in: /^(cli|src\/server|src\/service|src\/protocols\/rest)\/|^src\/store\/groups\/(options|config)\.ts$/,
+    in: /^(cli|src\/api|src\/server|src\/service|src\/protocols\/rest)\/|^src\/store\/groups\/(options|config)\.ts$/,
   },
 ];
 

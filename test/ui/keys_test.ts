@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { sourceOf } from "../../src/ui/page/key_levels.ts";
 import { limitedTo, readableRanges } from "../../src/ui/page/key_ranges.ts";
-import { withLineEndings } from "../../src/ui/page/key_detail.tsx";
+import { withLineEndings } from "../../src/ui/page/line_endings.ts";
 
 test("an edit preserves the line ending of every unchanged line", () => {
   const mixed = "a\r\n\nb\r\r\nc\n";

@@ -1,28 +1,19 @@
 /** Implements `proa auth`. */
-import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { changeAccessPolicy, readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { adminOf } from "../../client/client.ts";
 
 export async function setEnabled(enabled: boolean, context: Context): Promise<void> {
-  const operationName = `${enabled ? "enable" : "disable"} users`;
-  const response = await changeAccessPolicy(clientOf(context), {
-    method: "POST",
-    path: "/v1/auth",
-    operationName,
-    body: { enabled },
-  });
+  const response = await adminOf(context).setAuth(enabled);
   context.output.confirmation(response, enabled ? "ok every request needs a user" : "ok no request needs a user");
 }
 
 export async function status(context: Context): Promise<void> {
-  const response = await readAccessPolicy(clientOf(context), "/v1/auth", "show the authentication status");
+  const response = await adminOf(context).auth();
   const { enabled, user, roles } = response;
   context.output.result(response, () => {
-    const userText = typeof user === "string" ? `; this is ${user}, with the roles ${String(roles) || "none"}` : "";
-    return enabled === true
-      ? `enabled: every request needs a user${userText}\n`
-      : "disabled: no request needs a user\n";
+    const userText = user !== null ? `; this is ${user}, with the roles ${String(roles) || "none"}` : "";
+    return enabled ? `enabled: every request needs a user${userText}\n` : "disabled: no request needs a user\n";
   });
 }
 
@@ -36,14 +27,8 @@ export async function token({ ttl }: { readonly ttl: string | undefined }, conte
     throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
   const [user, password] = await credentials(userArgument, context);
   const body = { user, password, ...(ttl !== undefined && { ttl }) };
-  const operationName = `sign in ${user}`;
-  const response = await changeAccessPolicy(clientOf(context), {
-    method: "POST",
-    path: "/v1/auth/token",
-    operationName,
-    body,
-  });
-  context.output.result(response, () => `${String(response["token"])}\n`);
+  const response = await adminOf(context).signIn(body);
+  context.output.result(response, () => `${response.token}\n`);
 }
 
 /** The name and the password that this process signs in with. */

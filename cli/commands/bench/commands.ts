@@ -1,6 +1,6 @@
 /** `proa bench`: puts a cluster under load, and measures throughput and latency. */
 import { command, flag, option, optionOr } from "../../parser/command.ts";
-import { choice, duration, integer, percent, splitList } from "../../parser/values.ts";
+import { duration, choice, integer, splitList, percent } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 
 /** Higher loss rates leave nothing to measure. */

@@ -78,7 +78,7 @@ async function discover(
   space: string | null,
 ): Promise<{ view: Topology | null; tried: readonly string[] }> {
   const deadline = performance.now() + 2 * discoveryTimeoutMs;
-  const client = new HttpClient({ endpoints, deadline, space, trace: () => undefined });
+  const client = new HttpClient({ endpoints, deadline, space });
   const { reports, silent } = await survey(client, endpoints);
   const leader = leaderOf(reports);
   const tried = silentLines(silent);
@@ -92,6 +92,7 @@ async function discover(
 
 function noLeaderError(tried: readonly string[]): ProaError {
   return new ProaError("NO_LEADER", "Cannot run proa bench: no leader is reachable", {
+    reason: "no_endpoint",
     hint: "start a cluster with proa demo, specify one with --endpoints, or use a temporary one: proa bench --local 3",
     tried,
   });

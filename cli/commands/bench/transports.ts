@@ -129,7 +129,7 @@ function failureOf(stderr: string): ProaError | null {
 }
 
 async function highestTerm(endpoints: readonly string[]): Promise<number> {
-  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyTimeoutMs, trace: () => undefined });
+  const client = new HttpClient({ endpoints, deadline: performance.now() + surveyTimeoutMs });
   const { reports } = await survey(client, endpoints);
   return reports.reduce((term, report) => Math.max(term, report.term), 0);
 }

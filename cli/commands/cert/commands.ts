@@ -1,7 +1,7 @@
 /** The definitions of the `proa cert` commands, which issue and inspect node and client certificates. */
 import { command, flag, option, optionOr, required, rest } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { integer, text } from "../../parser/values.ts";
+import { text, integer } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 
 /** The maximum validity of a certificate. No CA in a system trust store is valid for longer. */

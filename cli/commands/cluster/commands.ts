@@ -1,6 +1,6 @@
 /** The definitions of the `proa cluster` commands. */
 import { command, flag, option, optional, optionWithBare, required, rest } from "../../parser/command.ts";
-import { duration, idList, integer, list, text } from "../../parser/values.ts";
+import { duration, list, text, memberList, member, integer } from "../../parser/values.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 const status = command({
@@ -40,7 +40,7 @@ const events = command({
   options: {
     follow: flag("keep printing new events until Ctrl-C", "f"),
     kinds: option("kinds", list(",", text), "only these topics or kinds, comma-separated"),
-    nodes: option("ids", idList, "only events of these nodes, such as 1,3"),
+    nodes: option("nodes", memberList, "only events of these nodes, such as 1,3"),
     last: option("number", integer(0), "at most this many past events"),
     since: option("duration", duration, "only events newer than this, such as 5m"),
   },
@@ -54,7 +54,6 @@ const events = command({
 });
 
 const plan = flag("validate and show the change without applying it");
-const nodeId = integer(1, 0xffff_ffff);
 
 const members = command({
   path: ["cluster", "members"],
@@ -79,7 +78,7 @@ const add = command({
     "start --id ID --join ENDPOINTS --data DIR. Ids cannot be reused. If --timeout expires first, the node stays a " +
     "learner: finish with proa cluster promote.",
   args: {
-    id: required(nodeId, "an id that was never used in this cluster"),
+    id: required(integer(1, 0xffff_ffff), "an id that was never used in this cluster"),
     address: required(text, "the peer address, host:port"),
     service: optional(text, "the client address, host:port; defaults to the peer port + 1000"),
   },
@@ -101,7 +100,7 @@ const promote = command({
   path: ["cluster", "promote"],
   summary: "Promote a learner to a voter",
   description: "Waits up to --timeout for the learner to catch up with the leader.",
-  args: { id: required(nodeId, "the learner") },
+  args: { id: required(member, "the learner: its id, name or host") },
   options: { plan },
   examples: [{ command: "proa cluster promote 4 --timeout 1m", description: "as soon as it has caught up" }],
   run: async ({ args, options }, context) => (await import("./members.ts")).promote(args.id, options, context),
@@ -113,7 +112,7 @@ const remove = command({
   description:
     "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +
     "remaining reachable voters would not form a quorum.",
-  args: { id: required(nodeId, "the node") },
+  args: { id: required(member, "the node: its id, name or host") },
   options: { plan },
   examples: [
     { command: "proa cluster remove 3 --plan", description: "the quorum before and after" },
@@ -127,14 +126,14 @@ const set = command({
   inSpace: true,
   summary: "Set the voters, or show and change cluster settings",
   description:
-    "With ids, replaces the voters in one change: listed learners that have caught up are promoted, and unlisted " +
+    "With nodes, replaces the voters in one change: listed learners that have caught up are promoted, and unlisted " +
     "voters are removed permanently. Without arguments, shows the settings, which are replicated to all nodes. " +
     "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
     "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. backup_to: an " +
     "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
     "them (1h). backup_keep: how many to keep (24).",
   args: {
-    settings: rest(text, "node ids such as 1,2,4, or NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
+    settings: rest(text, "nodes such as 1,2,4 or host-a,host-b, or NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
   },
   options: { plan },
   examples: [
@@ -147,7 +146,7 @@ const set = command({
   ],
   run: async ({ args, options }, context) => {
     const [first = ""] = args.settings;
-    if (/^[0-9]/.test(first)) {
+    if (/^[0-9]/.test(first) || !/^$|=|^(?:history|backup)_/.test(first)) {
       const { space } = context.globals;
       if (space !== null && space !== "default")
         throw new ProaError(
@@ -169,4 +168,19 @@ const set = command({
   },
 });
 
-export const clusterCommands = [status, events, members, add, promote, remove, set];
+const upgrade = command({
+  path: ["cluster", "upgrade"],
+  summary: "Raise the feature level after all nodes run a new build",
+  description:
+    "Enables the features of the newest level that the nodes support. Every member must respond. Afterwards, no node " +
+    "can return to a build of a lower level. New clusters start at the current level.",
+  args: {},
+  options: { plan },
+  examples: [
+    { command: "proa cluster upgrade --plan", description: "what the level would add" },
+    { command: "proa cluster upgrade", description: "once a rollback is no longer needed" },
+  ],
+  run: async ({ options }, context) => (await import("./upgrade.ts")).upgrade(options, context),
+});
+
+export const clusterCommands = [status, events, members, add, promote, remove, set, upgrade];

@@ -1,6 +1,6 @@
 /** `proa cluster events`: merges the past and live events of all nodes into one timeline. */
 import type { Context } from "../../context.ts";
-import { clientOf } from "../../client/client.ts";
+import { clientOf, adminOf } from "../../client/client.ts";
 import { ClusterEvents, type EventServer } from "../../client/cluster_events.ts";
 import { silentLines, type Survey } from "../../client/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -12,12 +12,13 @@ import { type EventKind, kindNames, kindsNamed, type ReceivedEvent } from "../..
 import { ProaError } from "../../../src/lib/errors.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
+import type { MemberReference } from "../../../src/client/admin.ts";
 
 export interface EventsRequest {
   readonly follow: boolean;
   /** Kinds or topics. */
   readonly kinds: readonly string[] | undefined;
-  readonly nodes: readonly number[] | undefined;
+  readonly nodes: readonly MemberReference[] | undefined;
   readonly last: number | undefined;
   /** Milliseconds. */
   readonly since: number | undefined;
@@ -29,6 +30,7 @@ const printIntervalMs = 50;
 export async function events(request: EventsRequest, context: Context): Promise<void> {
   const { output } = context;
   const kinds = request.kinds?.flatMap(kindsOrError);
+  const nodes = request.nodes && (await adminOf(context).idsOf(request.nodes));
   const cluster = new ClusterEvents(context, (text) => {
     output.note(text);
   });
@@ -36,7 +38,7 @@ export async function events(request: EventsRequest, context: Context): Promise<
   const isWanted = (event: ReceivedEvent): boolean => {
     const { kind, node } = event.json;
     const isKind = kinds?.some((wanted) => wanted === kind) !== false;
-    return isKind && request.nodes?.includes(node) !== false && cluster.timeOf(event) >= from;
+    return isKind && nodes?.includes(node) !== false && cluster.timeOf(event) >= from;
   };
   const print = (all: readonly ReceivedEvent[]): void => {
     const lines = all.map((event) =>

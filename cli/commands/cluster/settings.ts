@@ -1,16 +1,15 @@
 /** `proa cluster set`. */
-import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { changeSettings, readSettings } from "../../../src/client/http/settings_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { adminOf } from "../../client/client.ts";
 
 const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
 
 /** Each assignment is NAME=VALUE. The node validates the names. */
 export async function set(assignments: readonly string[], context: Context): Promise<void> {
-  const client = clientOf(context);
+  const admin = adminOf(context);
   const changes = Object.fromEntries(assignments.map(parseAssignment));
-  const settings = assignments.length === 0 ? await readSettings(client) : await changeSettings(client, changes);
+  const settings = assignments.length === 0 ? await admin.settings() : await admin.changeSettings(changes);
   context.output.result(settings, () =>
     Object.entries(settings)
       .map(([name, value]) => `${name}=${String(value)}\n`)

@@ -120,6 +120,7 @@ function humanize(name: string): string {
 
 function unreachableError({ silent }: Survey, check: boolean): ProaError {
   return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
+    reason: "no_endpoint",
     hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
     tried: silentLines(silent),
   });

@@ -6,9 +6,7 @@ import { globalOptions, resolveGlobals, type GlobalInput } from "../../parser/gl
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
 import { listLeases } from "../../../src/client/http/lease_requests.ts";
-import { readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import { bytesOfJson } from "../../../src/client/keys/key_text.ts";
-import { parseNodeReport } from "../../../src/client/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
 import type { PartialLine } from "./partial_line.ts";
@@ -74,15 +72,12 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
     return { ...noCompletions, words };
   },
   nodes: async (client) => {
-    const { body } = await client.read({ method: "GET", path: "/api/status", operationName: "list nodes" });
-    const words = parseNodeReport(body)?.servers.map(({ id, service }) => ({ text: String(id), description: service }));
-    return { ...noCompletions, words: words ?? [] };
+    const { servers } = await client.call("GET /api/status", {}, "list nodes");
+    return { ...noCompletions, words: servers.map(({ id, service }) => ({ text: String(id), description: service })) };
   },
   spaces: async (client) => {
-    const { spaces } = await readAccessPolicy(client, "/v1/spaces", "list spaces");
-    const words = (spaces as readonly { readonly name: string; readonly keys: number | null }[]).map(
-      ({ name, keys }) => ({ text: name, description: keys === null ? "" : `${keys} keys` }),
-    );
+    const { spaces } = await client.call("GET /v1/spaces", {}, "list spaces");
+    const words = spaces.map(({ name, keys }) => ({ text: name, description: keys === null ? "" : `${keys} keys` }));
     return { ...noCompletions, words };
   },
 };

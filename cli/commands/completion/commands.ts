@@ -1,6 +1,6 @@
 /** `proa completion`: Tab completion for shells. */
 import { command, required, rest } from "../../parser/command.ts";
-import { choice, text } from "../../parser/values.ts";
+import { text, choice } from "../../parser/values.ts";
 
 const completion = command({
   path: ["completion"],

@@ -1,6 +1,6 @@
 /** `proa demo`: a whole cluster on this machine, to learn, to test and to show. */
 import { command, flag, option, optional, optionOr, rest } from "../../parser/command.ts";
-import { choice, integer, text } from "../../parser/values.ts";
+import { text, integer, choice } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 import { faultCommands } from "./fault_commands.ts";
 import { nodeId, nodeOrLeader } from "./link_arguments.ts";

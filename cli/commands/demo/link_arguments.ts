@@ -1,8 +1,8 @@
 /** Parses nodes, groups, links and loss rates. Whether the nodes exist is checked later. */
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
-import { integer } from "../../parser/values.ts";
 import { durationMs } from "../../../src/lib/duration.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
+import { integer } from "../../parser/values.ts";
 
 /** A node id, or the word `leader`. */
 export type NodeName = number | "leader";

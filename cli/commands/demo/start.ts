@@ -2,7 +2,6 @@
 import { randomInt } from "node:crypto";
 import type { Context } from "../../context.ts";
 import { readVariable } from "../../parser/global_options.ts";
-import { integer } from "../../parser/values.ts";
 import { demoCommand } from "./cluster.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster, StartFailure } from "../../../src/demo/cluster.ts";
@@ -12,6 +11,7 @@ import { planCluster } from "../../../src/demo/plan.ts";
 import { firstBusyPort, firstPortMax, portIsFree, reserveBlock } from "../../../src/demo/ports.ts";
 import { portMax } from "../../../src/api/server_list.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
+import { integer } from "../../parser/values.ts";
 
 export interface StartOptions {
   readonly nodes: number | undefined;

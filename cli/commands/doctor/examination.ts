@@ -2,20 +2,19 @@
 import { clientOf } from "../../client/client.ts";
 import { clusterView, leaderOf, silentLines, type ClusterView, type Survey } from "../../client/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
-import { parseMachineReport, type MachineReport } from "../../client/machine_report.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
 import { surveyAll, type LocatedSurvey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import type { NodeReport, PeerReport } from "../../../src/client/node_status.ts";
+import type { NodeReport, PeerReport } from "../../../src/api/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
-import { type BackupStatus, backupStatusShape } from "../../../src/service/backup/schedule.ts";
+import type { BackupStatus } from "../../../src/service/backup/schedule.ts";
+import type { Json } from "../../../src/api/types.ts";
 
 export interface Examination {
   readonly endpoints: readonly string[];
@@ -47,15 +46,13 @@ export interface Examination {
   readonly isManaged: boolean;
 }
 
-/** The availability and size of a space. */
-export interface SpaceReport {
-  readonly name: string;
-  readonly leader: number | null;
-  /** Bytes, like the quota; null if no node that hosts the space responds. */
-  readonly bytes: number | null;
-  /** Null if the space has no quota. */
-  readonly quota: number | null;
-}
+export type SpaceReport = Json<"space">;
+
+export type MachineReport = Json<"machine"> & {
+  /** How far the node's clock is ahead of the local clock, give or take `clockErrorMs`. */
+  readonly clockAheadMs: number;
+  readonly clockErrorMs: number;
+};
 
 /** The sync latency above which a disk counts as slow. Hard disks need half of it, and SSDs a tenth. Milliseconds. */
 export const syncMsMax = 25;
@@ -105,8 +102,12 @@ export async function examine(context: Context): Promise<Examination> {
     lagging: leader === null ? [] : laggingPeers(leader, leaderOf(first.reports)),
     roundTrips: roundTripsOf(first.reports, latest.reports),
     spaces: leader === null ? [] : await spacesAt(client, endpoint, leader),
-    hasUsers: leader === null ? null : await hasUsers(client, endpoint),
-    backup: leader === null ? undefined : await backupAt(client, endpoint),
+    hasUsers:
+      leader === null ? null : ((await client.tryCall(endpoint, "GET /v1/auth", {}, reportTimeoutMs))?.enabled ?? null),
+    backup:
+      leader === null
+        ? undefined
+        : ((await client.tryCall(endpoint, "GET /v1/backup", {}, reportTimeoutMs)) ?? undefined),
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
@@ -149,36 +150,13 @@ function laggingPeers(now: NodeReport, before: NodeReport | null): readonly Peer
 /** Older builds do not report unavailable spaces. There, a space without a leader gets time for an election. */
 async function spacesAt(client: HttpClient, endpoint: string, { health }: NodeReport): Promise<readonly SpaceReport[]> {
   const poll = async (): Promise<readonly SpaceReport[]> => {
-    const result = await client.ask(endpoint, { method: "GET", path: "/v1/spaces" }, reportTimeoutMs);
-    const body = result.kind === "answered" ? parseJson(result.response.body) : null;
-    const spaces = isRecord(body) && Array.isArray(body["spaces"]) ? body["spaces"].filter(isRecord) : [];
-    return spaces.filter(({ id }) => id !== 0).map(spaceReport);
+    const { spaces = [] } = (await client.tryCall(endpoint, "GET /v1/spaces", {}, reportTimeoutMs)) ?? {};
+    return spaces.filter(({ id }) => id !== 0);
   };
   const first = await poll();
   if (health !== undefined || first.every(({ leader }) => leader !== null)) return first;
   await sleep(electionWaitMs);
   return poll();
-}
-
-function spaceReport(json: Readonly<Record<string, unknown>>): SpaceReport {
-  const numberOf = (name: string): number | null => (typeof json[name] === "number" ? json[name] : null);
-  return {
-    name: String(json["name"]),
-    leader: numberOf("leader"),
-    bytes: numberOf("bytes"),
-    quota: numberOf("quota_bytes"),
-  };
-}
-
-async function hasUsers(client: HttpClient, endpoint: string): Promise<boolean | null> {
-  const result = await client.ask(endpoint, { method: "GET", path: "/v1/auth" }, reportTimeoutMs);
-  const auth = result.kind === "answered" ? parseJson(result.response.body) : null;
-  return isRecord(auth) && typeof auth["enabled"] === "boolean" ? auth["enabled"] : null;
-}
-
-async function backupAt(client: HttpClient, endpoint: string): Promise<BackupStatus | undefined> {
-  const result = await client.ask(endpoint, { method: "GET", path: "/v1/backup" }, reportTimeoutMs);
-  return result.kind === "answered" ? backupStatusShape.safeParse(parseJson(result.response.body)).data : undefined;
 }
 
 function roundTripsOf(...surveys: readonly (readonly NodeReport[])[]): ReadonlyMap<number, number> {
@@ -199,7 +177,7 @@ async function machinesOf(
       const machine = await machineAt(client, endpoint);
       if (machine === null) return [];
       // A separate request, because waiting for the sync would distort the clock measurement.
-      return [[report.node_id, { ...machine, syncMs: await syncTimeAt(client, endpoint) }] as const];
+      return [[report.node_id, { ...machine, sync_ms: await syncTimeAt(client, endpoint) }] as const];
     }),
   );
   return new Map(entries.flat());
@@ -210,16 +188,23 @@ async function syncTimeAt(client: HttpClient, endpoint: string): Promise<number 
   let shortest: number | null = null;
   for (let attempts = 0; attempts < syncAttempts && (shortest ?? Infinity) > syncMsMax; attempts++) {
     if (attempts > 0) await sleep(syncPauseMs);
-    const { syncMs = null } = (await machineAt(client, endpoint, "?sync=true")) ?? {};
+    const { sync_ms: syncMs = null } = (await machineAt(client, endpoint, true)) ?? {};
     if (syncMs === null) break;
     shortest = Math.min(syncMs, shortest ?? Infinity);
   }
   return shortest;
 }
 
-async function machineAt(client: HttpClient, endpoint: string, query = ""): Promise<MachineReport | null> {
-  const askedAt = Date.now();
-  const result = await client.ask(endpoint, { method: "GET", path: `/v1/machine${query}` }, reportTimeoutMs);
-  if (result.kind !== "answered" || result.response.status !== 200) return null;
-  return parseMachineReport(result.response.body, { sentAt: askedAt, receivedAt: Date.now() });
+async function machineAt(client: HttpClient, endpoint: string, sync?: true): Promise<MachineReport | null> {
+  const sentAt = Date.now();
+  const machine = await client.tryCall(endpoint, "GET /v1/machine", { query: { sync } }, reportTimeoutMs);
+  const clockErrorMs = (Date.now() - sentAt) / 2;
+  return (
+    machine && {
+      certificates: [],
+      ...(machine as Omit<typeof machine, "certificates">),
+      clockErrorMs,
+      clockAheadMs: Date.parse(machine.time) - sentAt - clockErrorMs,
+    }
+  );
 }

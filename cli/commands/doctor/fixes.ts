@@ -2,31 +2,20 @@
 import type { Examination } from "./examination.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
-/** The command that restarts `ids`. Outside a demo, the operator has to fill in the directory. */
-export function startCommand({ isDemo, isManaged, reports }: Examination, ids: readonly number[]): string {
-  if (isDemo) return "proa demo up";
-  if (isManaged) return "proa node start --data DIRECTORY …";
-  return `proa node start --id ${ids.length === 1 ? ids.join() : "ID"} --servers ${serverList(reports)} --data DIRECTORY`;
+/** The command that restarts nodes. Outside a demo, the operator has to fill in the directory. */
+export function startCommand({ isDemo }: Examination): string {
+  return isDemo ? "proa demo up" : "proa node start --existing --data DIRECTORY …";
 }
 
 /** The commands that stop a node and start it with `change` in its command line. */
 export function restartCommandWith(examination: Examination, id: number, change: string): string {
   const directory = examination.machines.get(id)?.start?.directory;
   const data = quoteLine([directory ?? "DIRECTORY"]);
-  return `proa node stop --data ${data}; ${change.includes("&&") ? change : `proa node start --id ${id} ${change} --data ${data} …`}`;
+  return `proa node stop --data ${data}; ${change.includes("&&") ? change : `proa node start --existing ${change} --data ${data} …`}`;
 }
 
 /** An id that no current or removed member has. */
 export function unusedId(reports: Examination["reports"]): number {
-  const used = reports.flatMap(({ servers, members }) => [...servers.map(({ id }) => id), ...(members.retired ?? [])]);
+  const used = reports.flatMap(({ servers, members }) => [...servers.map(({ id }) => id), ...members.retired]);
   return Math.max(0, ...used) + 1;
-}
-
-function serverList(reports: Examination["reports"]): string {
-  const [first] = reports;
-  const servers = first?.servers ?? [];
-  if (servers.length === 0) return "LIST";
-  return quoteLine([
-    servers.map(({ id, replicate, service }) => `${id},${replicate ?? "HOST:PORT"},${service}`).join(";"),
-  ]);
 }

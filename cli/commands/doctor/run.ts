@@ -1,7 +1,7 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
 import { withConnection } from "../../client/suggested_commands.ts";
-import { agreementFindings } from "./checks/agreement.ts";
+import { agreementFindings, levelFindings } from "./checks/agreement.ts";
 import { backupFindings } from "./checks/backups.ts";
 import { certificateFindings } from "./checks/certificates.ts";
 import { clockFindings } from "./checks/clocks.ts";
@@ -28,6 +28,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   clockFindings,
   certificateFindings,
   backupFindings,
+  levelFindings,
 ];
 
 /** All findings, most severe first. */

@@ -1,13 +1,12 @@
 /** Translates etcd's TLS flags. A restriction that cannot be enforced is refused. */
 import { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
-import { isIP } from "node:net";
 import { dirname, join } from "node:path";
 import { readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../../src/net/tls/member_certificate.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { TlsRestrictions } from "../../../src/net/tls/restrictions.ts";
-import { writeStateFile } from "../../../src/server/state_files.ts";
+import { writeStateFile } from "../../../src/storage/mod.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { choice, integer } from "../../parser/values.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
@@ -65,16 +64,6 @@ export function rejectUnenforceable(flags: EtcdFlags, side: "client" | "peer"): 
   const required = side === "client" ? "client-cert-auth" : "peer-client-cert-auth";
   if (flags.isOn(required))
     throw etcdUsageError(`--${required} cannot be enforced on http URLs`, `use https in --listen-${side}-urls`);
-}
-
-/** Throws USAGE unless other members would accept the certificate at `host`. */
-export function checkPeerHost(tls: NodeTlsSettings, host: string): void {
-  const certificate = new X509Certificate(readMaterial(tls).cert ?? "");
-  if ((isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined) return;
-  throw etcdUsageError(
-    `The certificate ${tls.cert ?? ""} secures the peer port, but is not valid for ${host}`,
-    "use https peer URLs, and a --peer-cert-file that names this host",
-  );
 }
 
 /** For `--auto-tls`: returns a function that creates the certificate, unless it exists and is still valid. */

@@ -1,29 +1,28 @@
 /** Translates the configuration of an etcd member into node settings, and starts the node. */
 import { resolve } from "node:path";
+import { createHash } from "node:crypto";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
-import { formatHostPort } from "../../../src/api/server_list.ts";
-import type { Node } from "../../../src/store/groups/mod.ts";
-import { parseAddress } from "../../../src/server/addresses.ts";
-import { hasIdentity } from "../../../src/storage/mod.ts";
+import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
+import { hasIdentity, rejectEtcdData } from "../../../src/storage/mod.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { sourcedSettings } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
-import type { StartVariant } from "../node/run.ts";
 import { startNodeWith } from "../node/start.ts";
-import { lockOutEtcd, rejectEtcdData } from "./data_directory.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
-import { dataDirectoryOf, nameOf } from "./initial_cluster.ts";
-import { bootstrapSettingsOf } from "./membership.ts";
-import { protectionsOf, rejectWeakerRestart, type SecuredPorts } from "./protections.ts";
+import { dataDirectoryOf, nameOf, initialClusterOf, type InitialCluster } from "./initial_cluster.ts";
 import { clientTlsOf, peerTlsOf, rejectUnenforceable, selfSignerOf } from "./security.ts";
 import { readFlags } from "./sources.ts";
 import { logWriterOf, retentionOf, tuningOf } from "./tuning.ts";
 import { defaultClientUrl, listenersOf, type MemberUrl, memberUrl, peerListenerOf } from "./urls.ts";
+import type { EtcdMemberOptions } from "../../../src/server/settings.ts";
+import { choice } from "../../parser/values.ts";
+import { serviceAddresses } from "../../../src/lib/member_url.ts";
+import type { EtcdProcess } from "../node/run.ts";
 
-interface Ports extends SecuredPorts {
+interface Ports extends Pick<EtcdMemberOptions, "listeners" | "clientTls" | "peerTls"> {
   readonly peer: MemberUrl;
 }
 
@@ -38,15 +37,54 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
   rejectEtcdData(data);
   rejectUnsupported(flags);
   const ports = await portsOf(flags, context.env);
-  if (!isInsecure(context.env)) rejectWeakerRestart(data, flags, ports);
   const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
-  const { clusterId, ...entry } = hasIdentity(data) ? {} : await bootstrapSettingsOf(flags, ports.peerTls, context.env);
-  const variant = variantOf(flags, ports, clusterId);
+  const { clusterId, ...entry } = hasIdentity(data) ? {} : firstStartOf(flags, context.env);
+  const etcd = processOf(flags, ports, clusterId, context.env);
   const unset = { config: undefined, allowFaults: undefined, token: undefined, tokenFile: undefined };
+  await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, etcd }, context);
+}
+
+/** How a member with an empty data directory enters its cluster. A joining member gets its id from the cluster. */
+function firstStartOf(
+  flags: EtcdFlags,
+  env: Environment,
+): Partial<NodeSettingValues> & { readonly clusterId?: string } {
+  for (const name of ["discovery", "discovery-srv", "discovery-endpoints", "discovery-token"])
+    if (flags.text(name) !== undefined)
+      throw etcdUsageError(`--${name} is not supported`, "list the members with --initial-cluster");
+  const cluster = initialClusterOf(flags, env);
+  const {
+    self: { id },
+    servers,
+    token,
+  } = cluster;
+  if (flags.get("initial-cluster-state", choice("new", "existing")) !== "existing") {
+    const hash = createHash("sha256").update(`${token}\n${formatServers(servers)}`);
+    return { id, servers, clusterId: hash.digest("hex").slice(0, 32) };
+  }
+  if (servers.length > 1) return { id, servers, join: endpointsOf(cluster) };
+  throw etcdUsageError(
+    "--initial-cluster-state existing requires other members in --initial-cluster",
+    "for a restart, check that the volume of --data-dir is mounted",
+  );
+}
+
+/** A member keeps its service port when others come and go, so the port can differ from the one derived now. */
+function endpointsOf({ self, servers }: InitialCluster): readonly string[] {
+  const others = servers.filter((server) => server !== self);
+  const peers = servers.map(({ replicate }) => formatHostPort(replicate));
+  const alternatives = others.flatMap(({ replicate }) => serviceAddresses(formatHostPort(replicate)).slice(0, 2));
+  const derived = others.map(({ service }) => formatHostPort(service));
+  return [...new Set([...derived, ...alternatives])].filter((address) => !peers.includes(address));
+}
+
+/** As in etcd, a restart does not depend on a valid `--initial-cluster`. */
+function contactsOf(flags: EtcdFlags, env: Environment): readonly string[] {
   try {
-    await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, variant }, context);
+    return endpointsOf(initialClusterOf(flags, env));
   } catch (error) {
-    throw withEtcdHint(error);
+    if (error instanceof ProaError) return [];
+    throw error;
   }
 }
 
@@ -54,20 +92,19 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
 function withEtcdHint(error: unknown): unknown {
   if (!(error instanceof ProaError)) return error;
   const hint = hintFor(error);
-  return hint === null ? error : new ProaError(error.code, error.message, { hint, cause: error });
+  return hint === null ? error : error.with({ hint });
 }
 
-function hintFor({ code, hint }: ProaError): string | null {
+function hintFor({ code, reason, subject }: ProaError): string | null {
   if (code === "PORT_BUSY")
     return "a member needs its listen URLs and a service port, by default the peer port + 1000; see PROA_SERVERS in docs/guides/migrating_from_etcd.md";
-  const replaced = /proa cluster remove (\d+)/.exec(hint ?? "")?.[1];
-  if (code === "DATA_FOREIGN" && replaced !== undefined) {
+  if (reason === "member_data_lost") {
     return (
       "start the member on its original directory; if that is lost, run etcdctl member remove " +
-      `${Number(replaced).toString(16)}, then etcdctl member add, and start it on an empty directory`
+      `${Number(subject).toString(16)}, then etcdctl member add, and start it on an empty directory`
     );
   }
-  if (hint?.includes("--cluster-key-file") !== true) return null;
+  if (reason !== "open_peer_port") return null;
   return "use https peer URLs, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
 }
 
@@ -130,59 +167,41 @@ function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Parti
   };
 }
 
-function variantOf(flags: EtcdFlags, { listeners, clientTls, peerTls }: Ports, clusterId?: string): StartVariant {
+function processOf(
+  flags: EtcdFlags,
+  { listeners, clientTls, peerTls }: Ports,
+  clusterId: string | undefined,
+  env: Environment,
+): EtcdProcess {
   const retention = retentionOf(flags);
-  const hosts = ["host-whitelist", "cors"].flatMap((name) => flags.list(name, String)).filter((host) => host !== "*");
-  if (hosts.length > 0) hosts.push(...flags.list("advertise-client-urls", memberUrl).map(formatHostPort));
-  const hasGateway = flags.isOn("enable-grpc-gateway", true);
+  const allowedHosts = ["host-whitelist", "cors"]
+    .flatMap((name) => flags.list(name, String))
+    .filter((host) => host !== "*");
+  if (allowedHosts.length > 0) allowedHosts.push(...flags.list("advertise-client-urls", memberUrl).map(formatHostPort));
   const selfSign = clientTls === null ? null : selfSignerOf(flags);
   if (selfSign !== null && peerTls === clientTls)
     throw etcdUsageError("--auto-tls with --trusted-ca-file requires https peer URLs");
+  const peerAddresses = flags.list("initial-advertise-peer-urls", memberUrl);
   return {
+    member: {
+      name: nameOf(flags),
+      peerAddresses,
+      contacts: contactsOf(flags, env),
+      listeners,
+      clientTls,
+      peerTls,
+      retention,
+    },
+    clusterId,
+    allowedHosts,
+    hasGateway: flags.isOn("enable-grpc-gateway", true),
     writeLog: logWriterOf(flags),
-    stopStatus: 0, // etcd's systemd units treat 143 as a failure.
-    protections: protectionsOf(flags, { listeners, clientTls, peerTls }),
     explain: withEtcdHint,
-    reword: (line) => line.replaceAll("--cluster-key-file", "PROA_CLUSTER_KEY_FILE"),
-    adapt(settings, logger) {
+    async beforeListening(logger) {
       for (const note of flags.notes) logger.log("warn", note);
       if (flags.unused.length > 0)
         logger.log("info", "etcd settings without effect", { settings: flags.unused.join() });
-      return {
-        ...settings,
-        ...(clusterId !== undefined && { clusterId }),
-        tls: peerTls,
-        allowedHosts: [...(settings.allowedHosts ?? []), ...hosts],
-        etcdListeners: { addresses: listeners, tls: clientTls },
-        etcd: { ...settings.etcd, hasGateway, hasPublicMetrics: true },
-        retention,
-      };
-    },
-    async beforeListening(node) {
-      lockOutEtcd(dataDirectoryOf(flags));
-      stopWhenRemoved(node);
-      followAdvertisedUrl(node, flags.list("initial-advertise-peer-urls", memberUrl));
       await selfSign?.();
     },
   };
-}
-
-/** As etcd does. While a removed member accepts connections, clients keep sending it writes that fail. */
-function stopWhenRemoved(node: Node): void {
-  const check = (): void => {
-    if (!node.view(0).removed) return;
-    stopListening();
-    process.kill(process.pid, "SIGTERM");
-  };
-  const stopListening = node.onChange(check);
-  check();
-}
-
-/** After `member update`, the other members switch to the new address once this node reports it as its own. */
-function followAdvertisedUrl(node: Node, urls: readonly MemberUrl[]): void {
-  const [url] = urls;
-  const self = node.servers.find(({ id }) => id === node.id);
-  if (url === undefined || self === undefined || urls.map(formatHostPort).includes(self.replicate)) return;
-  const service = formatHostPort({ host: url.host, port: parseAddress(self).service.port });
-  node.relocate({ id: node.id, replicate: formatHostPort(url), service });
 }

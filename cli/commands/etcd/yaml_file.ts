@@ -4,6 +4,7 @@ import { isRecord } from "../../../src/lib/json.ts";
 import { readText } from "../../input/text_file.ts";
 import { flagNamed } from "./flag_names.ts";
 import { type RawSetting, etcdUsageError } from "./flags.ts";
+import { readOnce } from "../../../src/host/pipes.ts";
 
 /** The prefixes that turn a key of a section into a flag, in the order in which they are tried. */
 const sections = new Map([
@@ -13,7 +14,7 @@ const sections = new Map([
 ]);
 
 export function settingsInFile(path: string): readonly RawSetting[] {
-  const text = readText(path, { what: `the configuration file ${path}`, bytesMax: 1024 * 1024 });
+  const text = readOnce(path, () => readText(path, { what: `the configuration file ${path}`, bytesMax: 1024 * 1024 }));
   const document = parseDocument(text, { merge: true, uniqueKeys: false });
   const [error] = document.errors;
   if (error !== undefined) throw etcdUsageError(`${path} is not valid YAML: ${error.message.replace(/:?\n.*/s, "")}`);

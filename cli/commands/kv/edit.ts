@@ -47,7 +47,7 @@ export async function edit(
     const encoding = request.keyEncoding === "text" ? [] : ["--key-encoding", request.keyEncoding];
     const put = quoteLine([...connectionFlags(context), ...encoding, "--", request.key, `@${path}`]);
     const hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
-    throw new ProaError(error.code, error.message, { hint, applied: error.applied, tried: error.tried, cause: error });
+    throw error.with({ hint, reason: undefined });
   }
   rmSync(directory, { recursive: true });
 }

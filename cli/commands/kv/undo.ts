@@ -5,9 +5,9 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import type { RangeOptions } from "./range.ts";
-import { readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { Admin } from "../../../src/client/admin.ts";
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
@@ -43,8 +43,7 @@ const lookupTimeoutMs = 1000;
 export async function spaceBytes(context: Context): Promise<number | null> {
   const { globals, output } = context;
   if (!stdoutIsTerminal() || globals.quiet || output.mode !== "table") return null;
-  const clusterWide = { ...context, globals: { ...globals, space: null } };
-  return fetchNumber(`/v1/spaces/${globals.space ?? "default"}`, "bytes", clusterWide);
+  return lookUp(async (admin) => (await admin.space(globals.space ?? "default")).bytes, context);
 }
 
 /** Warns if the deleted data does not fit in the history. The size is an estimate, which concurrent writes distort. */
@@ -54,7 +53,7 @@ export async function warnIfUndoExpires(
 ): Promise<void> {
   const [after, limit] = await Promise.all([
     spaceBytes(context),
-    fetchNumber("/v1/settings", "history_bytes", context),
+    lookUp(async (admin) => (await admin.settings()).history_bytes, context),
   ]);
   if (after === null || limit === null || bytesBefore - after + deleted * versionOverheadBytes <= limit) return;
   context.output.note(
@@ -63,13 +62,12 @@ export async function warnIfUndoExpires(
 }
 
 /** A numeric field of a response; null if the request fails, because a warning must not fail the command. */
-async function fetchNumber(path: string, field: string, context: Context): Promise<number | null> {
+async function lookUp(read: (admin: Admin) => Promise<number | null>, context: Context): Promise<number | null> {
   const now = performance.now();
   const budgetMs = context.globals.timeoutMs === null ? lookupTimeoutMs : (context.deadline - now) / 4;
   try {
     const client = clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, budgetMs) });
-    const value = (await readAccessPolicy(client, path, `read ${field}`))[field];
-    return typeof value === "number" ? value : null;
+    return await read(new Admin(() => client));
   } catch (error) {
     if (error instanceof ProaError) return null;
     throw error;

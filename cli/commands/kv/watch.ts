@@ -1,8 +1,7 @@
 /** Implements `proa kv watch`: prints each event or passes it to a command, and records where to resume. */
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";

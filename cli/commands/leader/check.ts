@@ -10,7 +10,7 @@ import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { knownLeader } from "../../client/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
-import type { NodeReport } from "../../../src/client/node_status.ts";
+import type { NodeReport } from "../../../src/api/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */

@@ -1,6 +1,6 @@
 /** `proa leader`: shows the leader and transfers leadership. */
 import { command, flag, option } from "../../parser/command.ts";
-import { integer } from "../../parser/values.ts";
+import { member } from "../../parser/values.ts";
 
 const show = command({
   path: ["leader", "show"],
@@ -15,7 +15,7 @@ const show = command({
   args: {},
   options: {
     check: flag("exit with 7 unless the node on this machine leads"),
-    node: option("id", integer(1), "with --check: this node, wherever it runs"),
+    node: option("node", member, "with --check: this node, wherever it runs"),
   },
   examples: [
     { command: "proa leader show", description: "its id, term and service port" },
@@ -34,7 +34,7 @@ const transfer = command({
     "rejected during the transfer, which takes a few milliseconds. No acknowledged write is lost.",
   args: {},
   options: {
-    to: option("id", integer(1), "the target node", { defaultText: "the most caught-up node" }),
+    to: option("node", member, "the target: its id, name or host", { defaultText: "the most caught-up node" }),
   },
   examples: [
     { command: "proa leader transfer --to 3", description: "to node 3" },

@@ -1,22 +1,24 @@
 /** The subcommands of `proa leader`. */
-import { clientOf } from "../../client/client.ts";
+import { clientOf, adminOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { knownLeader, roleLines, silentLines } from "../../client/cluster_view.ts";
-import type { KnownLeader, Survey } from "../../client/cluster_view.ts";
+import { knownLeader, roleLines, silentLines, type KnownLeader, type Survey } from "../../client/cluster_view.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import type { MemberReference } from "../../../src/client/admin.ts";
 
 export interface ShowRequest {
   readonly check: boolean;
-  readonly node: number | undefined;
+  readonly node: MemberReference | undefined;
 }
 
 export async function show({ check, node }: ShowRequest, context: Context): Promise<void> {
-  if (check) return (await import("./check.ts")).checkLeader(node, context);
+  if (check) {
+    const id = node === undefined ? node : await adminOf(context).idOf(node);
+    return (await import("./check.ts")).checkLeader(id, context);
+  }
   if (node !== undefined) {
     const hint = `see whether it leads: proa leader show --check --node ${String(node)}`;
     throw usageError("leader show", "--node needs --check", hint);
@@ -30,6 +32,7 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     reports.length === 0 ? "UNREACHABLE" : "NO_LEADER",
     `Cannot show the leader: ${reports.length === 0 ? "no endpoint responds" : "no node knows one"}`,
     {
+      reason: reports.length === 0 ? "no_endpoint" : undefined,
       hint:
         reports.length === 0
           ? "start a cluster with proa demo, or specify its service ports with --endpoints"
@@ -39,11 +42,13 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
   );
 }
 
-export async function transfer(request: { readonly to: number | undefined }, context: Context): Promise<void> {
-  const result = await postTransfer(request.to, context).catch(async (error: unknown) => {
+export async function transfer(request: { readonly to: MemberReference | undefined }, context: Context): Promise<void> {
+  const admin = adminOf(context);
+  const target = request.to === undefined ? undefined : await admin.idOf(request.to);
+  const result = await admin.transferLeadership(target).catch(async (error: unknown) => {
     const isRejected = error instanceof ProaError && error.code === "TRANSFER_REFUSED";
     const current = isRejected ? knownLeader((await survey(clientOf(context), endpointsOf(context))).reports) : null;
-    if (current === null || current.leader !== request.to) throw error;
+    if (current === null || current.leader !== target) throw error;
     const { leader, term } = current; // the target is already the leader
     return { from: leader, to: leader, term_before: term, term, elapsed_ms: 0 };
   });
@@ -52,21 +57,8 @@ export async function transfer(request: { readonly to: number | undefined }, con
     result,
     from === to
       ? `leader ${String(to)} already, term ${String(term)}`
-      : `leader ${String(from)} → ${String(to)}, term ${String(before)} → ${String(term)}, ${Math.round(Number(elapsed))} ms`,
+      : `leader ${String(from)} → ${String(to)}, term ${String(before)} → ${String(term)}, ${Math.round(elapsed)} ms`,
   );
-}
-
-async function postTransfer(to: number | undefined, context: Context): Promise<Readonly<Record<string, unknown>>> {
-  const response = await clientOf(context).write({
-    method: "POST",
-    path: "/v1/leader/transfer",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ to }),
-    operationName: to === undefined ? "transfer leadership" : `transfer leadership to node ${to}`,
-  });
-  const result = parseJson(response.body);
-  if (isRecord(result)) return result;
-  throw new ProaError("INTERNAL", `Cannot read the response of ${response.endpoint}`, { applied: "yes" });
 }
 
 /** The polling interval, and the minimum remaining time for another poll. Milliseconds. */

@@ -6,7 +6,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import type { GroupId, Index, Term } from "../../../src/raft/mod.ts";
 import { inspectDirectory, readIdentity, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
-import { groupOfSpace } from "../snapshot/survivor.ts";
+import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { contentText } from "./subcommands.ts";
 
 /** One of the two logs. */

@@ -8,7 +8,7 @@ import type { Entry, GroupId, Index, Membership } from "../../../src/raft/mod.ts
 import { checkDirectory, inspectDirectory, type InspectedEntry, type StoredLog } from "../../../src/storage/mod.ts";
 import { decodeMembership, defaultSpace } from "../../../src/wire/mod.ts";
 import { recoveryHint } from "../node/corrupt_data.ts";
-import { groupOfSpace } from "../snapshot/survivor.ts";
+import { groupOfSpace } from "../../../src/recovery/survivor.ts";
 import { commandsIn } from "./entry_text.ts";
 
 export interface ShowRequest {

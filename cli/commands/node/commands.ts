@@ -1,13 +1,17 @@
 /** `proa node`: one node of a cluster, as a process. */
 import { command, flag, option } from "../../parser/command.ts";
-import type { OptionSpec, Parse } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { text } from "../../parser/values.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 
 const config = option("file", text, "a file with settings, see proa help config", { defaultText: "$PROA_CONFIG" });
+
+const nodeConfig = option(
+  "file",
+  text,
+  "the file that the node is started with, for its directory, addresses and certificates",
+);
 
 const data = option("directory", pathText, "the data directory of the node", {
   defaultText: "$PROA_DATA, or ~/.local/state/proa/node",
@@ -57,8 +61,12 @@ const start = command({
       description: "one of three machines, with service ports of your choice",
     },
     {
-      command: "proa node start --data ./n1",
+      command: "proa node start --existing --data ./n1",
       description: "restart a node; its id and peers are read from the data directory",
+    },
+    {
+      command: "proa node start --existing --data ./n1 --advertise host-d",
+      description: "move a member to another address",
     },
     {
       command: "proa node start --config node.toml --id 2",
@@ -106,13 +114,14 @@ const recover = command({
   summary: "Recover from permanent quorum loss as a new single-node cluster",
   description:
     "Reads the newest snapshot and the log of a stopped node, reports what may be lost, and asks for confirmation. " +
-    "The new cluster gets a new id, so nodes of the old cluster cannot join it. The old directory is kept under " +
+    "The new cluster gets a new id, so nodes of the old cluster cannot join it. The old files are kept under " +
     "the printed name. If the log is corrupt, the corruption is reported and everything before it is recovered. " +
     "Without a terminal, or with --json, --yes is required; otherwise the command changes nothing and exits with " +
     "2. Add the other nodes with empty directories and new ids.",
   args: {},
   options: {
-    data: requiredOption("data", "directory", pathText, "the data directory of the survivor"),
+    data: option("directory", pathText, "the data directory of the survivor"),
+    config: nodeConfig,
     servers: option(
       "list",
       parseServers,
@@ -153,7 +162,7 @@ const repair = command({
     "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
     "Every other voter must respond. Start the node afterwards.",
   args: {},
-  options: { data: requiredOption("data", "directory", pathText, "the data directory of the node to repair") },
+  options: { data: option("directory", pathText, "the data directory of the node to repair"), config: nodeConfig },
   examples: [
     { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },
     {
@@ -165,16 +174,3 @@ const repair = command({
 });
 
 export const nodeCommands = [start, stop, status, repair, recover, resetPassword] as const;
-
-/** An option that must be given. */
-function requiredOption<T>(name: string, placeholder: string, parse: Parse<T>, description: string): OptionSpec<T> {
-  const spec = option(placeholder, parse, description);
-  const read = (texts: readonly string[]): T => {
-    const value = spec.read(texts);
-    if (value !== undefined) return value;
-    throw new ProaError("USAGE", `--${name} is required`, {
-      hint: `add --${name} <${placeholder}>: ${description}`,
-    });
-  };
-  return { ...spec, read };
-}

@@ -1,7 +1,7 @@
 /** Explains why a node cannot apply the contents of its data directory, and how to recover. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
+import { CorruptError, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
@@ -32,8 +32,7 @@ export function recoveryHint(data: string): string {
 
 /** The snapshots and log entries of a replica begin with a version byte that the key-value store never uses. */
 function isReplicaData(error: CorruptError, data: string): boolean {
-  const rejected = /unknown payload version (\d+)$/.exec(error.message)?.[1];
-  const version = snapshotVersion(join(data, snapshotsDirectory)) ?? Number(rejected);
+  const version = snapshotVersion(join(data, snapshotsDirectory)) ?? wrongFormatIn(error)?.version ?? 0;
   return commandsOfPayload(Uint8Array.of(version)) !== null;
 }
 

@@ -4,12 +4,11 @@ import { readContexts, withContext } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { certificateLifetimeMsDefault } from "../../../src/net/tls/member_certificate.ts";
-import type { AdministratorAccess, ManagedOptions } from "../../../src/server/managed/options.ts";
 import { saveContext } from "../../client/contexts.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
-import { type Context, type Environment, timeoutMsDefault } from "../../context.ts";
+import type { Context, Environment } from "../../context.ts";
 import { readTokenFile } from "../token/subcommands.ts";
+import type { ManagedOptions, AdministratorAccess } from "../../../src/server/settings.ts";
 
 export interface ManagedFlags {
   readonly token: string | undefined;
@@ -20,22 +19,17 @@ export interface ManagedFlags {
 export function managedOptions(
   values: NodeValues,
   flags: ManagedFlags,
-  { env, output, globals }: Context,
+  { env, output }: Context,
   logger: Logger,
 ): ManagedOptions {
   if (flags.newCa && values.init !== true) throw new ProaError("USAGE", "--new-ca requires --init");
   return {
     init: values.init === true,
     newCa: flags.newCa,
-    join: values.join ?? [],
     token: tokenSource(values, flags, env),
-    advertise: values.advertise ?? null,
-    timeoutMs: Math.max(timeoutMsDefault, globals.timeoutMs ?? 0),
+
     learner: values.learner === true,
-    hosts: values.tlsSan ?? [],
-    certificateLifetimeMs: values.certLifetime ?? certificateLifetimeMsDefault,
-    clientCertificates: values.clientCerts ?? "optional",
-    insecure: values.insecure === true,
+
     onInitialized({ text, id, caFingerprint }, endpoint) {
       logger.log("info", "cluster initialized with TLS and users", { token_id: id });
       if (caFingerprint === null) return; // the operator has the pre-shared token already
@@ -77,8 +71,7 @@ function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Enviro
   const text = flags.tokenFile === undefined ? (flags.token ?? variable) : undefined;
   if (text !== undefined) return () => parseJoinToken(text);
   if (tokenFile === undefined) return null;
-  let token: ReturnType<typeof readTokenFile> | undefined; // a pipe can be read only once
-  return () => (token ??= readTokenFile(tokenFile));
+  return () => readTokenFile(tokenFile);
 }
 
 /** Updates the context that uses this node's files, or adds one. The context of another cluster is never replaced. */

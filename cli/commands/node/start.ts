@@ -2,7 +2,6 @@
 import { accessSync, constants, statSync } from "node:fs";
 import { join } from "node:path";
 import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts";
-import { inheritSettings } from "../../config/saved_settings.ts";
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
@@ -12,6 +11,7 @@ import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
+import { dependsOnPipes } from "../../../src/host/pipes.ts";
 
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;
@@ -24,16 +24,20 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const values = resolveNode({
     ...sources,
     ownerOf: (directory) => readIdentityOrExplain({ runtime: context.runtime, directory }),
-    inherit: inheritSettings,
   });
   const limit = values.memoryLimit ?? memoryLimit();
   // With normal settings, the allocator keeps hundreds of megabytes of freed memory under load.
   const memory = limit < 2 ** 30 ? "small" : values.memory;
-  context.runtime.prepareToServe(memory); // may re-execute the process, so the server code is imported afterwards
+  const usesPipes = dependsOnPipes([process.argv, context.env, values]);
+  context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
-  return runNode({ ...values, memory, memoryLimit: limit }, { ...options, configuration: { atStart, read } }, context);
+  return runNode(
+    { ...values, memory, memoryLimit: limit },
+    { ...options, usesPipes, configuration: { atStart, read } },
+    context,
+  );
 }
 
 /** The parser is large, so it is loaded only if there is a configuration file. */

@@ -4,16 +4,14 @@ import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { configureTls } from "../../client/security.ts";
-import { etcdStartCommand } from "../etcd/data_directory.ts";
 import { table } from "../../output/table.ts";
-import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";
 import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
-import { killNode, stopNode } from "../../../src/host/node_process.ts";
+import { killNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
 import { defaultDataDirectory } from "../../../src/demo/paths.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { directoryInUse } from "../../../src/storage/mod.ts";
+import { Admin } from "../../../src/client/admin.ts";
 
 /** Stops the node that uses a data directory. */
 export async function stopNodeOf(
@@ -57,17 +55,7 @@ export async function showNode({ data }: { readonly data: string | undefined }, 
     data === undefined ? endpointsOf(context).slice(0, 1) : [localAddressOf(nodeOf(data, context.runtime))];
   if (data !== undefined) await useAdministratorCertificate(data, context);
   const client = clientOf(context, { endpoints, deadline });
-  const response = await client.read({
-    method: "GET",
-    path: "/api/status",
-    operationName: "ask the node for its status",
-  });
-  const status = parseJson(response.body);
-  if (!isRecord(status)) {
-    throw new ProaError("INTERNAL", `Cannot read the status that ${response.endpoint} sent: it is not a JSON object`, {
-      hint: "is it the service port of a node?",
-    });
-  }
+  const status = await new Admin(() => client).status();
   output.result(status, () => statusTable(status));
 }
 
@@ -75,7 +63,7 @@ export async function showNode({ data }: { readonly data: string | undefined }, 
  * Connects with the files in the `pki` directory of a managed node, unless flags specify certificates. The current
  * context may belong to another cluster.
  */
-async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
+export async function useAdministratorCertificate(data: string, context: Context): Promise<void> {
   const { globals } = context;
   if (globals.tls !== undefined && globals.context === undefined) return;
   const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
@@ -114,9 +102,4 @@ export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
     hint: `start one with: ${restartCommand(data)}`,
   });
-}
-
-/** The command that starts the node of a data directory, without the node's other flags. */
-export function restartCommand(data: string): string {
-  return etcdStartCommand(data) ?? `proa node start --data ${quoteWord(data)}`;
 }

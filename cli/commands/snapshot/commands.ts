@@ -25,6 +25,7 @@ const save = command({
       "linearizable: includes every acknowledged write; stale: the local state of the first node that responds",
     ),
     data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
+    config: option("file", text, "like --data, with the directory from the file that the node is started with"),
     all: flag("save each space to its own file in the directory FILE"),
   },
   timeLimit: "step",

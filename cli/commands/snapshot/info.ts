@@ -2,14 +2,15 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
-import { missingSpaces, storeOf, withBackup } from "./contents.ts";
-import { readEtcdSnapshot } from "./etcd_snapshot.ts";
-import { sizeText, type SnapshotInfo, snapshotInfo, spaceFileName } from "./metadata.ts";
-import { withLocalBackup } from "./scheduled.ts";
+import { missingSpaces, storeOf, withBackup } from "../../../src/recovery/backup_reader.ts";
+import { readEtcdSnapshot } from "../../../src/recovery/etcd_snapshot.ts";
+import { sizeText, type SnapshotInfo, snapshotInfo } from "./metadata.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
+import { withLocalBackup, spaceFileName } from "../../../src/recovery/backup_location.ts";
+import { backupAccessOf } from "./scheduled.ts";
 
 interface Description {
   readonly info: object;
@@ -27,7 +28,7 @@ interface Contents {
 }
 
 export async function showSnapshot({ file }: { readonly file: string }, context: Context): Promise<void> {
-  await withLocalBackup(file, context, (path, chosen) => showFile(path, chosen, context));
+  await withLocalBackup(file, backupAccessOf(context), (path, chosen) => showFile(path, chosen, context));
 }
 
 async function showFile(path: string, file: string, { output }: Context): Promise<void> {

@@ -34,8 +34,3 @@ export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
 export function sizeText({ revision, keys, bytes }: SnapshotInfo): string {
   return `revision ${String(revision)}, ${String(keys)} keys, ${String(bytes)} bytes`;
 }
-
-/** The file of a space in a directory that `snapshot save --all` writes. */
-export function spaceFileName(space: string): string {
-  return `${space}.snapshot`;
-}

@@ -1,6 +1,6 @@
 /** The definitions of the `proa space` commands. A space is an independent store within a cluster. */
 import { command, flag, option, required } from "../../parser/command.ts";
-import { idListOr, sizeOr, spaceName } from "../../parser/values.ts";
+import { sizeOr, spaceName, memberListOr } from "../../parser/values.ts";
 
 const name = required(spaceName, "letters from a to z, digits and hyphens");
 
@@ -14,7 +14,7 @@ const create = command({
     "versions cannot take part.",
   args: { name },
   options: {
-    voters: option("ids", idListOr("all"), "the nodes that host the space and vote in it, such as 1,2,3", {
+    voters: option("nodes", memberListOr("all"), "the nodes that host the space and vote in it, such as 1,2,3", {
       defaultText: "the cluster's voters",
     }),
     quota: option(
@@ -62,7 +62,7 @@ const set = command({
   description: "Omitted settings are unchanged. To change history retention, use proa cluster set --space NAME.",
   args: { name },
   options: {
-    voters: option("ids", idListOr("all"), "the new voters, or all to follow the cluster's voters"),
+    voters: option("nodes", memberListOr("all"), "the new voters, or all to follow the cluster's voters"),
     quota: option("size", sizeOr("none"), "the size limit for keys and values, or none"),
   },
   examples: [

@@ -1,66 +1,42 @@
 /** The implementation of `proa space`. */
-import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
 import { bytesText } from "../../output/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { changeAccessPolicy, type Json, readAccessPolicy } from "../../../src/client/http/user_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import type { MemberReference, Admin } from "../../../src/client/admin.ts";
+import type { Json } from "../../../src/api/types.ts";
+import { adminOf } from "../../client/client.ts";
 
 interface SpaceOptions {
   readonly name: string;
-  readonly voters: readonly number[] | "all" | undefined;
+  readonly voters: readonly MemberReference[] | "all" | undefined;
   readonly quota: number | "none" | undefined;
 }
 
-/** A space in the response to `GET /v1/spaces`. */
-interface Space {
-  readonly name: string;
-  readonly id: number;
-  readonly quota_bytes: number | null;
-  readonly wanted_voters: readonly number[] | null;
-  readonly voters: readonly number[];
-  readonly leader: number | null;
-  readonly revision: number | null;
-  readonly keys: number | null;
-  readonly bytes: number | null;
-}
+type Space = Json<"space">;
 
 export async function create(options: SpaceOptions, context: Context): Promise<void> {
   const { name } = options;
-  const space = await changeAccessPolicy(clientOf(context), {
-    method: "POST",
-    path: "/v1/spaces",
-    operationName: `create the space ${name}`,
-    body: { name, ...bodyOf(options) },
-  });
-  context.output.confirmation(space, `ok space ${name} voters=${votersText(asSpace(space))}`);
+  const space = await adminOf(context).createSpace({ name, ...bodyOf(options) });
+  context.output.confirmation(space, `ok space ${name} voters=${votersText(space)}`);
 }
 
 export async function set(options: SpaceOptions, context: Context): Promise<void> {
   const { name } = options;
   const body = bodyOf(options);
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
-  const operationName = `change the space ${name}`;
-  const space = await changeAccessPolicy(clientOf(context), {
-    method: "PATCH",
-    path: pathOf(name),
-    operationName,
-    body,
-  });
-  if (space["moving"] === true)
+  const space = await adminOf(context).changeSpace(name, body);
+  if (space.moving === true)
     context.output.note(
       `the space ${name} is still moving: keep its old voters running, and see proa space show ${name}`,
     );
-  context.output.confirmation(
-    space,
-    `ok space ${name} voters=${votersText(asSpace(space))} quota=${quotaText(asSpace(space))}`,
-  );
+  context.output.confirmation(space, `ok space ${name} voters=${votersText(space)} quota=${quotaText(space)}`);
 }
 
 export async function ls(context: Context): Promise<void> {
-  const response = await readAccessPolicy(clientOf(context), "/v1/spaces", "list spaces");
+  const response = await adminOf(context).spaces();
   const columns = [
     { title: "SPACE" },
     { title: "LEADER" },
@@ -72,24 +48,21 @@ export async function ls(context: Context): Promise<void> {
   context.output.result(response, () =>
     table(
       columns,
-      (response["spaces"] as readonly Json[])
-        .map(asSpace)
-        .map((space) => [
-          space.name,
-          numberOrDash(space.leader),
-          votersText(space),
-          numberOrDash(space.keys),
-          space.bytes === null ? "–" : bytesText(space.bytes),
-          quotaText(space),
-        ]),
+      response.spaces.map((space) => [
+        space.name,
+        numberOrDash(space.leader),
+        votersText(space),
+        numberOrDash(space.keys),
+        space.bytes === null ? "–" : bytesText(space.bytes),
+        quotaText(space),
+      ]),
     ),
   );
 }
 
 export async function show({ name }: { readonly name: string }, context: Context): Promise<void> {
-  const response = await readAccessPolicy(clientOf(context), pathOf(name), `show the space ${name}`);
-  context.output.result(response, () => {
-    const space = asSpace(response);
+  const space = await adminOf(context).space(name);
+  context.output.result(space, () => {
     const inheritedText = space.wanted_voters === null ? ", as the cluster" : "";
     const rows = [
       ["space", space.name],
@@ -108,15 +81,14 @@ export async function remove(
   { name, yes }: { readonly name: string; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
-  const operationName = `remove the space ${name}`;
   if (!yes) await confirm(name, context);
-  const response = await changeAccessPolicy(clientOf(context), { method: "DELETE", path: pathOf(name), operationName });
+  const response = await adminOf(context).removeSpace(name);
   context.output.confirmation(response, `ok removed space ${name}`);
 }
 
 /** Returns if the user confirms. Throws USAGE for any other answer, or if there is no terminal to prompt on. */
 async function confirm(name: string, context: Context): Promise<void> {
-  const { keys } = asSpace(await readAccessPolicy(clientOf(context), pathOf(name), `remove the space ${name}`));
+  const { keys } = await adminOf(context).space(name);
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
   const usageErrorOf = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot remove the space ${name}${reason}`, {
@@ -127,16 +99,11 @@ async function confirm(name: string, context: Context): Promise<void> {
     throw usageErrorOf(": the answer was not yes");
 }
 
-function bodyOf({ voters, quota }: SpaceOptions): Json {
+function bodyOf({ voters, quota }: SpaceOptions): Parameters<Admin["changeSpace"]>[1] {
   return {
     ...(voters !== undefined && { voters: voters === "all" ? null : voters }),
     ...(quota !== undefined && { quota_bytes: quota === "none" ? 0 : quota }),
   };
-}
-
-/** test/protocols/rest/openapi_test.ts verifies that responses have this shape. */
-function asSpace(response: Json): Space {
-  return response as unknown as Space;
 }
 
 /** The current voters, plus the target voters while the space is moving. */
@@ -151,8 +118,4 @@ function quotaText({ quota_bytes: quota }: Space): string {
 
 function numberOrDash(value: number | null): string {
   return value === null ? "–" : String(value);
-}
-
-function pathOf(name: string): string {
-  return `/v1/spaces/${encodeURIComponent(name)}`;
 }

@@ -1,6 +1,6 @@
 /** `proa wait`: blocks a script until a cluster condition holds. */
 import { command, required } from "../../parser/command.ts";
-import { idList } from "../../parser/values.ts";
+import { memberList } from "../../parser/values.ts";
 
 const leader = command({
   path: ["wait", "leader"],
@@ -37,7 +37,7 @@ const members = command({
   inSpace: true,
   summary: "Wait until exactly these nodes vote, and no change is in progress",
   description: "Returns when the leader reports these voters. Exits with 124 if --timeout expires.",
-  args: { ids: required(idList, "the voter ids, such as 1,2,4") },
+  args: { ids: required(memberList, "the voters by id, name or host, such as 1,2,4") },
   options: {},
   examples: [{ command: "proa wait members 1,2,3,4 --timeout 1m", description: "until node 4 votes" }],
   run: async ({ args }, context) => (await import("./subcommands.ts")).waitForMembers(args.ids, context),

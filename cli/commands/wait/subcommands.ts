@@ -1,5 +1,5 @@
 /** The subcommands of `proa wait`, which poll the cluster. */
-import { clientOf } from "../../client/client.ts";
+import { clientOf, adminOf } from "../../client/client.ts";
 import { hasQuorumSupport, leaderOf, roleLines, silentLines } from "../../client/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -7,6 +7,7 @@ import { surveyAll } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import type { MemberReference } from "../../../src/client/admin.ts";
 
 export async function waitForLeader(context: Context): Promise<void> {
   const client = clientOf(context);
@@ -35,9 +36,17 @@ export async function waitUntilReady(context: Context): Promise<void> {
   context.output.confirmation(found, `ready ${found.endpoint}`);
 }
 
-export async function waitForMembers(ids: readonly number[], context: Context): Promise<void> {
+export async function waitForMembers(wanted: readonly MemberReference[], context: Context): Promise<void> {
   const client = clientOf(context);
-  const found = await poll(context, `the voters ${ids.join(",")}`, async () => {
+  const found = await poll(context, `the voters ${wanted.join(",")}`, async () => {
+    // A name or host matches only once its node has joined.
+    const ids = await adminOf(context)
+      .idsOf(wanted)
+      .catch((error: unknown) => {
+        if (error instanceof ProaError && error.exit !== 8) return error;
+        throw error;
+      });
+    if (ids instanceof ProaError) return { seen: [ids.message] };
     const { reports, silent } = await surveyAll(client, endpointsOf(context));
     const leader = leaderOf(reports);
     const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };

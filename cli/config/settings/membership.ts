@@ -11,7 +11,7 @@ import {
 import { option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { endpointList, idList, integer } from "../../parser/values.ts";
-import { setting, optionalSetting } from "./setting.ts";
+import { setting, optionalSetting, switchOption } from "./setting.ts";
 
 const nodeIdMax = 0xffff_ffff;
 
@@ -62,7 +62,7 @@ export const membershipSettings = {
       "list",
       (value) =>
         endpointList(value.replace(/[^,;\s]+/g, (host) => withDefaultPort(host, defaultPeerPort + servicePortOffset))),
-      "join the cluster at these service addresses, host[:5001],…; requires --token, or --id after proa cluster add",
+      "join the cluster at these service addresses, host[:5001],…; a first start requires --token, or --id after proa cluster add",
     ),
     toml: (endpoints) => endpoints.join(","),
   }),
@@ -93,6 +93,15 @@ export const membershipSettings = {
       "directory",
       pathText,
       "the data directory, created if missing; without --id and --servers it defaults to ~/.local/state/proa/node",
+    ),
+    toml: (value) => value,
+  }),
+  existing: optionalSetting({
+    key: "existing",
+    shape: { kind: "switch" },
+    sample: true,
+    option: switchOption(
+      "fail unless the data directory holds a node, so that a restart never creates or joins a cluster",
     ),
     toml: (value) => value,
   }),

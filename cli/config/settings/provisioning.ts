@@ -1,10 +1,10 @@
 /** Node settings for clusters that issue their own certificates. */
 import { defaultPeerPort, formatHostPort, parseServers, withDefaultPort } from "../../../src/api/server_list.ts";
-import type { Addresses } from "../../../src/server/managed/options.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { endpoint, list, timeToLive } from "../../parser/values.ts";
 import { durationText, optionalSetting, switchOption } from "./setting.ts";
+import type { Addresses } from "../../../src/server/settings.ts";
 
 export const provisioningSettings = {
   init: optionalSetting({

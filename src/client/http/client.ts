@@ -6,11 +6,16 @@ import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import { Discovery, type EndpointFailure } from "../discovery.ts";
-import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind } from "../retry.ts";
-import { exchange, endpointFailureOf } from "./exchange.ts";
-import type { Exchange, HttpResponse, HttpRequest } from "./exchange.ts";
+import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind, pause } from "../retry.ts";
+import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type HttpRequest } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
+import type { Security } from "../security.ts";
+import { type ClusterChoice, clusterHeader } from "../cluster_choice.ts";
+import type { RouteName } from "../../api/routes.ts";
+import type { RouteInput, ResponseBody } from "../../api/types.ts";
+import { requestOf } from "../../api/build_request.ts";
+import { jsonBody } from "./response_fields.ts";
 
 const noTimeLeft: EndpointFailure = { reason: "no time left to send the request" };
 
@@ -22,7 +27,13 @@ export interface HttpClientOptions {
   /** The space that space-scoped requests address. Null or omitted: `default`. */
   readonly space?: string | null;
   /** Called with one line for each exchange. */
-  readonly trace: (line: string) => void;
+  readonly trace?: (line: string) => void;
+  /** Default: the TLS settings of the process. */
+  readonly security?: Security;
+  /** The `Authorization` header; null sends none. Default: the header of the process. */
+  readonly authorization?: string | null | undefined;
+  /** Keeps requests away from endpoints of another cluster. */
+  readonly clusters?: ClusterChoice;
 }
 
 export interface ClientRequest extends HttpRequest {
@@ -86,6 +97,10 @@ export class HttpClient {
     this.network = new Discovery(options.endpoints, systemClock);
   }
 
+  get clusters(): ClusterChoice | undefined {
+    return this.options.clusters;
+  }
+
   /** The successful response to a request that changes nothing. Throws the server's error, or exit 3 at the deadline. */
   read(request: ClientRequest): Promise<HttpResponse> {
     return this.send(request, "read");
@@ -94,6 +109,24 @@ export class HttpClient {
   /** The successful response to a request that changes something. Throws as {@link read}, and OUTCOME_UNKNOWN. */
   write(request: ClientRequest): Promise<HttpResponse> {
     return this.send(request, request.once === undefined ? "write" : "identified");
+  }
+
+  /** Calls a route of the table that responds with JSON. Throws as {@link read} and {@link write} do. */
+  async call<R extends RouteName>(route: R, input: RouteInput<R>, operationName: string): Promise<ResponseBody<R>> {
+    const request = { ...requestOf(route, input), operationName };
+    return jsonBody(await this.send(request, request.method === "GET" ? "read" : "write")) as ResponseBody<R>;
+  }
+
+  /** Sends such a request to one endpoint, once. Null unless it succeeds. */
+  async tryCall<R extends RouteName>(
+    endpoint: string,
+    route: R,
+    input: RouteInput<R>,
+    timeoutMs: number,
+  ): Promise<ResponseBody<R> | null> {
+    const result = await this.ask(endpoint, requestOf(route, input), timeoutMs);
+    const json = result.kind === "answered" && result.response.status === 200 ? parseJson(result.response.body) : null;
+    return isRecord(json) ? (json as ResponseBody<R>) : null;
   }
 
   /** Queries all endpoints in parallel. If none responds within `attemptMs`, retries with a longer timeout. */
@@ -109,7 +142,7 @@ export class HttpClient {
         results = await Promise.all(
           endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
         );
-        const isSlow = results.some((result) => result.kind === "failed" && result.reason === "no response");
+        const isSlow = results.some((result) => result.kind === "failed" && result.isTimeout === true);
         const hasResponse = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
         return isSlow && !hasResponse ? null : results;
       },
@@ -123,23 +156,25 @@ export class HttpClient {
     const request = { ...original, path: pathInSpace(original.path, this.options.space ?? null) };
     const startedAt = performance.now();
     const totalTimeoutMs = this.remainingMs();
-    const result = await exchange(endpoint, request, {
+    const limits = {
       headersTimeoutMs: Math.min(Math.max(headersTimeoutMs, this.network.travelMs), totalTimeoutMs),
       totalTimeoutMs,
-    });
+    };
+    const result = await exchange(endpoint, request, limits, this.options.security, this.options.authorization);
+    const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
+    if (cluster !== null) this.options.clusters?.record(endpoint, cluster);
     if (result.kind === "answered" && result.response.status < 500) this.network.measure(performance.now() - startedAt);
     const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;
     const elapsedMs = (performance.now() - startedAt).toFixed(1);
-    this.options.trace(`${endpoint} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`);
+    this.options.trace?.(`${endpoint} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`);
     return result;
   }
 
   /** The error if no endpoint accepted the request in time: the last rejection, a timeout, or UNREACHABLE. */
   private finalError({ operationName }: ClientRequest, { failures, tried, rejection }: Discovery): ProaError {
     if (rejection) {
-      const hint = rejection.hint === undefined ? {} : { hint: rejection.hint };
       const final = [...failures.values()].every((failure) => failure.rejection?.code === "REMOVED"); // permanent
-      return new ProaError(rejection.code, rejection.message, { ...hint, applied: "no", tried, final });
+      return rejection.with({ applied: "no", tried, final });
     }
     const areAllDown = failures.size > 0 && [...failures.values()].every(({ isDown }) => isDown);
     if (this.remainingMs() === 0 && !areAllDown) {
@@ -149,6 +184,7 @@ export class HttpClient {
       });
     }
     return new ProaError("UNREACHABLE", `Cannot ${operationName}: no endpoint responds`, {
+      reason: "no_endpoint",
       hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
       tried,
     });
@@ -166,6 +202,7 @@ export class HttpClient {
       id: request.once?.id ?? null,
       rejectionMs: null,
     };
+    await this.identifyClusters();
     const discovery = new Discovery(this.options.endpoints, systemClock);
     const response = await discovery.search({
       attemptMs: kind === "read" ? readAttemptMs : probeAttemptMs,
@@ -176,6 +213,21 @@ export class HttpClient {
     throw state.attempts.isUncertain ? unknownOutcome(state) : this.finalError(request, discovery);
   }
 
+  /** Before the first request, asks all endpoints for their cluster. An endpoint that hangs delays this only briefly. */
+  private async identifyClusters(): Promise<void> {
+    const { clusters, endpoints } = this.options;
+    if (clusters === undefined || clusters.hasSurveyed || endpoints.length === 1) return;
+    const limitMs = Math.min(probeAttemptMs, this.remainingMs() / 4);
+    let resolve = (): void => undefined;
+    const isSettled = new Promise<void>((settle) => (resolve = settle));
+    const probes = endpoints.map(async (endpoint) => {
+      await this.ask(endpoint, { method: "GET", path: "/livez" }, probeAttemptMs);
+      if (clusters.hasMajority) resolve();
+    });
+    await pause(systemClock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
+    clusters.hasSurveyed = true;
+  }
+
   private async tryEndpoints(
     state: RequestState,
     { failures }: Discovery,
@@ -184,7 +236,7 @@ export class HttpClient {
     const { endpoints } = this.options;
     const isRead = state.kind === "read";
     // If no endpoint responded in the last round, the network is slow: dividing the time again would fail them all.
-    const isSlow = endpoints.every((endpoint) => failures.get(endpoint)?.reason === "no response");
+    const isSlow = endpoints.every((endpoint) => failures.get(endpoint)?.isTimeout === true);
     for (const [at, endpoint] of endpoints.entries()) {
       const remainingMs = this.remainingMs();
       if (remainingMs === 0) break;
@@ -195,7 +247,11 @@ export class HttpClient {
           : isSlow
             ? Math.min(remainingMs, 2 * attemptMs)
             : Math.min(evenShareMs, attemptMs);
-      const readinessFailure = isRead ? null : await this.checkReady(endpoint, state, limitMs);
+      // An excluded endpoint is probed again, because a node of this cluster may have replaced the other one.
+      if (this.foreignFailure(endpoint) !== null && failures.has(endpoint))
+        await this.ask(endpoint, { method: "GET", path: "/livez" }, limitMs);
+      const readinessFailure =
+        this.foreignFailure(endpoint) ?? (isRead ? null : await this.checkReady(endpoint, state, limitMs));
       const result = readinessFailure ?? (await this.attempt(endpoint, state, isRead ? limitMs : Infinity));
       if ("status" in result) return result;
       // An attempt that the deadline cut short must not hide the reason of an earlier one.
@@ -206,11 +262,17 @@ export class HttpClient {
     return null;
   }
 
+  private foreignFailure(endpoint: string): EndpointFailure | null {
+    return this.options.clusters?.failureOf(endpoint) ?? null;
+  }
+
   /** Null if the write can be sent to `endpoint` now. */
   private async checkReady(endpoint: string, state: RequestState, limitMs: number): Promise<EndpointFailure | null> {
     const probe = await this.ask(endpoint, { method: "GET", path: "/readyz" }, limitMs);
     if (probe.kind === "failed") return endpointFailureOf(probe);
     const { response } = probe;
+    const foreign = this.foreignFailure(endpoint);
+    if (foreign !== null) return foreign;
     const error = response.status < 500 ? errorOf(response) : null; // such as a space that does not exist
     if (error !== null) requireRetry(state, endpoint, { kind: "refused", error, isTransient: false });
     if (response.status !== 200)
@@ -240,6 +302,8 @@ export class HttpClient {
       requireRetry(state, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
       return endpointFailureOf(result);
     }
+    const foreign = kind === "read" ? this.foreignFailure(endpoint) : null;
+    if (foreign !== null) return foreign;
     const { status, headers } = result.response;
     const error = errorOf(result.response);
     if (error === null) return result.response;
@@ -288,7 +352,7 @@ function withTimeout(request: ClientRequest, timeoutMs: number): HttpRequest {
 function errorOf(response: HttpResponse): ProaError | null {
   if (response.status >= 200 && response.status < 300) return null;
   const error = parseServerError(response.body, response.status);
-  if (error !== null) return withSpacesUpgradeError(error, response.endpoint);
+  if (error !== null) return withSpacesUpgradeError(error, response);
   return new ProaError(
     "INTERNAL",
     `Cannot read the response of ${response.endpoint}: HTTP ${response.status} without an error`,

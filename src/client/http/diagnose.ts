@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { upgradeFailed } from "../call_errors.ts";
 import type { EndpointFailure } from "../discovery.ts";
 import type { Security } from "../security.ts";
-import { authorizationHeaders } from "../credentials.ts";
+import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { exchange, endpointFailureOf } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
@@ -19,11 +19,11 @@ interface DiagnoseOptions {
 /** Why the WebSocket to `endpoint` failed. */
 export async function diagnose(
   endpoint: string,
-  { security, authorization, space = null }: DiagnoseOptions,
+  { security, authorization = processAuthorization(), space = null }: DiagnoseOptions,
   timeoutMs: number,
 ): Promise<EndpointFailure> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-  const headers = authorization === undefined ? {} : authorizationHeaders(authorization);
+  const headers = authorizationHeaders(authorization);
   const path = pathInSpace("/api/status", space);
   const result = await exchange(endpoint, { method: "GET", path, headers }, limits, security).catch(
     (error: unknown) => {
@@ -34,6 +34,6 @@ export async function diagnose(
   if (result.kind === "failed") return endpointFailureOf(result);
   const { status, body } = result.response;
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;
-  if (error === null) return { reason: status === 200 ? upgradeFailed : `HTTP ${status}` };
-  return { reason: error.message, rejection: withSpacesUpgradeError(error, endpoint), isPermanent: true };
+  if (error === null) return status === 200 ? upgradeFailed : { reason: `HTTP ${status}` };
+  return { reason: error.message, rejection: withSpacesUpgradeError(error, { endpoint, path }), isPermanent: true };
 }

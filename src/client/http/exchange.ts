@@ -2,9 +2,8 @@
 import { ProaError } from "../../lib/errors.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
-import { processSecurity } from "../security.ts";
-import type { Security } from "../security.ts";
-import { classifyFetchFailure, mayBeCertificate } from "./fetch_failure.ts";
+import { processSecurity, type Security } from "../security.ts";
+import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "./fetch_failure.ts";
 import type { EndpointFailure } from "../discovery.ts";
 
 export interface HttpRequest {
@@ -22,6 +21,8 @@ export interface HttpRequest {
 
 export interface HttpResponse {
   readonly endpoint: string;
+  /** The path and query of the request. */
+  readonly path: string;
   readonly status: number;
   readonly headers: Headers;
   readonly body: Uint8Array;
@@ -30,8 +31,8 @@ export interface HttpResponse {
 export type Exchange =
   /** A node responded, with any status. */
   | { readonly kind: "answered"; readonly response: HttpResponse }
-  /** `sent`: whether a node may have received the request. `rejection`: the certificate error, if any. */
-  | { readonly kind: "failed"; readonly sent: "no" | "maybe"; readonly reason: string; readonly rejection?: ProaError };
+  /** `rejection`: the certificate error, if any. */
+  | (FetchFailure & { readonly kind: "failed"; readonly rejection?: ProaError });
 
 export interface ExchangeLimits {
   /** The timeout for the response headers, in milliseconds. */
@@ -49,6 +50,7 @@ export async function exchange(
   request: HttpRequest,
   limits: ExchangeLimits,
   security: Security = processSecurity(),
+  authorization: string | null = processAuthorization(),
 ): Promise<Exchange> {
   const startedAt = performance.now();
   const controller = new AbortController();
@@ -62,7 +64,7 @@ export async function exchange(
     const response = await fetchOnce(`http://${endpoint}${request.path}`, {
       tls: material instanceof Promise ? await material : material,
       method: request.method,
-      headers: { ...authorizationHeaders(processAuthorization()), ...request.headers },
+      headers: { ...authorizationHeaders(authorization), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
       signal: controller.signal,
     });
@@ -80,7 +82,10 @@ export async function exchange(
         reason: `not a proa node${response.ok ? "" : `: HTTP ${response.status}`}`,
       };
     }
-    return { kind: "answered", response: { endpoint, status: response.status, headers: response.headers, body } };
+    return {
+      kind: "answered",
+      response: { endpoint, path: request.path, status: response.status, headers: response.headers, body },
+    };
   } catch (error) {
     if (error instanceof ProaError) throw error;
     const failure = classifyFetchFailure(error);
@@ -95,6 +100,13 @@ export async function exchange(
 }
 
 /** Converts a failed exchange to a {@link EndpointFailure}. */
-export function endpointFailureOf({ sent, reason, rejection }: Extract<Exchange, { kind: "failed" }>): EndpointFailure {
-  return rejection === undefined ? { reason, isDown: sent === "no" } : { reason, rejection, isPermanent: true };
+export function endpointFailureOf({
+  sent,
+  reason,
+  isTimeout,
+  rejection,
+}: Extract<Exchange, { kind: "failed" }>): EndpointFailure {
+  return rejection === undefined
+    ? { reason, isDown: sent === "no", isTimeout }
+    : { reason, rejection, isPermanent: true };
 }

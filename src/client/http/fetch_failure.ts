@@ -8,6 +8,7 @@ export interface FetchFailure {
   readonly sent: "no" | "maybe";
   /** A short human-readable description. */
   readonly reason: string;
+  readonly isTimeout?: boolean | undefined;
 }
 
 /**
@@ -36,7 +37,8 @@ export function mayBeCertificate(error: unknown): boolean {
 /** Classifies an error thrown by `fetchOnce` or while reading the response body. */
 export function classifyFetchFailure(error: unknown): FetchFailure {
   if (!(error instanceof Error)) return { sent: "maybe", reason: String(error) };
-  if (error.name === "AbortError" || error.name === "TimeoutError") return { sent: "maybe", reason: "no response" };
+  if (error.name === "AbortError" || error.name === "TimeoutError")
+    return { sent: "maybe", reason: "no response", isTimeout: true };
   const unsent = reasonOfUnsentCode[codeOf(error)];
   if (unsent !== undefined) return { sent: "no", reason: unsent };
   if (certificateCode.test(codeOf(error))) return { sent: "no", reason: `certificate refused: ${codeOf(error)}` };

@@ -3,12 +3,12 @@ import { durationMs } from "../../lib/duration.ts";
 import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
-import { leaseError, readGrantedLease } from "../../wire/mod.ts";
-import type { CommandResult, KeyRange, PutCommand } from "../../wire/mod.ts";
+import { leaseError, readGrantedLease, type CommandResult, type KeyRange, type PutCommand } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
 import { bytesOfJson, hasLoneSurrogate, jsonBytes } from "./key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation } from "./operations.ts";
+import { fieldsOfBatchOp } from "../../api/operation_fields.ts";
 
 const invalid = invalidRequestTo(
   "read the operation",
@@ -25,20 +25,13 @@ export function resultJson(result: BatchResult): Readonly<Record<string, unknown
   return result.ok ? { ok: true, ...result.fields } : { ok: false, ...result.error.toJSON() };
 }
 
-/** The fields that each operation accepts besides `op`. A field of bytes also has a `name_b64` form. */
-export const fieldsOfOp: Readonly<Record<string, readonly string[]>> = {
-  put: ["key", "key_b64", "value", "value_b64", "if_rev", "if_absent", "lease", "ttl"],
-  get: ["key", "key_b64"],
-  del: ["key", "key_b64", "if_rev", "prefix", "prefix_b64", "start", "start_b64", "end", "end_b64"],
-};
-
 const latest = { consistency: "linearizable", revision: null } as const;
 
 /** Parses one operation. Throws INVALID_REQUEST or TOO_LARGE if every node would reject it. */
 export function batchOperation(value: unknown): Operation<BatchResult> {
   if (!isRecord(value)) throw invalid("an operation must be an object");
   const { op } = value;
-  const known = typeof op === "string" && Object.hasOwn(fieldsOfOp, op) ? fieldsOfOp[op] : undefined;
+  const known = typeof op === "string" && Object.hasOwn(fieldsOfBatchOp, op) ? fieldsOfBatchOp[op] : undefined;
   if (known === undefined) throw invalid(`op is ${JSON.stringify(op)}, not put, get or del`);
   const unknown = Object.keys(value).find((name) => name !== "op" && !known.includes(name));
   if (unknown !== undefined) throw invalid(`${String(op)} has no field ${JSON.stringify(unknown)}`);

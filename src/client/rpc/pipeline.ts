@@ -188,8 +188,8 @@ export class Pipeline {
         : unreachable(frame.first.operationName, `${endpoint}: ${outcome.reason}`);
     const isOverloaded = error.code === "OVERLOADED";
     const isBatch = frame.calls.length > 1;
-    if (outcome.kind !== "refused") router.onFailure(endpoint, outcome.reason);
-    else if (decision === "retry" && !isOverloaded) router.onFailure(endpoint, error.message);
+    if (outcome.kind !== "refused") router.onFailure(endpoint, { reason: outcome.reason });
+    else if (decision === "retry" && !isOverloaded) router.onFailure(endpoint, { reason: error.message });
 
     if (decision === "unknown")
       this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, frame.attempts.lost));
@@ -286,8 +286,7 @@ export class Pipeline {
     const { operation, rejection } = call;
     if (this.mayHaveBeenSent(call)) {
       this.fail(call, unknownOutcome(operation.operationName, attemptLines(call, "no response in time")));
-    } else
-      this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery.tried));
+    } else this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery));
   }
 
   private abort(call: Call, signal: AbortSignal): void {

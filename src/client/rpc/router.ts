@@ -5,14 +5,14 @@
 import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
-import { Discovery } from "../discovery.ts";
+import { Discovery, type EndpointFailure } from "../discovery.ts";
 import { nodeTimeoutMsMax, pause } from "../retry.ts";
 import { diagnose } from "../http/diagnose.ts";
-import { parseNodeReport } from "../node_status.ts";
-import type { NodeReport } from "../node_status.ts";
+import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
 import type { Security } from "../security.ts";
-import { RpcConnection } from "./connection.ts";
-import type { RpcOutcome } from "./connection.ts";
+import { RpcConnection, type RpcOutcome } from "./connection.ts";
+import { leaderUnknown } from "../call_errors.ts";
+import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 
 /** The timers that a client needs. */
 export interface ClientClock extends Timers {
@@ -25,6 +25,7 @@ export interface RouterOptions {
   readonly endpoints: readonly string[];
   readonly clock: ClientClock;
   readonly security: Security;
+  readonly clusters: ClusterChoice;
   /** As in {@link RpcConnectionOptions}. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
@@ -70,10 +71,8 @@ export class Router {
   readonly discovery: Discovery;
   private readonly options: RouterOptions;
   private readonly connections = new Map<string, RpcConnection>();
-  /** The service addresses in the latest status of each endpoint. */
-  private readonly learned = new Map<string, readonly string[]>();
-  /** The cluster of the configured endpoints. Behind a tunnel, a learned address may lead to another cluster. */
-  private clusterId: string | null = null;
+  /** The latest status of each endpoint. It lists the addresses of the other nodes. */
+  private readonly learned = new Map<string, NodeReport>();
   private current: Candidate | null = null;
   private candidates: Candidate[] = [];
   /** Ends the wait of the current round. */
@@ -109,14 +108,14 @@ export class Router {
   onResponse(endpoint: string, { leader, appliedIndex }: Pick<RpcResponse, "leader" | "appliedIndex">): void {
     this.lastAppliedIndex = appliedIndex;
     if (endpoint !== this.current?.endpoint || leader === this.current.report.leader) return;
-    if (leader === null) this.onFailure(endpoint, "it knows no leader");
+    if (leader === null) this.onFailure(endpoint, leaderUnknown);
     // The current route stays usable meanwhile, because every node forwards writes to the leader.
     else if (!this.searching) void this.search();
   }
 
   /** Records a failed request to `endpoint`. The next request searches for a route, which may be the same one. */
-  onFailure(endpoint: string, reason: string): void {
-    this.discovery.failures.set(endpoint, { reason });
+  onFailure(endpoint: string, failure: EndpointFailure): void {
+    this.discovery.failures.set(endpoint, failure);
     if (endpoint === this.current?.endpoint) this.current = null;
   }
 
@@ -132,10 +131,15 @@ export class Router {
   private async search(): Promise<void> {
     this.searching = true;
     const { failures } = this.discovery;
-    for (const [endpoint, { reason }] of failures) failures.set(endpoint, { reason }); // earlier verdicts may be outdated
+    for (const [endpoint, { reason, isDown, isPermanent }] of failures)
+      if (isDown === true || isPermanent === true) failures.set(endpoint, { reason }); // earlier verdicts may be outdated
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
-      round: (attemptMs) => this.survey(Math.min(attemptMs, roundTimeoutMs.longest)),
+      round: (attemptMs) =>
+        this.survey(Math.min(attemptMs, roundTimeoutMs.longest)).catch((error: unknown) => {
+          if (error instanceof ProaError) return error;
+          throw error;
+        }),
       remainingMs: () => (this.current === null && this.hasWaiters() ? Infinity : 0),
     });
     if (found instanceof ProaError) {
@@ -181,16 +185,36 @@ export class Router {
 
   /** One round. Returns the best node, or the error with which the cluster rejects this client. */
   private async survey(waitMs: number): Promise<Candidate | ProaError | null> {
-    const known = (): readonly string[] => [...new Set([this.options.endpoints, ...this.learned.values()].flat())];
-    const probed = known();
+    const probed = this.knownEndpoints();
     if (this.candidates.length === 0) await this.probeAll(probed, waitMs);
-    if (bestOf(this.candidates)?.report.role !== "leader") {
+    if (this.best()?.report.role !== "leader") {
       await this.probeAll(
-        known().filter((endpoint) => !probed.includes(endpoint)),
+        this.knownEndpoints().filter((endpoint) => !probed.includes(endpoint)),
         waitMs,
       );
     }
-    return bestOf(this.candidates) ?? (this.discovery.allFailedPermanently ? this.discovery.rejection : null);
+    return this.best() ?? (this.discovery.allFailedPermanently ? this.discovery.rejection : null);
+  }
+
+  /** The configured endpoints, and the addresses that their cluster lists. A client must not bypass a reverse proxy. */
+  private knownEndpoints(): readonly string[] {
+    const { endpoints, clusters } = this.options;
+    const listed = [...this.learned].flatMap(([endpoint, { cluster_id, servers }]) =>
+      endpoint.includes("/") || !clusters.isChosen(cluster_id) ? [] : servers.map(({ service }) => service),
+    );
+    return [...new Set([...endpoints, ...listed])];
+  }
+
+  /** The leader of the newest term, otherwise a node that knows that leader. Drops the nodes of other clusters. */
+  private best(): Candidate | null {
+    const { clusters } = this.options;
+    clusters.choose();
+    this.candidates = this.candidates.filter(({ endpoint, report }) => {
+      if (!clusters.isChosen(report.cluster_id)) this.discovery.failures.set(endpoint, otherCluster);
+      return clusters.isChosen(report.cluster_id);
+    });
+    const rank = ({ report }: Candidate): number => report.term + (report.role === "leader" ? 0.5 : 0);
+    return this.candidates.toSorted((a, b) => rank(b) - rank(a))[0] ?? null;
   }
 
   /** Ends early once a node claims to lead and no other node has contradicted it for a moment. */
@@ -222,36 +246,31 @@ export class Router {
     if (!this.probes.has(connection)) return; // the search is over
     const elapsedMs = clock.now() - startedAt;
     const report = this.parseProbe(endpoint, outcome);
-    if (typeof report !== "string") {
+    if (!("reason" in report)) {
       failures.delete(endpoint);
       this.candidates.push({ endpoint, connection, report, elapsedMs });
-      if (report.role === "leader" || elapsedMs > roundTimeoutMs.first) this.onLeaderFound();
+      // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
+      const isLeader = ({ report: { role, cluster_id } }: Candidate): boolean =>
+        role === "leader" && this.options.clusters.isSettled(cluster_id);
+      if (this.candidates.some(isLeader) || elapsedMs > roundTimeoutMs.first) this.onLeaderFound();
       return;
     }
     connection.close();
     const isUnexplained = outcome.kind !== "done" && endpoints.includes(endpoint) && elapsedMs < nodeTimeoutMsMax;
     const failure = isUnexplained ? await diagnose(endpoint, this.options, roundTimeoutMs.first + 2 * elapsedMs) : null;
     const isBetter = failure !== null && (outcome.kind === "notSent" || failure.isPermanent === true);
-    if (this.probes.delete(connection)) failures.set(endpoint, isBetter ? failure : { reason: report });
+    if (this.probes.delete(connection)) failures.set(endpoint, isBetter ? failure : report);
   }
 
   /** The status of a usable node, or the reason why the node is not usable. Learns the addresses in the status. */
-  private parseProbe(endpoint: string, outcome: RpcOutcome): NodeReport | string {
-    if (outcome.kind !== "done") return outcome.kind === "refused" ? outcome.error.message : outcome.reason;
+  private parseProbe(endpoint: string, outcome: RpcOutcome): NodeReport | EndpointFailure {
+    if (outcome.kind !== "done") return { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason };
     const report = parseNodeReport(outcome.response.body);
-    if (report === null) return "its status cannot be read";
-    if (this.options.endpoints.includes(endpoint)) this.clusterId = report.cluster_id;
-    if (report.cluster_id !== this.clusterId) return "it belongs to another cluster";
-    // A path prefix means a reverse proxy, which the client must not bypass.
-    const services = endpoint.includes("/") ? [] : report.servers.map(({ service }) => service);
-    if (report.role === "leader") this.learned.clear();
-    this.learned.set(endpoint, services);
-    return report.leader === null ? "it knows no leader" : report;
+    if (report === null) return { reason: "its status cannot be read" };
+    const { clusters } = this.options;
+    clusters.record(endpoint, report.cluster_id);
+    if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
+    this.learned.set(endpoint, report);
+    return report.leader === null ? leaderUnknown : report;
   }
-}
-
-/** The leader of the newest term, otherwise a node that knows that leader. */
-function bestOf(candidates: readonly Candidate[]): Candidate | null {
-  const rank = ({ report }: Candidate): number => report.term + (report.role === "leader" ? 0.5 : 0);
-  return candidates.toSorted((a, b) => rank(b) - rank(a))[0] ?? null;
 }

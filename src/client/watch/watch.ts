@@ -126,7 +126,7 @@ async function fetchChanges(
     if (outcome.kind === "done") return decodeChanges(outcome.response.body);
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
-    router.onFailure(endpoint, outcome.kind === "refused" ? outcome.error.message : outcome.reason);
+    router.onFailure(endpoint, { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason });
     await pause(clock, backoffMs(attempts.count), request);
   }
 }

@@ -3,10 +3,11 @@
  * blocks, UTF-16, Base64-encoded PEM, and DER. The blocks are not parsed; see inspect.ts.
  */
 import { readFileSync, statSync } from "node:fs";
-import { ProaError } from "../../lib/errors.ts";
+import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
+import { readOnce } from "../../host/pipes.ts";
 
 /** The blocks of one file in their order, each as PEM with a trailing newline. */
 export interface PemFile {
@@ -35,7 +36,7 @@ export function readPemFile(path: string): PemFile {
 }
 
 /** An error about certificates or keys of this machine. */
-export function tlsError(message: string, detail: { readonly hint: string; readonly cause?: unknown }): ProaError {
+export function tlsError(message: string, detail: ErrorDetail & { readonly hint: string }): ProaError {
   return new ProaError("TLS_FAILED", message, detail);
 }
 
@@ -150,7 +151,7 @@ function hintFor(label: string, path: string): string {
 
 function bytesOf(path: string): Uint8Array {
   try {
-    if (statSync(path).size <= fileBytesMax) return readFileSync(path);
+    if (statSync(path).size <= fileBytesMax) return readOnce(path, () => readFileSync(path));
   } catch (error) {
     const code = errorCode(error);
     if (code === null) throw error;
@@ -158,7 +159,12 @@ function bytesOf(path: string): Uint8Array {
       code === "EACCES"
         ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
         : "proa cert makes certificates and keys";
-    throw tlsError(`Cannot read ${path}: ${readErrorMessages[code] ?? code}`, { hint, cause: error });
+    throw tlsError(`Cannot read ${path}: ${readErrorMessages[code] ?? code}`, {
+      hint,
+      reason: "unreadable_file",
+      subject: path,
+      cause: error,
+    });
   }
   throw tlsError(`Cannot use ${path}: it has more than ${fileBytesMax} bytes`, { hint: hintFor("", path) });
 }

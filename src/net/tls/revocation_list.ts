@@ -5,6 +5,7 @@ import { decodeText } from "../../lib/text_encoding.ts";
 import { fingerprintFiles } from "./files.ts";
 import { revokedSerialNumbers } from "./issue.ts";
 import { tlsError } from "./pem.ts";
+import { readOnce } from "../../host/pipes.ts";
 
 /** Throws TLS_FAILED if the file is unreadable now. While it is unreadable later, every certificate is rejected. */
 export function revocationCheck(path: string): (serialNumber: string) => string | null {
@@ -24,7 +25,7 @@ export function revocationCheck(path: string): (serialNumber: string) => string 
 /** The revoked serial numbers, or why they cannot be read. */
 function read(path: string): ReadonlySet<string> | string {
   try {
-    const bytes = readFileSync(path);
+    const bytes = readOnce(path, () => readFileSync(path));
     const decoded = decodeText(bytes);
     const blocks = decoded.ok ? [...decoded.text.matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)] : [];
     const lists = blocks.length > 0 ? blocks.map(([, base64 = ""]) => Buffer.from(base64, "base64")) : [bytes];

@@ -25,6 +25,9 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
+import type { Call } from "../../service/call.ts";
+import { agreeOnLevel } from "../../service/cluster/level.ts";
+import { featureLevels } from "../../wire/mod.ts";
 
 const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
@@ -74,7 +77,7 @@ export function clusterService(members: Members): readonly Rpc[] {
         const others = await checkPeerUrls(context, members, { ID: 0, peerURLs });
         if (isLearner && others.filter((member) => member.isLearner).length >= settings.learnersMax)
           throw etcdError("tooManyLearners");
-        if (!level.isAgreed) await level.tryToAgree(rootCallOf(context)); // Not possible later, until the new member has started.
+        if (!level.isAgreed) await tryToRaiseLevel(rootCallOf(context));
         const server = serverOf(context, peerURLs);
         const added = await change(context, { kind: "add", server });
         const response = level.isAgreed
@@ -170,12 +173,21 @@ function errorOf(error: unknown, request: MembershipRequest): unknown {
     NOT_CAUGHT_UP: "learnerNotReady",
     MEMBERSHIP_BUSY: "unhealthy",
     INVALID_REQUEST: "memberBadUrls",
-    MEMBERSHIP_REFUSED: /address/.test(error.message)
-      ? "peerUrlExists"
-      : isPromotion
-        ? "memberNotLearner"
-        : "notEnoughMembers",
+    MEMBERSHIP_REFUSED:
+      error.reason === "address_taken" ? "peerUrlExists" : isPromotion ? "memberNotLearner" : "notEnoughMembers",
   };
   const name = names[error.code];
   return name === undefined ? error : etcdError(name);
+}
+
+/**
+ * A member is promoted automatically only at level 4, which cannot be agreed later until that member has started. During
+ * a rolling upgrade it is added as a plain learner instead.
+ */
+async function tryToRaiseLevel(call: Call): Promise<void> {
+  try {
+    await agreeOnLevel({ ...call, deadline: call.context.clock.now() + 2000 }, featureLevels.etcd);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+  }
 }

@@ -1,11 +1,9 @@
 /** The state that the etcd services share: the store, the node, and the response header. */
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Caller } from "../../service/access/caller.ts";
-import type { Call } from "../../service/call.ts";
-import { withRequirement } from "../../service/call.ts";
+import { type Call, withRequirement } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import type { ChangeFeed } from "../../service/watch/change_feed.ts";
-import type { FeatureLevel } from "./feature_level.ts";
 import type { ResponseHeader } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import type { EtcdSettings } from "./settings.ts";
@@ -27,7 +25,7 @@ export interface EtcdContext {
   /** The change feed of the space. Throws a `ProaError` if this node receives no more changes. */
   readonly feed: () => ChangeFeed;
   readonly settings: EtcdSettings;
-  readonly level: FeatureLevel;
+  readonly level: { readonly isAgreed: boolean };
   /** This node's current term. */
   readonly term: number;
   /** The etcd cluster id: the first half of proa's cluster id. */
@@ -50,7 +48,7 @@ export function headerOf(context: EtcdContext, revision?: number): ResponseHeade
 
 /** The first 16 of the 32 hexadecimal digits. */
 export function clusterIdOf(node: NodeService): bigint {
-  return BigInt(`0x${node.status(0).cluster_id.slice(0, 16)}`);
+  return BigInt(`0x${node.clusterId.slice(0, 16)}`);
 }
 
 /** A service call of this client in the space that it addresses. */

@@ -13,7 +13,7 @@ import {
   writeTxnQuery,
 } from "../../wire/mod.ts";
 import { compactedRevision, done, newestRevision, readKey, runAtomically, written } from "./commands.ts";
-import { callOf, type EtcdContext, headerOf, rootCallOf } from "./context.ts";
+import { callOf, type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { fastPut, fastRange } from "./fast_calls.ts";
 import { ensurePermitted, permissionsOfPut } from "./key_permissions.ts";
@@ -173,13 +173,12 @@ export async function deleteKeys(
 
 /** Discards the history before `revision`. Returns the store's revision. */
 async function compact(context: EtcdContext, revision: number): Promise<number> {
-  const { store, level } = context;
+  const { store } = context;
   await ensureRoot(context);
   if (revision <= 1) {
     // A new store counts as compacted at revision 1, but etcd accepts this request until a later compaction.
     if (revision < 0 || (await compactedRevision(store, "linearizable")) > 1) throw etcdError("compacted");
   } else {
-    if (!level.isAgreed) await level.tryToAgree(rootCallOf(context));
     await compactHistory(callOf(context), revision);
   }
   return newestRevision(store); // This node has then applied the compaction.

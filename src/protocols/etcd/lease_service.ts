@@ -13,12 +13,11 @@ import {
   writeLeasesQuery,
 } from "../../wire/mod.ts";
 import { done } from "./commands.ts";
-import { callOf, type EtcdContext, headerOf } from "./context.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
-import { ensureUser } from "./permission.ts";
 import {
   LeaseGrantRequest,
   LeaseGrantResponse,
@@ -101,12 +100,11 @@ export async function grant(
 ): Promise<{ readonly ID: Id; readonly TTL: number }> {
   const { store, level } = context;
   if (TTL > ttlRejectedAbove) throw etcdError("leaseTtlTooLarge");
-  if (!level.isAgreed) await ensureUser(context).then(() => level.tryToAgree(callOf(context)));
   const ttlMs = Math.min(ttlMax, Math.max(ttlMin, TTL)) * 1000;
   for (;;) {
     const etcdId = ID === 0 ? randomId() : ID;
     const { id, alias } = storedLeaseId(etcdId);
-    // While a member runs an older build, the lease is an ordinary one. An ID that needs an alias is then refused.
+    // Below level 4, the lease is an ordinary one. Only an ID that needs an alias raises the level.
     const command = { kind: "grant", id, ttlMs, ...((level.isAgreed || alias !== 0n) && { etcd: { alias } }) } as const;
     const result = await store.run((writer) => writeLease(writer, command));
     if (result.status !== "leaseExists" || ID !== 0)

@@ -1,6 +1,5 @@
 /** Background work for the member list: publishes this node's attributes and completes `member add` and `member update`. */
 import { ProaError } from "../../lib/errors.ts";
-import { isRecord } from "../../lib/json.ts";
 import { reportInternalError } from "../../net/http/failure_boundary.ts";
 import type { Server } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
@@ -9,8 +8,7 @@ import { changeMembers } from "../../service/cluster/members.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { featureLevels } from "../../wire/mod.ts";
-import { type Members, statusTimeoutMs } from "./members.ts";
-import type { EtcdSettings } from "./settings.ts";
+import type { Members } from "./members.ts";
 import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
 
 /** Unfinished work is retried with exponential backoff between these intervals. Milliseconds. */
@@ -20,8 +18,6 @@ const attemptMs = 2000;
 
 export class MemberReconciler {
   private readonly stopListening: () => void;
-  /** An upgrade alone must not raise the feature level, because that prevents a rollback. */
-  private readonly mayRaiseLevel: boolean;
   private cancelTimer: (() => void) | null = null;
   private delayMs = retryMs.min;
   private isRunning = false;
@@ -32,10 +28,8 @@ export class MemberReconciler {
   constructor(
     private readonly service: ServiceContext,
     private readonly members: Members,
-    { name, clientUrls, peerUrls }: EtcdSettings,
   ) {
     const { node } = service;
-    this.mayRaiseLevel = node.events.boot === 1 || name !== null || clientUrls.length + peerUrls.length > 0;
     this.stopListening = node.onChange((group) => {
       if (group !== groupZero) return;
       this.hasChanged = true;
@@ -85,7 +79,8 @@ export class MemberReconciler {
       members,
       service: { node },
     } = this;
-    if (!this.isPublished && (this.mayRaiseLevel || node.view(groupZero).level >= featureLevels.etcd)) {
+    // A restart must not raise the feature level, because that prevents a rollback.
+    if (!this.isPublished && node.view(groupZero).level >= featureLevels.etcd) {
       await members.update(call, node.id, (record) => members.withOwnAttributes(record));
       this.isPublished = true;
     }
@@ -94,24 +89,16 @@ export class MemberReconciler {
   }
 
   /**
-   * Switches to the updated address of a member once the member answers there. Until then the old address stays in use, so
-   * a mistyped URL cannot cost the quorum. Returns whether the address in use is current.
+   * Follows a member to its updated URL. Members of 0.2.0 do not announce their moves. Returns whether the address in use
+   * is current.
    */
   private async follow({ id, replicate: old, service: oldService }: Server): Promise<boolean> {
-    const { node, router } = this.service;
+    const { node, followMember } = this.service;
     const replicate = addressOfUrl(this.members.recordOf(id).updatedURLs?.[0] ?? "");
     if (id === node.id || replicate === null || replicate === old) return true;
     const withOldPort = replicate.replace(/:\d+$/, oldService.slice(oldService.lastIndexOf(":")));
-    for (const service of new Set([withOldPort, freeServiceAddress(replicate, [])])) {
-      const status = await router.http.get({ id, replicate, service }, "/api/status", statusTimeoutMs);
-      if (!isRecord(status) || status["node_id"] !== id || status["cluster_id"] !== node.status(groupZero).cluster_id)
-        continue;
-      const servers: readonly unknown[] = Array.isArray(status["servers"]) ? status["servers"] : [];
-      if (!servers.some((server) => isRecord(server) && server["id"] === id && server["replicate"] === replicate))
-        continue;
-      node.relocate({ id, replicate, service });
-      return true;
-    }
+    for (const service of new Set([withOldPort, freeServiceAddress(replicate, [])]))
+      if (await followMember({ id, replicate, service })) return true;
     return false;
   }
 }

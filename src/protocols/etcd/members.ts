@@ -1,23 +1,26 @@
 /** The names and URLs of members. They are cluster records, so the list is complete while members are down. */
 import { ProaError } from "../../lib/errors.ts";
-import { isRecord, parseJson } from "../../lib/json.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import type { Call } from "../../service/call.ts";
-import { memberRecord, type MemberRecord } from "../../service/cluster/member_record.ts";
+import {
+  memberRecord,
+  type MemberRecord,
+  memberRecordOf,
+  defaultMemberName,
+  memberRecordPrefix,
+} from "../../service/cluster/member_record.ts";
 import { changeRecords, newestRecords } from "../../service/cluster/records.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
 
-const recordPrefix = "etcd/members/";
 /** How long the status of a member without a record is cached. Milliseconds. */
 const statusCacheMs = 10_000;
-export const statusTimeoutMs = 1000;
+const statusTimeoutMs = 1000;
 
 export class Members {
-  private readonly clusterId: string;
   /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
   private readonly addressCache = new Map<number, { readonly address: string | null; readonly at: number }>();
   private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;
@@ -29,9 +32,7 @@ export class Members {
       readonly scheme: "http" | "https";
       readonly settings: EtcdSettings;
     },
-  ) {
-    this.clusterId = service.node.status(groupZero).cluster_id;
-  }
+  ) {}
 
   /** Whether this node was added by `member add --learner` and is not promoted yet. Checked for every call. */
   get isLearner(): boolean {
@@ -65,9 +66,7 @@ export class Members {
   }
 
   recordOf(id: number): MemberRecord {
-    const value = this.service.node.records.get(`${recordPrefix}${id}`)?.value ?? "{}";
-    const record = memberRecord.safeParse(parseJson(Buffer.from(value))).data;
-    return record?.cluster === this.clusterId ? record : {};
+    return memberRecordOf(this.service.node, id);
   }
 
   /** `record` with the name and URLs that this node was started with. */
@@ -82,7 +81,7 @@ export class Members {
     const hasMoved = record.name !== undefined && record.peerURLs?.join() !== peerURLs.join();
     return {
       ...record,
-      name: name ?? this.defaultName(id),
+      name: name ?? defaultMemberName(this.service.node, id),
       clientURLs: clientUrls.length > 0 ? clientUrls : [this.urlOf(address)],
       peerURLs,
       ...(hasMoved && record.updatedURLs !== undefined && { updatedURLs: peerURLs }),
@@ -91,14 +90,19 @@ export class Members {
 
   /** Changes the record of a member, and deletes the records of former members. */
   async update(call: Call, id: number, change: (record: MemberRecord) => MemberRecord): Promise<void> {
-    const name = `${recordPrefix}${id}`;
+    const name = `${memberRecordPrefix}${id}`;
     while (call.context.clock.now() < call.deadline) {
       const records = await newestRecords(call);
       const known = records.get(name);
-      const value = JSON.stringify(memberRecord.parse({ ...change(this.recordOf(id)), cluster: this.clusterId }));
+      const value = JSON.stringify(
+        memberRecord.parse({ ...change(this.recordOf(id)), cluster: this.service.node.clusterId }),
+      );
       if (value === known?.value) return;
-      const current = new Set([name, ...this.service.node.servers.map((server) => `${recordPrefix}${server.id}`)]);
-      const former = records.list(recordPrefix).filter((record) => !current.has(record.name));
+      const current = new Set([
+        name,
+        ...this.service.node.servers.map((server) => `${memberRecordPrefix}${server.id}`),
+      ]);
+      const former = records.list(memberRecordPrefix).filter((record) => !current.has(record.name));
       const deletions = former.map((record) => ({ name: record.name, value: null, ifRevision: record.revision }));
       if (await changeRecords(call, [...deletions, { name, value, ifRevision: known?.revision ?? 0 }])) return;
     }
@@ -108,20 +112,15 @@ export class Members {
   private async fetchRecord(server: Server, isLearner: boolean): Promise<MemberRecord> {
     const { clock, router } = this.service;
     if (clock.now() >= (this.addressCache.get(server.id)?.at ?? -Infinity) + statusCacheMs) {
-      const status = await router.http.get(server, "/api/status", statusTimeoutMs);
-      if (isRecord(status))
-        this.addressCache.set(server.id, {
-          address: typeof status["etcd"] === "string" ? status["etcd"] : null,
-          at: clock.now(),
-        });
+      const { value: status } = await router.http.statusOf(server, { timeoutMs: statusTimeoutMs });
+      if (status !== null) this.addressCache.set(server.id, { address: status.etcd ?? null, at: clock.now() });
     }
     const address = this.addressCache.get(server.id)?.address;
     if (address === undefined && isLearner) return {}; // Clients show a member without a name as unstarted.
-    return { name: this.defaultName(server.id), clientURLs: typeof address === "string" ? [this.urlOf(address)] : [] };
-  }
-
-  private defaultName(id: number): string {
-    return `${this.service.node.status(groupZero).cluster}-${id}`;
+    return {
+      name: defaultMemberName(this.service.node, server.id),
+      clientURLs: typeof address === "string" ? [this.urlOf(address)] : [],
+    };
   }
 
   private urlOf(address: string): string {

@@ -17,7 +17,6 @@ import { clusterService } from "./cluster_service.ts";
 import { Compactions } from "./compactions.ts";
 import { withMetrics } from "./call_metrics.ts";
 import { electionService } from "./election_service.ts";
-import { FeatureLevel } from "./feature_level.ts";
 import { withInterceptors } from "./interceptors.ts";
 import { forbidden, JsonGateway } from "./json_gateway.ts";
 import { kvService } from "./kv_service.ts";
@@ -35,6 +34,9 @@ import { StartupGate } from "./startup_gate.ts";
 import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
 import { enumeration, message, string } from "./proto/schema.ts";
+import type { EtcdContext } from "./context.ts";
+import { groupZero } from "../../service/group.ts";
+import { featureLevels } from "../../wire/mod.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -96,7 +98,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const messageBytesMax = messageBytesMaxOf(settings);
   const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
   const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
-  const { contextOf, groupOf } = new Clients(service, { settings, level: new FeatureLevel(service) }, options.space);
+  const { contextOf, groupOf } = new Clients(service, { settings, level: featureLevelOf(service) }, options.space);
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
   const rpcs = rpcsOf(members, traffic, compactions)
@@ -131,7 +133,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     await close();
     throw error;
   }
-  const reconciler = new MemberReconciler(service, members, settings);
+  const reconciler = new MemberReconciler(service, members);
   peers.start();
   compactions.start();
   return {
@@ -250,4 +252,12 @@ function healthService(): readonly Rpc[] {
       })),
     ),
   ];
+}
+
+function featureLevelOf({ node }: ServiceContext): EtcdContext["level"] {
+  return {
+    get isAgreed() {
+      return node.view(groupZero).level >= featureLevels.etcd;
+    },
+  };
 }

@@ -63,7 +63,7 @@ async function write(context: EtcdContext, txn: Txn): Promise<CommandResult> {
     return done(await context.store.run(append));
   } catch (error) {
     // A nested transaction deletes a key that an earlier one puts. This depends on the branches that run.
-    if (error instanceof ProaError && error.message.includes("puts a key")) throw etcdError("duplicateKey");
+    if (error instanceof ProaError && error.reason === "duplicate_key") throw etcdError("duplicateKey");
     throw error;
   }
 }

@@ -5,70 +5,23 @@ import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
 import { authorize, withRequirement } from "../../service/call.ts";
 import { groupZero } from "../../service/group.ts";
 import { misdirected } from "../../service/routing/peer_http.ts";
-import { getAuth, postAuth, postToken } from "./access/sign_in_routes.ts";
-import {
-  deleteRole,
-  deleteUser,
-  getRole,
-  getRoles,
-  getUser,
-  getUsers,
-  isRolePath,
-  isUserPath,
-  patchRole,
-  patchUser,
-  postRoles,
-  postUsers,
-} from "./access/user_routes.ts";
-import { getLive, getReady, getStatus, postTransfer } from "./cluster/cluster_routes.ts";
-import { postCompact } from "./cluster/compact_routes.ts";
-import {
-  deleteJoinToken,
-  getJoin,
-  getJoinMembers,
-  getJoinTokens,
-  isJoinTokenPath,
-  postJoin,
-  postJoinTokens,
-} from "./cluster/join_routes.ts";
-import { postLevel } from "./cluster/level_routes.ts";
-import { getMachine } from "./cluster/machine_route.ts";
-import { getMembers, postMembers } from "./cluster/members_routes.ts";
-import { getNodes } from "./cluster/nodes_routes.ts";
-import { getBackupStatus, getSettings, patchSettings } from "./cluster/settings_routes.ts";
+import { getSettings, patchSettings } from "./cluster/settings_routes.ts";
 import { getSnapshot } from "./cluster/snapshot_routes.ts";
 import { getEvents } from "./events/event_routes.ts";
-import { postBatch } from "./keys/batch_routes.ts";
+import { postBatch, postTxn } from "./keys/batch_routes.ts";
 import { getHistory } from "./keys/history_routes.ts";
 import {
   deleteInQuery,
   deleteKeyInPath,
   getInQuery,
   getKeyInPath,
-  keyPathPrefix,
   putInQuery,
   putKeyInPath,
 } from "./keys/kv_routes.ts";
+import { deleteLease, getLease, getLeases, postKeepAlive, postLeases } from "./keys/lease_routes.ts";
 import {
-  deleteLease,
-  getLease,
-  getLeases,
-  isKeepAlivePath,
-  isLeasePath,
-  postKeepAlive,
-  postLeases,
-} from "./keys/lease_routes.ts";
-import { postTxn } from "./keys/txn_routes.ts";
-import { getMetrics } from "./metrics_route.ts";
-import {
-  diagnostic,
   type Exchange,
-  forAnonymous,
-  forKeys,
-  forRoot,
-  forUsers,
   type Handler,
-  probe,
   type RequestHeaders,
   type Route,
   type RouteMethod,
@@ -78,8 +31,13 @@ import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./reque
 import { parseQuery } from "./request/target.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
-import { deleteSpace, getSpace, getSpaces, isSpacePath, patchSpace, postSpaces } from "./spaces/space_routes.ts";
 import { getWatch } from "./watch/watch_routes.ts";
+import { type RouteName, apiRoutes, spaceRoutes } from "../../api/routes.ts";
+import { nodeHandlers } from "./cluster/node_routes.ts";
+import { clusterHandlers } from "./cluster/cluster_routes.ts";
+import { joinHandlers } from "./cluster/join_routes.ts";
+import { spaceHandlers } from "./spaces/space_routes.ts";
+import { accessHandlers } from "./access_routes.ts";
 
 const openRpc: Handler = ({ context, request, upgrade }) => {
   const response = request.method === "GET" ? upgrade(viewHeaders(context)) : null;
@@ -92,94 +50,65 @@ const openRpc: Handler = ({ context, request, upgrade }) => {
 };
 
 /** Loads the generator on demand, because the document is rarely requested. */
-const getOpenapi: Handler = async (exchange) => {
-  const { context, target } = exchange;
+const getOpenapi: Handler = async ({ context, target, routes }) => {
   parseQuery(target.query, []);
-  const { openapiDocument } = await import("./openapi/document.ts");
-  const { node } = context;
-  return jsonResponse(context, { status: 200 }, openapiDocument(exchange.routes, node.status(groupZero).version));
+  const { openapiDocument } = await import("../../api/openapi.ts");
+  const names = routes.flatMap(({ methods }) => Object.values(methods).map(({ name }) => name));
+  return jsonResponse(context, { status: 200 }, openapiDocument(names, context.node.status(groupZero).version));
 };
 
-/** The routes of one space. They address `default` as listed, and any space under `/v1/spaces/{space}`. */
-const routesOfSpaces: readonly Route[] = [
-  {
-    path: `${keyPathPrefix}{key}`,
-    matches: (path) => path.startsWith(keyPathPrefix),
-    methods: { GET: forKeys(getKeyInPath), PUT: forKeys(putKeyInPath), DELETE: forKeys(deleteKeyInPath) },
-    takesId: true,
-  },
-  {
-    ...exact("/v1/kv", { GET: forKeys(getInQuery), PUT: forKeys(putInQuery), DELETE: forKeys(deleteInQuery) }),
-    takesId: true,
-  },
-  exact("/v1/batch", { POST: forKeys(postBatch) }),
-  { ...exact("/v1/txn", { POST: forKeys(postTxn) }), takesId: true },
-  { ...exact("/v1/leases", { GET: forKeys(getLeases), POST: forKeys(postLeases) }), takesId: true },
-  {
-    path: "/v1/leases/{id}",
-    matches: isLeasePath,
-    methods: { GET: forKeys(getLease), DELETE: forKeys(deleteLease) },
-    takesId: true,
-  },
-  {
-    path: "/v1/leases/{id}/keep-alive",
-    matches: isKeepAlivePath,
-    methods: { POST: forKeys(postKeepAlive) },
-    takesId: true,
-  },
-  exact("/v1/history", { GET: forKeys(getHistory) }),
-  { ...exact("/v1/watch", { GET: forKeys(getWatch) }), needsReplica: true },
-  { ...exact("/v1/events", { GET: diagnostic(forUsers(getEvents)) }), needsReplica: true },
-  exact("/v1/nodes", { GET: diagnostic(forUsers(getNodes)) }),
-  exact("/v1/settings", { GET: forUsers(getSettings), PATCH: forRoot(patchSettings) }),
-  { ...exact("/v1/snapshot", { GET: forRoot(getSnapshot) }), needsReplica: true }, // with the digests of all passwords
-  exact("/v1/leader/transfer", { POST: forRoot(postTransfer) }),
-  exact("/v1/compact", { POST: forRoot(postCompact) }),
-  exact("/api/status", { GET: probe(forUsers(getStatus)) }),
-  { ...exact("/readyz", { GET: probe(forAnonymous(getReady)) }), needsReplica: true },
-  exact("/rpc", { GET: probe(forAnonymous(openRpc)) }), // each of its frames is checked
-];
+/** Only a node that was started with `--allow-faults` has these. */
+type OptionalRoute = `${"GET" | "POST"} /v1/${"faults" | "demo"}`;
 
-/** The routes of the node and of the whole cluster. */
-const routesOfNodes: readonly Route[] = [
-  exact("/v1/spaces", { GET: forUsers(getSpaces), POST: forRoot(postSpaces) }),
-  {
-    path: "/v1/spaces/{space}",
-    matches: isSpacePath,
-    methods: { GET: forUsers(getSpace), PATCH: forRoot(patchSpace), DELETE: forRoot(deleteSpace) },
-  },
-  exact("/v1/backup", { GET: forRoot(getBackupStatus) }),
-  exact("/v1/members", { GET: diagnostic(forUsers(getMembers)), POST: forRoot(postMembers) }),
-  exact("/v1/join", { GET: forAnonymous(getJoin), POST: forAnonymous(postJoin) }), // the join token is the credential
-  exact("/v1/join/members", { GET: diagnostic(forAnonymous(getJoinMembers)) }), // the handler accepts peers and users
-  exact("/v1/join/tokens", { GET: forRoot(getJoinTokens), POST: forRoot(postJoinTokens) }),
-  { path: "/v1/join/tokens/{name}", matches: isJoinTokenPath, methods: { DELETE: forRoot(deleteJoinToken) } },
-  exact("/v1/level", { POST: forRoot(postLevel) }),
-  exact("/v1/auth", { GET: diagnostic(forAnonymous(getAuth)), POST: forRoot(postAuth) }),
-  exact("/v1/auth/token", { POST: forAnonymous(postToken) }),
-  exact("/v1/users", { GET: forRoot(getUsers), POST: forRoot(postUsers) }),
-  {
-    path: "/v1/users/{name}",
-    matches: isUserPath,
-    methods: { GET: forUsers(getUser), PATCH: forUsers(patchUser), DELETE: forRoot(deleteUser) },
-  },
-  exact("/v1/roles", { GET: forRoot(getRoles), POST: forRoot(postRoles) }),
-  {
-    path: "/v1/roles/{name}",
-    matches: isRolePath,
-    methods: { GET: forUsers(getRole), PATCH: forRoot(patchRole), DELETE: forRoot(deleteRole) },
-  },
-  exact("/v1/machine", { GET: diagnostic(forUsers(getMachine)) }),
-  exact("/v1/openapi.json", { GET: diagnostic(forUsers(getOpenapi)) }),
-  exact("/metrics", { GET: diagnostic(forUsers(getMetrics)) }),
-  exact("/livez", { GET: probe(forAnonymous(getLive)) }),
-];
+const handlers: Readonly<Record<Exclude<RouteName, OptionalRoute>, Handler>> = {
+  "GET /v1/kv/{key}": getKeyInPath,
+  "PUT /v1/kv/{key}": putKeyInPath,
+  "DELETE /v1/kv/{key}": deleteKeyInPath,
+  "GET /v1/kv": getInQuery,
+  "PUT /v1/kv": putInQuery,
+  "DELETE /v1/kv": deleteInQuery,
+  "POST /v1/batch": postBatch,
+  "POST /v1/txn": postTxn,
+  "GET /v1/leases": getLeases,
+  "POST /v1/leases": postLeases,
+  "GET /v1/leases/{id}": getLease,
+  "DELETE /v1/leases/{id}": deleteLease,
+  "POST /v1/leases/{id}/keep-alive": postKeepAlive,
+  "GET /v1/history": getHistory,
+  "GET /v1/watch": getWatch,
+  "GET /v1/events": getEvents,
+  "GET /v1/settings": getSettings,
+  "PATCH /v1/settings": patchSettings,
+  "GET /v1/snapshot": getSnapshot,
+  "GET /rpc": openRpc,
+  "GET /v1/openapi.json": getOpenapi,
+  ...nodeHandlers,
+  ...clusterHandlers,
+  ...joinHandlers,
+  ...spaceHandlers,
+  ...accessHandlers,
+};
 
-/** The routes that every node has. The first match is used. */
-export const routes: readonly Route[] = [
-  ...routesOfSpaces.map((route) => ({ ...route, inSpaces: true }) as const),
-  ...routesOfNodes,
-];
+/** Groups the rows of the route table by path, with the handlers of every node and `optional`. The first match is used. */
+export function routesWith(optional: Partial<Record<OptionalRoute, Handler>> = {}): readonly Route[] {
+  const all: Partial<Record<RouteName, Handler>> = { ...handlers, ...optional };
+  const routes = new Map<string, Route>();
+  for (const name of Object.keys(apiRoutes) as RouteName[]) {
+    const [method = "", path = ""] = name.split(" ");
+    const handler = all[name];
+    if (handler === undefined) continue;
+    const methods = { ...routes.get(path)?.methods, [method]: { ...apiRoutes[name], name, handler } };
+    routes.set(path, { path, matches: matcherOf(path), methods, inSpaces: name in spaceRoutes });
+  }
+  return [...routes.values()];
+}
+
+/** Keys and names may contain slashes. Other placeholders stand for one segment. */
+function matcherOf(template: string): Route["matches"] {
+  if (!template.includes("{")) return (path) => path === template;
+  const pattern = new RegExp(`^${template.replace(/\{(?:key|name)\}$/, "[^]*").replace(/\{\w+\}/, "[^/]*")}$`);
+  return (path) => pattern.test(path);
+}
 
 /**
  * Serves `exchange` with `route`, or reports that there is no route. HEAD runs as GET, so the caller must drop the
@@ -195,10 +124,10 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
   const method = methodOf(request);
   const routeMethod = routeMethodOf(route, method);
   if (routeMethod !== undefined) {
-    if (route.takesId !== true || method === "GET") rejectIdempotencyKey(request.headers, `${method} ${route.path}`);
+    if (routeMethod.takesId !== true) rejectIdempotencyKey(request.headers, `${method} ${route.path}`);
     const { needs } = routeMethod;
     if (needs !== "nothing") await authorize(exchange, needs);
-    const isRemote = route.needsReplica === true && !context.node.hosts(context.group);
+    const isRemote = routeMethod.needsReplica === true && !context.node.hosts(context.group);
     return isRemote
       ? relayToHost(exchange)
       : routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs));
@@ -256,11 +185,7 @@ function rejectIdempotencyKey(headers: RequestHeaders, subject: string): void {
 /** The route of a path, or of the rest of the path if it names a space. */
 export function routeOf(all: readonly Route[], path: string, inSpace: SpaceTarget | null): Route | undefined {
   if (inSpace === null) return all.find(({ matches }) => matches(path));
-  return all.find(({ matches, inSpaces }) => inSpaces === true && matches(inSpace.path));
-}
-
-function exact(path: string, methods: Route["methods"]): Route {
-  return { path, matches: (requested) => requested === path, methods };
+  return all.find(({ matches, inSpaces }) => inSpaces && matches(inSpace.path));
 }
 
 function unknownRoute(path: string, routes: readonly Route[]): ProaError {
@@ -269,7 +194,7 @@ function unknownRoute(path: string, routes: readonly Route[]): ProaError {
     `serve ${truncated}`,
     "there is no such route",
     `the routes are ${routes.map((route) => route.path).join(", ")}`,
-  );
+  ).with({ reason: "unknown_route" });
 }
 
 function methodNotAllowed(route: Route, method: string, allow: string): ProaError {

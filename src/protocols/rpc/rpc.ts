@@ -1,7 +1,7 @@
 /** The WebSocket at /rpc: batches of commands and queries as frames, many in flight, answered in any order. */
 import { unreachable } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { CorruptError, invalidRequest, ProaError } from "../../lib/errors.ts";
+import { CorruptError, invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
@@ -25,6 +25,7 @@ import {
   validateQueries,
   writeError,
   writeResponseHeader,
+  validationError,
 } from "../../wire/mod.ts";
 import { isLargeWrite, writeInParts } from "./large_writes.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
@@ -347,7 +348,7 @@ function validateFrame({ timeoutMs, count, body, kind }: RpcRequest, limits: Ser
   if (kind === "status" && body.length + count > 0) return invalidRequest("get the status", "the request has a body");
   if (kind !== "watch") return null;
   const check = validateQueries(body);
-  if (!check.ok) return new ProaError(check.code, check.message);
+  if (!check.ok) return validationError(check);
   if (check.count !== count) return invalidRequest(kind, `the request declares ${count} but holds ${check.count}`);
   return count === 1 ? null : invalidRequest("watch", `the request holds ${count} queries, not one`);
 }

@@ -3,8 +3,8 @@ import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { type MemberName, parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import { unauthorized } from "../../service/access/access_errors.ts";
 import { caRecord } from "../../service/join/join_records.ts";
+import { clientRejected, noCertificate } from "../../service/access/tls.ts";
 
 export class CertificatePolicy {
   private removed: readonly number[] = [];
@@ -26,27 +26,31 @@ export class CertificatePolicy {
     const member = certificate === null ? null : parseMemberName(certificate);
     const reason = member === null ? certificateError : this.checkMember(member);
     const hint = "use a current client certificate: see docs/start/cluster.md";
-    if (reason !== null) return unauthorized(reason, hint);
+    if (reason !== null)
+      return clientRejected(
+        reason,
+        hint,
+        member !== null && this.isRevoked(member) ? "certificate_revoked" : undefined,
+      );
     const node = this.node();
     if (member !== null || node.rules(0).enabled || (certificate !== null && path === "/api/status")) return null;
     // Users are enabled by the entry that stores the CA. Until then this node cannot authorize; clients try another one.
     if (node.records.get(caRecord) === null)
       return new ProaError("NO_LEADER", `Node ${node.id} is still catching up with the cluster`);
-    return certificate === null
-      ? unauthorized("a client certificate is required while users are disabled", hint)
-      : null;
+    return certificate === null ? noCertificate() : null;
   }
 
-  private checkMember({ id, clusterId }: MemberName): string | null {
+  private checkMember(member: MemberName): string | null {
+    const { id, clusterId } = member;
     if (clusterId !== this.clusterId) return `the certificate of node ${id} belongs to another cluster`;
+    // Nodes up to 0.2.0 recognize their removal by this text.
+    return this.isRevoked(member) ? `node ${id} was removed from the cluster, so its certificate is revoked` : null;
+  }
+
+  private isRevoked({ id, clusterId }: MemberName): boolean {
     // A removal that is not committed can still be undone, and the removed leader may be needed to commit it.
     const { memberships, commitIndex } = this.node().inspect(0).log;
     if (memberships.changedIndex <= commitIndex) this.removed = memberships.current.retired;
-    return this.removed.includes(id) ? revocationOf(id) : null;
+    return clusterId === this.clusterId && this.removed.includes(id);
   }
-}
-
-/** Why members reject the removed node `id`. That node recognizes its removal by this text. */
-export function revocationOf(id: number): string {
-  return `node ${id} was removed from the cluster, so its certificate is revoked`;
 }

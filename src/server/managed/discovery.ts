@@ -6,6 +6,7 @@ import type { Server } from "node:net";
 import { fingerprintOf, isSameSecret, type JoinToken, proofOf } from "../../auth/join_token.ts";
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
+import { joinOffer } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { portError } from "../../lib/listen_errors.ts";
@@ -14,12 +15,12 @@ import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { parseCertificate } from "../../net/tls/inspect.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
-import { type JoinOffer, joinOffer } from "../../service/join/messages.ts";
 import { newAuthority } from "./pki_directory.ts";
+import type { Json } from "../../api/types.ts";
 
 export type Discovery =
   /** A member of a cluster whose CA the token confirms. */
-  | { readonly kind: "cluster"; readonly offer: JoinOffer }
+  | { readonly kind: "cluster"; readonly offer: Json<"joinOffer"> }
   /** A host that has proved that it has no data either. */
   | { readonly kind: "empty" }
   /** A temporary failure: retry. */
@@ -74,7 +75,7 @@ export async function discover(endpoint: string, token: JoinToken, timeoutMs: nu
   return { kind: "unavailable", reason: error?.message ?? "not a proa node" };
 }
 
-function verify(endpoint: string, offer: JoinOffer, token: JoinToken): Discovery {
+function verify(endpoint: string, offer: Json<"joinOffer">, token: JoinToken): Discovery {
   // Only the first certificate is pinned, so anything after it must not become trusted.
   const ca = parseCertificate(offer.ca, `the CA of ${endpoint}`).toString();
   const hint = "check the address in --join, or create a token in that cluster: proa token create";

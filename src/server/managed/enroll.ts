@@ -2,11 +2,14 @@
 import { randomBytes } from "node:crypto";
 import { createServer } from "node:net";
 import { hostname } from "node:os";
+import { accessSync, existsSync, constants } from "node:fs";
+import { dirname } from "node:path";
 import type { JoinToken } from "../../auth/join_token.ts";
 import { exchange } from "../../client/http/exchange.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { assert } from "../../lib/assert.ts";
 import { Disposals } from "../../lib/disposals.ts";
+import { joinGrant } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -14,14 +17,13 @@ import { sleep } from "../../lib/sleep.ts";
 import { listenAt } from "../../api/listen_address.ts";
 import { defaultPeerPort, formatHostPort, type HostPort, servicePortOffset } from "../../api/server_list.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
-import { type JoinGrant, joinGrant, type JoinOffer, type JoinRequest } from "../../service/join/messages.ts";
-import { readClusterKey } from "../../transport/mod.ts";
-import { addressesOf } from "../addresses.ts";
+import { addressesOf, listenAddresses } from "../addresses.ts";
 import { waitForName } from "../reachability.ts";
-import type { NodeSettings } from "../settings.ts";
+import type { NodeSettings, ManagedOptions } from "../settings.ts";
 import { announceEmpty, bind, discover } from "./discovery.ts";
-import { listenAddresses, type ManagedOptions } from "./options.ts";
 import { newAuthority, type PkiDirectory } from "./pki_directory.ts";
+import { wrapFileErrors } from "../../storage/mod.ts";
+import type { Json } from "../../api/types.ts";
 
 /** The content of the node's `pki` directory. */
 type Enrollment = Parameters<PkiDirectory["create"]>;
@@ -31,7 +33,8 @@ const joinTimeoutMs = 30_000;
 
 /** Writes nothing. Waits for as long as the cluster is unavailable, and throws if the cluster rejects the host. */
 export async function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
-  const { init, join, advertise, timeoutMs } = options;
+  const { join = [], advertise = null, joinTimeoutMs: timeoutMs = 5000, transport, clusterKey, auditLog } = settings;
+  const { init } = options;
   const token = options.token?.() ?? null;
   if (init && advertise === null)
     throw usage("--init requires --advertise", "add the name or address by which other hosts reach this host");
@@ -43,30 +46,34 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     throw usage("--init with --join requires a pre-shared token", "add --token-file");
 
   const addresses = advertise ?? defaultAddresses(settings);
-  const listen = listenAddresses(settings, advertise);
-  const serviceHere = listenAt({ host: "", port: addresses.service.port }, listen.service);
-  await checkPort(listenAt({ host: "", port: addresses.replicate.port }, listen.replicate), logger);
+  const listen = listenAddresses(settings);
+  const serviceHere = listenAt({ host: "", port: addresses.service.port }, listen.listenService);
+  await checkPort(listenAt({ host: "", port: addresses.replicate.port }, listen.listen), logger);
   await checkPort(serviceHere, logger);
-  if (token === null || join.length === 0) return newCluster(settings, options);
+  if (settings.etcdPort !== undefined) await checkPort({ ...serviceHere, port: settings.etcdPort }, logger);
+  if (auditLog !== undefined)
+    wrapFileErrors(`open the audit log ${auditLog}`, () =>
+      accessSync(existsSync(auditLog) ? auditLog : dirname(auditLog), constants.W_OK),
+    );
+  if (token === null || join.length === 0) return newCluster(settings);
 
   const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
   await using waiting = new Disposals();
   if (init) waiting.defer(await announceEmpty(serviceHere, self, token));
   const key = newPrivateKey();
-  const { kind: transport, clusterKeyFile } = settings.transport;
   const request = {
     ...addresses,
     token: token.text,
     public_key: publicKeyOf(key),
     hostname: hostname(),
     transport,
-    cluster_key: clusterKeyFile === null ? null : readClusterKey(clusterKeyFile).fingerprint,
+    cluster_key: clusterKey?.fingerprint ?? null,
   };
   const others = join.filter((endpoint) => endpoint !== self);
   const mayCreate = init && join[0] === self;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
-  const grant = await joinCluster({ others, mayCreate, token, request, timeoutMs }, logger);
-  if (grant === null) return await newCluster(settings, options);
+  const grant = await requestGrant({ others, mayCreate, token, request, timeoutMs }, logger);
+  if (grant === null) return await newCluster(settings);
 
   const { id, cluster, cluster_id: clusterId, servers, certificate, replaces, ca } = grant;
   const own = servers.find((server) => server.id === id);
@@ -75,7 +82,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     address: own.replicate,
     ...(replaces !== null && { replaces }),
   });
-  const member = { cluster, clusterId, self: own, seeds: servers, wantsPromotion: !options.learner };
+  const member = { cluster, clusterId, self: own, seeds: [...servers], wantsPromotion: !options.learner };
   return [member, { "ca.crt": ca, "node.crt": certificate, "node.key": key }];
 }
 
@@ -83,7 +90,7 @@ interface JoinPlan {
   readonly others: readonly string[];
   readonly mayCreate: boolean;
   readonly token: JoinToken;
-  readonly request: JoinRequest;
+  readonly request: Json<"joinRequest">;
   readonly timeoutMs: number;
 }
 
@@ -91,10 +98,10 @@ interface JoinPlan {
  * Returns null if this host must create the cluster. That requires every other host to prove that it has no data: a
  * host that does not respond may be a member of an existing cluster.
  */
-async function joinCluster(
+async function requestGrant(
   { others, mayCreate, token, request, timeoutMs }: JoinPlan,
   logger: Logger,
-): Promise<(JoinGrant & { readonly ca: string }) | null> {
+): Promise<(Json<"joinGrant"> & { readonly ca: string }) | null> {
   for (let reported = ""; ; await sleep(retryMs)) {
     const found = await Promise.all(others.map((endpoint) => discover(endpoint, token, timeoutMs)));
     if (mayCreate && found.every(({ kind }) => kind === "empty")) return null;
@@ -114,10 +121,10 @@ async function joinCluster(
 
 /** Sends the token over TLS that is verified against the confirmed CA. Returns the reason for a temporary failure. */
 async function requestAdmission(
-  { ca, leader }: JoinOffer,
-  request: JoinRequest,
+  { ca, leader }: Json<"joinOffer">,
+  request: Json<"joinRequest">,
   timeoutMs: number,
-): Promise<JoinGrant | string> {
+): Promise<Json<"joinGrant"> | string> {
   const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(joinTimeoutMs) };
   const withinMs = joinTimeoutMs + Math.max(joinTimeoutMs, timeoutMs);
   const result = await exchange(
@@ -125,6 +132,7 @@ async function requestAdmission(
     { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
     { headersTimeoutMs: withinMs, totalTimeoutMs: withinMs },
     { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) },
+    null,
   );
   if (result.kind === "failed") return `${leader}: ${result.reason}`;
   const { body, status } = result.response;
@@ -134,8 +142,8 @@ async function requestAdmission(
   throw error;
 }
 
-async function newCluster({ cluster }: NodeSettings, { advertise }: ManagedOptions): Promise<Enrollment> {
-  assert(advertise !== null, "a cluster is created without an advertised address");
+async function newCluster({ cluster, advertise }: NodeSettings): Promise<Enrollment> {
+  assert(advertise !== undefined, "a cluster is created without an advertised address");
   const { cert, key } = await newAuthority(cluster);
   const self = addressesOf({ id: 1, ...advertise });
   const clusterId = randomBytes(16).toString("hex");
@@ -145,11 +153,11 @@ async function newCluster({ cluster }: NodeSettings, { advertise }: ManagedOptio
   ];
 }
 
-function defaultAddresses({ listen }: NodeSettings): Pick<JoinRequest, "replicate" | "service"> {
-  const port = listen?.replicate?.port ?? defaultPeerPort;
+function defaultAddresses({ listen, listenService }: NodeSettings): Pick<Json<"joinRequest">, "replicate" | "service"> {
+  const port = listen?.port ?? defaultPeerPort;
   return {
     replicate: { host: null, port },
-    service: { host: null, port: listen?.service?.port ?? port + servicePortOffset },
+    service: { host: null, port: listenService?.port ?? port + servicePortOffset },
   };
 }
 

@@ -21,7 +21,7 @@ export async function initializeCluster(
   authority: KeyPair,
   preShared: JoinToken | null,
 ): Promise<JoinToken> {
-  const clusterId = node.status(0).cluster_id;
+  const clusterId = node.clusterId;
   const token = preShared ?? newJoinToken(authority.cert);
   const expiresAt = preShared === null ? Date.now() + joinTokenTtlMsDefault : null;
   const rules = node.rules(0);

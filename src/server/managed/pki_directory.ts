@@ -15,7 +15,8 @@ import { certificateDetails, parseCertificate } from "../../net/tls/inspect.ts";
 import type { CertificateRequest, KeyPair, Subject } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
-import { readStateFile, readStateJson, writeStateFile } from "../state_files.ts";
+import { readStateFile, readStateJson, writeStateFile, readIdentity } from "../../storage/mod.ts";
+import type { StartOptions } from "../settings.ts";
 
 const server = z.object({ id: z.int().positive(), replicate: z.string(), service: z.string() });
 const memberFile = z.object({
@@ -29,7 +30,7 @@ const memberFile = z.object({
   wantsPromotion: z.boolean(),
 });
 
-export type Member = Omit<z.infer<typeof memberFile>, "format">;
+export type MemberFile = Omit<z.infer<typeof memberFile>, "format">;
 const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key", "root.crt", "root.key"] as const;
 type PkiFile = (typeof managedFiles)[number] | "README";
 
@@ -52,16 +53,16 @@ export class PkiDirectory {
     return existsSync(this.path(file));
   }
 
-  readMember(): Member | null {
+  readMember(): MemberFile | null {
     return readStateJson(this.path("member.json"), memberFile);
   }
 
-  writeMember(member: Member): void {
+  writeMember(member: MemberFile): void {
     this.write("member.json", `${JSON.stringify({ format: 1, ...member })}\n`);
   }
 
   /** Replaces the files of an earlier or interrupted setup. */
-  create(member: Member, files: Partial<Record<PkiFile, string>>): void {
+  create(member: MemberFile, files: Partial<Record<PkiFile, string>>): void {
     this.rejectForeignFiles();
     this.write("README", "proa manages the files in this directory. See docs/operating/security.md.\n");
     for (const file of managedFiles) rmSync(this.path(file), { force: true });
@@ -124,4 +125,16 @@ function isCurrent(path: string, { commonName, hosts = [] }: Subject, lifetimeMs
 function alternativeNameOf(host: string): string {
   if (isIP(host) === 0) return `DNS:${host}`;
   return `IP:${isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1)}`;
+}
+
+/** The member that a data directory belongs to; null unless it is the directory of a managed node. */
+export function managedMember(data: string): MemberFile | null {
+  const [member, identity] = [new PkiDirectory(data).readMember(), readIdentity(data)];
+  if (member === null || identity === null) return member;
+  return member.clusterId === identity.clusterId ? { ...member, self: { ...member.self, id: identity.nodeId } } : null;
+}
+
+/** Whether the flags or the directory call for a cluster with its own CA. */
+export function isManaged({ data, managed }: StartOptions): boolean {
+  return managed?.init === true || Boolean(managed?.token) || managedMember(data) !== null;
 }

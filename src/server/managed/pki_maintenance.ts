@@ -3,7 +3,7 @@ import { rootRole } from "../../auth/rules.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
-import { memberSubject } from "../../net/tls/member_certificate.ts";
+import { memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
@@ -13,9 +13,8 @@ import { inheritedSpaces, requireAuthority } from "../../service/join/join_recor
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
-import { revocationOf } from "./certificate_policy.ts";
-import type { ManagedOptions } from "./options.ts";
-import type { Member, PkiDirectory } from "./pki_directory.ts";
+import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
+import type { NodeSettings } from "../settings.ts";
 
 const requestTimeoutMs = 5000;
 
@@ -26,24 +25,20 @@ export class PkiMaintenance {
 
   constructor(
     private readonly pki: PkiDirectory,
-    private readonly member: Member,
-    private readonly options: ManagedOptions,
+    private readonly member: MemberFile,
+    private readonly settings: NodeSettings,
     private readonly logger: Logger,
   ) {}
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
   async renewCertificates(): Promise<void> {
-    const { pki, member, options } = this;
+    const { pki, member } = this;
+    const { tlsSan = [], certLifetime = certificateLifetimeMsDefault } = this.settings;
     const { id, replicate, service } = parseAddress(member.self);
-    const subject = memberSubject({ id, clusterId: member.clusterId }, [
-      replicate.host,
-      service.host,
-      ...options.hosts,
-    ]);
+    const subject = memberSubject({ id, clusterId: member.clusterId }, [replicate.host, service.host, ...tlsSan]);
     const isRenewal = pki.has("node.crt");
-    if ((await pki.renew("node", subject, options.certificateLifetimeMs)) && isRenewal)
-      this.logger.log("info", "certificate renewed");
-    await pki.renew("root", { commonName: rootRole }, options.certificateLifetimeMs);
+    if ((await pki.renew("node", subject, certLifetime)) && isRenewal) this.logger.log("info", "certificate renewed");
+    await pki.renew("root", { commonName: rootRole }, certLifetime);
   }
 
   /** Reports how the administrator on this host reaches the cluster, if that has changed. */
@@ -54,11 +49,11 @@ export class PkiMaintenance {
     if (endpoints.join() === this.announcedEndpoints || !pki.has("root.crt")) return;
     this.announcedEndpoints = endpoints.join();
     const files = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
-    this.options.onAdministrator({ cluster: member.cluster, isNewCluster, endpoints, ...files });
+    this.settings.managed?.onAdministrator({ cluster: member.cluster, isNewCluster, endpoints, ...files });
   }
 
   /** Keeps commands on this host working behind NAT, and while the advertised name does not resolve. */
-  localAccessTask(listen: ListenAddress): BackgroundTask {
+  localAccessTask(listen: ListenAddress | undefined): BackgroundTask {
     const { service } = parseAddress(this.member.self);
     const { host, port } = listenAt(service, listen);
     return {
@@ -81,11 +76,8 @@ export class PkiMaintenance {
       run: async ({ context: { node, router } }) => {
         const { leader, removed } = node.view(0);
         if (removed || leader !== null) return removed;
-        const isRejectedBy = (peer: Server): Promise<boolean> =>
-          router.http
-            .fetch(peer, "/api/status", { method: "GET", headers: {}, signal: AbortSignal.timeout(requestTimeoutMs) })
-            .then(async (response) => (await response.text()).includes(revocationOf(node.id)))
-            .catch(() => false); // an unreachable peer is reported elsewhere
+        const isRejectedBy = async (peer: Server): Promise<boolean> =>
+          (await router.http.statusOf(peer, { timeoutMs: requestTimeoutMs })).error?.reason === "certificate_revoked";
         const peers = node.servers.filter(({ id }) => id !== node.id);
         if (!(await Promise.all(peers.map(isRejectedBy))).includes(true)) return false;
         const hint = "to add this host again, stop the node and join with an empty data directory";
@@ -98,7 +90,7 @@ export class PkiMaintenance {
   renewalTask(): BackgroundTask {
     return {
       failure: "cannot renew the certificates",
-      intervalMs: Math.min(60_000, this.options.certificateLifetimeMs / 10),
+      intervalMs: Math.min(60_000, (this.settings.certLifetime ?? Infinity) / 10),
       run: async ({ context: { node } }) => {
         if (node.view(0).removed) return true;
         await this.renewCertificates();

@@ -6,14 +6,21 @@ import { ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
-import { parseTransfer } from "../../protocols/rest/cluster/cluster_routes.ts";
-import { parseChange } from "../../protocols/rest/cluster/members_routes.ts";
 import type { MembershipOutcome, TransferOutcome } from "../../driver/mod.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import type { TransferResult } from "../../service/cluster/leadership.ts";
-import { checkServer, type MemberChangeResult, setsOf } from "../../service/cluster/members.ts";
+import {
+  checkServer,
+  type MemberChangeResult,
+  setsOf,
+  checkMove,
+  type MemberChange,
+} from "../../service/cluster/members.ts";
 import { membershipError } from "../../service/cluster/membership_errors.ts";
 import { otherLeaderError, transferError } from "../../service/errors.ts";
+import type { Server } from "../../raft/mod.ts";
+import { memberChangeOf } from "../../protocols/rest/cluster/cluster_routes.ts";
+import { parseBody } from "../../protocols/rest/request/json_handler.ts";
 
 interface Results {
   readonly "/v1/leader/transfer": TransferResult;
@@ -35,10 +42,11 @@ export const forwardedHeader = "x-proa-hops";
 const retryMs = 50;
 const attemptMsMax = 60_000;
 
-export class Admin {
+export class ReplicaAdmin {
   constructor(
     private readonly node: MachineNode,
     private readonly security: Security,
+    private readonly followMember: (server: Server) => Promise<boolean>,
   ) {}
 
   /** Repeats a request while it fails without effect for a transient reason. */
@@ -56,18 +64,21 @@ export class Admin {
   }
 
   /** Makes one attempt. */
-  run(request: AdminRequest): Promise<unknown> {
+  async run(request: AdminRequest): Promise<unknown> {
+    const change = request.path === "/v1/members" ? memberChangeOf(parseBody("POST /v1/members", request.body)) : null;
+    if (change !== null && "server" in change.request) checkServer(change.request.server);
+    if (change?.request.kind === "move") await checkMove(change.request.server, change.plan, this.followMember);
     const { leadership, servers, id } = this.node;
     const leader = servers.find((server) => server.id === leadership.leader);
     if (leader !== undefined && leader.id !== id && request.mayForward) return this.forward(leader.service, request);
-    return request.path === "/v1/members" ? this.changeMembers(request) : this.transfer(request);
+    return change === null ? this.transfer(request) : this.changeMembers(change, request.deadline);
   }
 
   private async forward(endpoint: string, { path, body, deadline }: AdminRequest): Promise<unknown> {
     const ms = Math.max(1, Math.min(attemptMsMax, Math.floor(deadline - systemClock.now())));
     const headers = { [forwardedHeader]: "1", "x-proa-timeout-ms": String(ms) };
     const request = { method: "POST", path, headers, body: new Uint8Array(body) } as const;
-    const result = await exchange(endpoint, request, { headersTimeoutMs: ms, totalTimeoutMs: ms }, this.security);
+    const result = await exchange(endpoint, request, { headersTimeoutMs: ms, totalTimeoutMs: ms }, this.security, null);
     if (result.kind === "failed") {
       const code = result.sent === "no" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
       throw result.rejection ?? new ProaError(code, `The leader at ${endpoint} did not respond: ${result.reason}`);
@@ -79,7 +90,7 @@ export class Admin {
 
   private async transfer({ body, deadline }: AdminRequest): Promise<TransferResult> {
     const { node } = this;
-    const to = parseTransfer(body).to ?? null;
+    const to = parseBody("POST /v1/leader/transfer", body).to ?? null;
     const { term, isLeader } = node.leadership;
     const unchanged = { from: node.id, to: node.id, term_before: term, term, elapsed_ms: 0 };
     if (isLeader && to === node.id) return unchanged;
@@ -95,9 +106,7 @@ export class Admin {
     };
   }
 
-  private async changeMembers({ body, deadline }: AdminRequest): Promise<MemberChangeResult> {
-    const change = parseChange(body);
-    if (change.request.kind === "add") checkServer(change.request.server);
+  private async changeMembers(change: MemberChange, deadline: number): Promise<MemberChangeResult> {
     const outcome = await before<MembershipOutcome>(deadline, (done) => this.node.changeMembership(change, done));
     if (outcome.kind !== "changed" && outcome.kind !== "planned") throw membershipError(outcome, this.node);
     return { changed: outcome.kind === "changed", before: setsOf(outcome.before), after: setsOf(outcome.after) };

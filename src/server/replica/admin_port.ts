@@ -4,21 +4,22 @@ import type { MachineNode } from "../../raft_app/mod.ts";
 import { ServerResponse } from "../../net/http/response.ts";
 import type { ServeOptions, ServerRequest } from "../../net/http/types.ts";
 import { timeoutOf } from "../../protocols/rest/request/exchange.ts";
-import { statusOf } from "../../protocols/rest/request/http_errors.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import { Admission } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../../service/access/tls.ts";
 import { statusJson } from "../../service/cluster/status_json.ts";
 import { otherEndpoints } from "../../service/errors.ts";
 import { defaultServiceLimits as limits } from "../../service/limits.ts";
-import { contentTypes, expose } from "../../service/metrics/exposition.ts";
+import { expose } from "../../service/metrics/exposition.ts";
 import { replicaMetrics } from "../../service/metrics/table.ts";
 import { BodyReceiver } from "../../service/request_bodies.ts";
-import { type Admin, forwardedHeader } from "./admin.ts";
+import { type ReplicaAdmin, forwardedHeader } from "./admin.ts";
+import { contentTypes, statusOf } from "../../api/http.ts";
+import { clusterHeader } from "../../client/cluster_choice.ts";
 
 export interface AdminPortOptions {
   readonly node: MachineNode;
-  readonly admin: Admin;
+  readonly admin: ReplicaAdmin;
   readonly hostname: string;
   readonly port: number;
   readonly allowedHosts: readonly string[];
@@ -122,7 +123,12 @@ export class AdminPort {
   private respond(status: number, body: string, headers: Record<string, string>): ServerResponse {
     const { node, tls } = this.options;
     const { term, leader } = node.leadership;
-    const view = { "x-proa-node": String(node.id), "x-proa-term": String(term), "x-proa-leader": String(leader ?? "") };
+    const view = {
+      "x-proa-node": String(node.id),
+      [clusterHeader]: node.clusterId,
+      "x-proa-term": String(term),
+      "x-proa-leader": String(leader ?? ""),
+    };
     return new ServerResponse(body, {
       status,
       headers: { ...view, ...(tls !== null && { [tlsHeader]: "yes" }), ...headers },

@@ -13,7 +13,7 @@ import {
 } from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import { addressesOf } from "../addresses.ts";
-import type { Admin } from "./admin.ts";
+import type { ReplicaAdmin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";
 
 /** How long a stopping replica waits for its pending requests. */
@@ -31,7 +31,7 @@ export class RunningReplica implements Replica {
 
   constructor(
     private readonly node: MachineNode,
-    private readonly admin: Admin,
+    private readonly admin: ReplicaAdmin,
     private readonly resources: Disposals,
     readonly service: string,
   ) {

@@ -1,38 +1,33 @@
 /** Starts a replica of an application's state machine on the storage, transports and TLS of a store node. */
 import { randomBytes } from "node:crypto";
 import { plainHttp } from "../../client/security.ts";
-import { Disposals } from "../../lib/disposals.ts";
-import { progressLog } from "../../lib/progress_log.ts";
+import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { silentLogger } from "../../lib/logger.ts";
 import { seededRandom } from "../../lib/random.ts";
-import { listenAt } from "../../api/listen_address.ts";
 import { formatHostPort } from "../../api/server_list.ts";
 import { checkOptionNames, createMachine, MachineNode, messagePack, type StateMachine } from "../../raft_app/mod.ts";
-import type { Message } from "../../raft/mod.ts";
 import type { Clock } from "../../driver/mod.ts";
 import { currentRuntime } from "../../runtime/current.ts";
 import { systemClock, timeOfDay } from "../../runtime/system_clock.ts";
-import { GroupCommitStorage, openDataDirectory } from "../../storage/mod.ts";
-import { isLoopback, readClusterKey } from "../../transport/mod.ts";
 import { notListed } from "../addresses.ts";
-import { settingsOf } from "../library_options.ts";
-import { clusterIdOf, newTransport, nodeConfigOf } from "../new_node.ts";
-import { PeerDiscovery } from "../peer_discovery.ts";
-import { admitsFormerPeer } from "../removed_peers.ts";
-import type { NodeSettings } from "../settings.ts";
-import { rejectMembershipMismatch, warnOfOpenPeerPort } from "../start_checks.ts";
-import { Admin } from "./admin.ts";
+import type { NodeSettings, NodeEnvironment, StartOptions } from "../settings.ts";
 import { AdminPort } from "./admin_port.ts";
-import { queryReplica, findCluster } from "./join.ts";
 import { RunningReplica } from "./running_replica.ts";
 import type { Replica, ReplicaOptions } from "./types.ts";
+import { startServer, type NodeParts, type AttachedApplication } from "../startup.ts";
+import { ReplicaAdmin } from "./admin.ts";
+import { PeerApi } from "../../service/routing/peer_api.ts";
+import { startOptionsOf } from "../library_options.ts";
+import { readEndpoint } from "../../client/endpoints.ts";
 
 const optionNames = [
   "id",
   "servers",
   "data",
   "machine",
+  "existing",
+  "insecure",
   "cluster",
   "join",
   "transport",
@@ -54,48 +49,37 @@ export function startReplica<Command, Result, Query, Answer, State>(
 ): Promise<Replica<Command, Result, Query, Answer>>;
 export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   checkOptions(options);
-  const { id, logger = silentLogger, codec = messagePack, join = [] } = options;
-  const runtime = await currentRuntime();
-  const configured = await replicaSettingsOf(options);
-  const { data, cluster, tls = null, allowedHosts = [] } = configured;
-  const self = configured.servers.find((server) => server.id === id);
-  if (self === undefined) throw notListed(id, configured.servers);
-  const secure = tls === null ? null : (await import("../secure_node.ts")).secureNode(tls, logger);
-  const security = secure?.service.security ?? plainHttp;
-  const settings =
-    join.length === 0 ? configured : { ...configured, join: await findCluster(join, configured, security) };
+  const { logger = silentLogger } = options;
+  const environment = { runtime: await currentRuntime(), logger };
+  const start = await replicaOptionsOf(options);
+  if (!start.servers.some(({ id }) => id === start.id)) throw notListed(start.id, start.servers);
+  const { handle, running } = await startServer(start, environment, {
+    provision(settings) {
+      if (settings.cluster === start.cluster) return settings;
+      throw new ProaError(
+        "DATA_FOREIGN",
+        `Cannot join ${start.join?.join() ?? ""}: it belongs to another cluster, named ${settings.cluster}`,
+      );
+    },
+    attach: (settings, parts) => attachMachine(options, settings, parts, environment),
+  });
+  return handle(running);
+}
 
-  await using resources = new Disposals();
-  const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
-  const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
-  log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
-  const storage = new GroupCommitStorage(log, data);
-  resources.defer(() => storage.close());
+function attachMachine(
+  options: ReplicaOptions,
+  { allowedHosts = [] }: NodeSettings,
+  { config, storage, snapshots, transport, secure, running }: NodeParts,
+  { runtime, logger }: NodeEnvironment,
+): AttachedApplication<(resources: Disposals) => Replica> {
+  const { codec = messagePack } = options;
   const machine = createMachine(options.machine);
-  resources.defer(() => machine.close?.());
-
-  const key = options.clusterKeyFile === undefined ? null : readClusterKey(options.clusterKeyFile);
-  const address = listenAt(self.replicate, settings.listen?.replicate ?? null);
-  const peerOptions = {
-    ...{ clusterId: identity.clusterId, listen: () => address, key, tls: secure?.peers ?? null },
-    admitsFormerPeer: (message: Message): boolean =>
-      admitsFormerPeer(message, (group) => (group === 0 ? node.group.raft.view : null)),
-  };
-  const transport = newTransport(settings, peerOptions, { runtime, logger });
-  resources.defer(() => transport.close());
-  const isOpen = key === null && secure === null;
-  if (isOpen) warnOfOpenPeerPort(address, logger);
-
+  running.defer(() => machine.close?.());
   const failed = Promise.withResolvers<unknown>();
   const clock = guardedClock((error) => {
     logger.log("error", "replica failed", { reason: String(error) });
     failed.resolve(error);
     node.stop();
-  });
-  const config = nodeConfigOf(settings, {
-    identity,
-    key,
-    acceptsUnauthenticatedPeers: () => isOpen && !isLoopback(address.host),
   });
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const node = new MachineNode(config, {
@@ -109,31 +93,44 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     random,
     logger,
   });
-  resources.defer(() => node.stop());
-  if (join.length === 0) rejectMembershipMismatch({ inspect: () => node.group.raft.view }, settings);
-  const discovery = new PeerDiscovery({
-    clusterId: identity.clusterId,
-    state: () => node.group.raft.view,
-    servers: () => node.servers,
-    joined: settings.join?.servers ?? [],
-    transport,
-  });
-  node.listeners.add(() => discovery.update());
-  await transport.listen();
-  discovery.start(queryReplica(security));
-  resources.defer(() => discovery.stop());
-
-  const admin = new Admin(node, security);
-  const { host: hostname, port } = listenAt(self.service, settings.listen?.service ?? null);
-  const adminPort = new AdminPort({ node, admin, hostname, port, allowedHosts, tls: secure?.service ?? null });
-  const server = runtime.serve(adminPort.serveOptions);
-  resources.defer(() => server.stop());
-  await server.bound;
-
-  const replica = new RunningReplica(node, admin, resources.move(), formatHostPort(self.service));
-  node.listeners.add(() => replica.announce());
-  void failed.promise.then((error) => replica.fail(error));
-  return replica;
+  running.defer(() => node.stop());
+  return {
+    member: {
+      id: node.id,
+      get servers() {
+        return node.servers;
+      },
+      relocate: (server) => node.relocate(server),
+      stateOf: (group) => (group === 0 ? node.group.raft.view : null),
+      onChange: (listener) => node.listeners.add(listener),
+      storeAddress: (server) =>
+        node.changeMembership({ request: { kind: "move", server }, plan: false }, () => undefined),
+    },
+    async listen({
+      self,
+      bound: {
+        service: { host: hostname, port },
+      },
+      followMember,
+    }) {
+      const security = secure?.service.security ?? plainHttp;
+      const admin = new ReplicaAdmin(node, security, followMember);
+      const adminPort = new AdminPort({ node, admin, hostname, port, allowedHosts, tls: secure?.service ?? null });
+      const server = runtime.serve(adminPort.serveOptions);
+      running.defer(() => server.stop());
+      await server.bound;
+      const handle = (resources: Disposals): Replica => {
+        const replica = new RunningReplica(node, admin, resources, formatHostPort(self.service));
+        node.listeners.add(() => replica.announce());
+        void failed.promise.then((error) => replica.fail(error));
+        return replica;
+      };
+      return {
+        peers: new PeerApi({ security, links: null, access: { headersFor: () => ({}) } }),
+        onServing: () => handle,
+      };
+    },
+  };
 }
 
 /** Checks the types too, because runtimes strip them without checking. Throws USAGE. */
@@ -159,9 +156,9 @@ function checkOptions(options: ReplicaOptions): void {
   check(transport === "tcp", "TLS requires the TCP transport; with UDP, use clusterKeyFile");
 }
 
-async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings> {
+async function replicaOptionsOf(options: ReplicaOptions): Promise<StartOptions> {
   const { cluster = "replica", snapshotEntries = 10_000 } = options;
-  const settings = await settingsOf({ ...options, cluster });
+  const settings = await startOptionsOf({ ...options, cluster });
   const limits = {
     ...settings.limits,
     snapshotEntries,
@@ -169,7 +166,12 @@ async function replicaSettingsOf(options: ReplicaOptions): Promise<NodeSettings>
     trailingEntries: Math.ceil(snapshotEntries / 10),
     commitNotificationMs: 0, // a follower's proposal completes only when the follower learns of the commit
   };
-  return { ...settings, limits };
+  const join = options.join?.map((text) => {
+    const parsed = readEndpoint(text);
+    if (parsed.ok) return parsed.endpoint;
+    throw new ProaError("USAGE", `Cannot join ${JSON.stringify(text)}: expected host:port`);
+  });
+  return { ...settings, limits, join };
 }
 
 /** Every iteration of the driver's loop, and so every call of `apply`, runs in a callback of this clock. */

@@ -7,6 +7,8 @@ type SharedOption =
   | "id"
   | "servers"
   | "data"
+  | "existing"
+  | "insecure"
   | "listen"
   | "listenService"
   | "transport"

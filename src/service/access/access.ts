@@ -42,9 +42,9 @@ import {
 } from "./access_errors.ts";
 import { Caller, type Credentials, type Identity } from "./caller.ts";
 import { Freshness, type FreshnessOptions } from "./freshness.ts";
-import type { AccessRequirement } from "./requirement.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
 import { noCertificate } from "./tls.ts";
+import type { AccessRequirement } from "../../api/route_definition.ts";
 
 /** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
@@ -347,7 +347,7 @@ export class Access {
   }
 
   private get signingKey(): SigningKey {
-    this.clusterId ??= this.node.status(groupZero).cluster_id;
+    this.clusterId ??= this.node.clusterId;
     return { secret: this.rules.secret, clusterId: this.clusterId };
   }
 

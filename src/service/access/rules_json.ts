@@ -1,29 +1,13 @@
 /** Converts users, roles and permissions to and from JSON. */
-import { z } from "zod";
 import type { User } from "../../auth/rules.ts";
 import { base64Decode, jsonBytes } from "../../client/keys/key_text.ts";
 import { invalidRequestTo } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { defaultSpace, keyBytesMax, type KeyRange, type Right } from "../../wire/mod.ts";
+import type { Json } from "../../api/types.ts";
 
-const text = z.string();
-const accesses = ["read", "write", "readwrite"] as const;
-
-/** A key, all keys that begin with a prefix, or those from `start` up to `end`. */
-const rangeFields = {
-  space: text.optional(),
-  key: text.optional(),
-  key_b64: text.optional(),
-  prefix: text.optional(),
-  prefix_b64: text.optional(),
-  start: text.optional(),
-  start_b64: text.optional(),
-  end: text.optional(),
-  end_b64: text.optional(),
-};
-
-export const rangeBody = z.strictObject(rangeFields);
-export const rightBody = z.strictObject({ access: z.enum(accesses), ...rangeFields });
+type RequestedRight = NonNullable<Json<"newRole">["rights"]>[number];
+type RightJson = Json<"role">["rights"][number];
 
 const invalid = invalidRequestTo(
   "read the permission",
@@ -31,7 +15,7 @@ const invalid = invalidRequestTo(
 );
 
 /** The keys that a body names. Throws INVALID_REQUEST. */
-export function rangeOf(body: z.infer<typeof rangeBody>): KeyRange {
+export function rangeOf(body: Omit<RequestedRight, "access">): KeyRange {
   const bytes = (name: "key" | "prefix" | "start" | "end"): Uint8Array | null => {
     const plain = body[name];
     const encoded = body[`${name}_b64`];
@@ -52,26 +36,26 @@ export function rangeOf(body: z.infer<typeof rangeBody>): KeyRange {
   return { start: start ?? new Uint8Array(0), end };
 }
 
-export function rightOf({ access, space = defaultSpace, ...range }: z.infer<typeof rightBody>): Right {
+export function rightOf({ access, space = defaultSpace, ...range }: RequestedRight): Right {
   return { access, space, ...rangeOf(range) };
 }
 
-export function rightJson({ space, access, start, end }: Right): Readonly<Record<string, unknown>> {
+export function rightJson({ space, access, start, end }: Right): RightJson {
   return { space, access, ...rangeJson(start, end) };
 }
 
-function rangeJson(start: Uint8Array, end: Uint8Array | null): Readonly<Record<string, unknown>> {
+function rangeJson(start: Uint8Array, end: Uint8Array | null): Omit<RightJson, "space" | "access"> {
   if (end !== null && isSame(end, successor(start))) return jsonBytes("key", start);
   const last = prefixEnd(start);
   if (last === null ? end === null : end !== null && isSame(end, last)) return jsonBytes("prefix", start);
   return { ...jsonBytes("start", start), ...(end !== null && jsonBytes("end", end)) };
 }
 
-export function userJson({ name, roles, digest }: User): Readonly<Record<string, unknown>> {
+export function userJson({ name, roles, digest }: User): Json<"user"> {
   return { name, roles, password: digest.length > 0 };
 }
 
-export function roleJson(name: string, rights: readonly Right[]): Readonly<Record<string, unknown>> {
+export function roleJson(name: string, rights: readonly Right[]): Json<"role"> {
   if (name === "root") return { name, rights: [{ space: "*", access: "readwrite", prefix: "" }] };
   return { name, rights: rights.map(rightJson) };
 }

@@ -1,6 +1,6 @@
 /** The TLS checks of the service port, which run before a request is processed. */
 import type { Security } from "../../client/security.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { ProaError, type ErrorReason } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
 
@@ -34,15 +34,22 @@ const openPaths: ReadonlySet<string> = new Set(["/livez", "/readyz", "/v1/join"]
 export function checkClient(client: ClientConnection, path: string, tls: Omit<ServiceTls, "security">): void {
   if (!client.isEncrypted) {
     if (tls.acceptsPlain) return;
-    throw unauthorized("this node requires TLS", "specify the cluster's CA with --ca ca.crt, or use https://");
+    throw clientRejected(
+      "this node requires TLS",
+      "specify the cluster's CA with --ca ca.crt, or use https://",
+      "tls_required",
+    );
   }
   if (openPaths.has(path)) return;
   const rejection = tls.checkClient?.(client, path) ?? null;
   if (rejection !== null) throw rejection;
   if (!tls.needsCertificate || client.certificate !== null) return;
   if (client.certificateError !== null)
-    throw unauthorized(client.certificateError, "issue a new certificate with the cluster's CA: proa cert client NAME");
-  throw unauthorized(
+    throw clientRejected(
+      client.certificateError,
+      "issue a new certificate with the cluster's CA: proa cert client NAME",
+    );
+  throw clientRejected(
     "the client presented no certificate",
     "issue one with the cluster's CA (proa cert client NAME), and pass it with --cert",
   );
@@ -50,12 +57,12 @@ export function checkClient(client: ClientConnection, path: string, tls: Omit<Se
 
 /** For a cluster with its own CA, where a certificate is the only credential while users are disabled. */
 export function noCertificate(): ProaError {
-  return unauthorized(
+  return clientRejected(
     "a client certificate is required while users are disabled",
     "use a current client certificate: see docs/start/cluster.md",
   );
 }
 
-function unauthorized(reason: string, hint: string): ProaError {
-  return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${reason}`, { hint });
+export function clientRejected(text: string, hint: string, reason?: ErrorReason): ProaError {
+  return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${text}`, { hint, reason });
 }

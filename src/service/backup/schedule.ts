@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { readJsonText } from "../../lib/json.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
-import { groupZero } from "../group.ts";
+import type { Json } from "../../api/types.ts";
 
 export const scheduleRecord = "backup/schedule";
 export const resultRecord = "backup/result";
@@ -32,21 +32,7 @@ const resultShape = z.object({
 export type Schedule = z.infer<typeof scheduleShape>;
 export type RunResult = z.infer<typeof resultShape>;
 
-/** The response to `GET /v1/backup`. */
-export const backupStatusShape = z.object({
-  state: z.enum(["off", "paused", "pending", "ok", "failing", "overdue"]),
-  to: z.string().nullable(),
-  interval_ms: z.number().nullable(),
-  keep: z.int().nullable(),
-  age_ms: z
-    .number()
-    .nullable()
-    .describe("of the last complete backup; before the first, the time since backup_to was set"),
-  last: z.object({ at: z.string(), address: z.string(), bytes: z.int(), node: z.int() }).nullable(),
-  error: z.string().nullable().describe("why the last run failed"),
-});
-
-export type BackupStatus = z.infer<typeof backupStatusShape>;
+export type BackupStatus = Json<"backupStatus">;
 
 /** A backup is overdue after two intervals plus this much. deploy/prometheus/proa_rules.yml uses the same rule. */
 const graceMs = 5 * 60_000;
@@ -72,7 +58,7 @@ export function backupStatus(node: NodeService, now = Date.now()): BackupStatus 
   const error = result?.since === since ? result.error : null;
   const ageMs = Math.max(0, now - (last?.at ?? since));
   const stateOf = (): BackupStatus["state"] => {
-    if (clusterId !== node.status(groupZero).cluster_id) return "paused";
+    if (clusterId !== node.clusterId) return "paused";
     if (error !== null) return "failing";
     if (ageMs > 2 * intervalMs + graceMs) return "overdue";
     return result?.since === since ? "ok" : "pending";

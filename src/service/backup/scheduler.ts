@@ -47,7 +47,7 @@ export class BackupScheduler {
     const { role, ready } = node.view(groupZero);
     const schedule = role === "leader" && ready ? scheduleIn(node.records) : null;
     if (schedule === null || !isDue(schedule, resultIn(node.records)) || !isDue(schedule, this.own)) return;
-    if (schedule.clusterId !== node.status(groupZero).cluster_id) return;
+    if (schedule.clusterId !== node.clusterId) return;
     const result = await this.run(schedule);
     if (this.stopped.signal.aborted) return;
     this.own = result;

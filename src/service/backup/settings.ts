@@ -1,6 +1,6 @@
 /** The cluster settings `backup_to`, `backup_interval` and `backup_keep`. */
 import { isAbsolute } from "node:path";
-import { z } from "zod";
+import type { z } from "zod";
 import { durationMs, durationText } from "../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../lib/errors.ts";
 import type { Call } from "../call.ts";
@@ -9,21 +9,11 @@ import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { isS3Address, parseS3Address } from "./s3_address.ts";
 import { resultRecord, type Schedule, scheduleIn, scheduleRecord } from "./schedule.ts";
+import { backupSettings } from "../../api/schema_parts.ts";
 
-export const backupSettingsShape = z
-  .object({
-    backup_to: z.string().trim().max(1024).describe("an absolute directory, s3://BUCKET/PREFIX, or none"),
-    backup_interval: z
-      .string()
-      .refine((text) => text.length < 12 && (durationMs(text) ?? 0) >= 1000)
-      .describe("a duration of at least 1s, such as 30m, 6h or 1d"),
-    backup_keep: z.int().min(1).max(100_000).describe("a number of backups from 1 to 100000"),
-  })
-  .partial();
+export type BackupSettings = z.infer<typeof backupSettings>;
 
-export type BackupSettings = z.infer<typeof backupSettingsShape>;
-
-export const backupSettingNames = backupSettingsShape.keyof().options;
+export const backupSettingNames = backupSettings.keyof().options;
 
 const defaults = { intervalMs: 3_600_000, keep: 24 };
 const action = "change settings";
@@ -34,11 +24,11 @@ const invalid = invalidRequestTo(
 
 /** The backup settings in `body`; null if it has none. Throws INVALID_REQUEST. */
 export function parseBackupSettings(body: Readonly<Record<string, unknown>>): BackupSettings | null {
-  const { shape } = backupSettingsShape;
+  const { shape } = backupSettings;
   for (const name of backupSettingNames)
     if (!shape[name].safeParse(body[name]).success)
       throw invalid(`${name} must be ${shape[name].unwrap().description ?? ""}`);
-  const settings = backupSettingsShape.parse(body);
+  const settings = backupSettings.parse(body);
   const { backup_to: to = "none" } = settings;
   if (/\p{Cc}/u.test(to)) throw invalid("backup_to contains a control character");
   if (isS3Address(to)) parseS3Address(to);
@@ -68,7 +58,7 @@ export const changeBackupSettings = operation<BackupSettings>({
       );
     for (;;) {
       const records = await newestRecords(call);
-      const next = scheduleAfter(scheduleIn(records), settings, node.status(groupZero).cluster_id);
+      const next = scheduleAfter(scheduleIn(records), settings, node.clusterId);
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
       if (next === null && ifRevision === 0) return;
       const change = { name: scheduleRecord, value: next && JSON.stringify(next), ifRevision };

@@ -6,14 +6,9 @@ import { type Call, remainingMs } from "../call.ts";
 import { otherLeaderError, transferError } from "../errors.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
+import type { Json } from "../../api/types.ts";
 
-export interface TransferResult {
-  readonly from: NodeId;
-  readonly to: NodeId;
-  readonly term_before: number;
-  readonly term: number;
-  readonly elapsed_ms: number;
-}
+export type TransferResult = Json<"transferResult">;
 
 /** Transfers leadership to a voter. With null the leader chooses the most up-to-date voter. */
 export const transferLeadership = operation<NodeId | null, TransferResult>({

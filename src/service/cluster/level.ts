@@ -4,7 +4,6 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
-import { isRecord } from "../../lib/json.ts";
 import { supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
@@ -55,11 +54,9 @@ const raiseLevel = operation<number, unknown>({
 });
 
 async function rejectOldMembers(call: Call, level: number): Promise<void> {
-  const outdated = (await statusOfMembers(call)).filter(({ status }) => {
-    const levels = status?.["level"];
-    return !isRecord(levels) || Number(levels["known"]) < level;
-  });
-  if (outdated.length === 0) return;
+  const outdated = (await statusOfMembers(call)).filter(({ status }) => (status?.level?.known ?? 0) < level);
+  // The first leader of a new cluster may have raised the level meanwhile.
+  if (outdated.length === 0 || call.context.node.view(groupZero).level >= level) return;
   const old = outdated.filter(({ status }) => status !== null);
   const isSingular = outdated.length === 1;
   const reason =
@@ -74,6 +71,6 @@ async function rejectOldMembers(call: Call, level: number): Promise<void> {
 }
 
 function namesOf(old: readonly MemberStatus[]): string {
-  const names = old.map(({ id, status }) => `${id} (${String(status?.["version"])})`).join(", ");
+  const names = old.map(({ id, status }) => `${id} (${String(status?.version)})`).join(", ");
   return old.length === 1 ? `node ${names} runs` : `nodes ${names} run`;
 }

@@ -1,5 +1,8 @@
 /** The cluster record that describes a member to etcd clients. */
 import { z } from "zod";
+import type { NodeService } from "../../store/groups/mod.ts";
+import { parseJson } from "../../lib/json.ts";
+import { groupZero } from "../group.ts";
 
 export const memberRecord = z
   .object({
@@ -17,3 +20,22 @@ export const memberRecord = z
   .partial();
 
 export type MemberRecord = z.infer<typeof memberRecord>;
+
+export const memberRecordPrefix = "etcd/members/";
+
+export function memberRecordOf(node: NodeService, id: number): MemberRecord {
+  const value = node.records.get(`${memberRecordPrefix}${id}`)?.value ?? "{}";
+  const record = memberRecord.safeParse(parseJson(Buffer.from(value))).data;
+  return record?.cluster === node.clusterId ? record : {};
+}
+
+/** The name that etcd clients see for a member that was started without one. */
+export function defaultMemberName(node: NodeService, id: number): string {
+  return `${node.status(groupZero).cluster}-${id}`;
+}
+
+/** The name that the member was started with, if any. */
+export function memberNameOf(node: NodeService, id: number): string | undefined {
+  const { name } = memberRecordOf(node, id);
+  return name === undefined || name === defaultMemberName(node, id) ? undefined : name;
+}

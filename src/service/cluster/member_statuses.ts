@@ -1,14 +1,14 @@
 /** Collects the status of every cluster member, for decisions that depend on all of them. */
-import { isRecord } from "../../lib/json.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { statusJson } from "./status_json.ts";
+import type { NodeReport } from "../../api/node_status.ts";
 
 export interface MemberStatus {
   readonly id: NodeId;
   /** The response to `GET /api/status`; null if the node does not respond in time. */
-  readonly status: Readonly<Record<string, unknown>> | null;
+  readonly status: NodeReport | null;
 }
 
 /** The timeout for a member that Raft reports as inactive. Other members get half of the caller's remaining time. */
@@ -27,8 +27,8 @@ export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
       const server = node.servers.find((other) => other.id === id);
       const isInactive = own.peers.some((peer) => peer.id === id && !peer.active);
       const limitMs = isInactive ? Math.min(inactiveTimeoutMs, timeoutMs) : timeoutMs;
-      const status = server === undefined ? null : await call.context.router.http.get(server, "/api/status", limitMs);
-      return { id, status: isRecord(status) && status["node_id"] === id ? status : null };
+      const result = server && (await call.context.router.http.statusOf(server, { timeoutMs: limitMs }));
+      return { id, status: result?.value ?? null };
     }),
   );
 }

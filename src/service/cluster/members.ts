@@ -1,7 +1,7 @@
 /** Changes the members of the cluster. */
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import { parseServers } from "../../api/server_list.ts";
+import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
@@ -12,6 +12,7 @@ import { operation } from "../operation.ts";
 import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/space_voters.ts";
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 import { awaitFailureDetection } from "./recent_failures.ts";
+import type { Json } from "../../api/types.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -21,16 +22,9 @@ export interface MemberChange {
   readonly isFollowUp?: boolean;
 }
 
-type MemberSets = Pick<Membership, "voters" | "learners">;
+type MemberSets = MemberChangeResult["after"];
 
-export interface MemberChangeResult {
-  readonly changed: boolean;
-  readonly before: MemberSets;
-  readonly after: MemberSets;
-}
-
-/** The form of a member's address: `host:port`. */
-export const addressPattern = /^(\[[0-9A-Fa-f:.]{1,253}\]|[^:[\]\s,;]{1,253}):[0-9]{1,5}$/;
+export type MemberChangeResult = Json<"memberChangeResult">;
 
 const action = "change the members";
 
@@ -43,7 +37,8 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
   async run(call, desired) {
     const { request, plan } = desired;
     const { node } = call.context;
-    if (request.kind === "add") checkServer(request.server);
+    if ("server" in request) checkServer(request.server);
+    if (request.kind === "move") await checkMove(request.server, plan, call.context.followMember);
     if (request.kind === "set") checkMajorityRetained(call, request.voters);
     await checkNewVoters(call, request);
     const outcome = await changeWithRetries(call, desired);
@@ -189,5 +184,19 @@ function change(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
       cancel();
       resolve(outcome);
     });
+  });
+}
+
+/** Every node that receives a move follows it, because the moved member may be needed to elect a leader and to commit. */
+export async function checkMove(
+  server: Server,
+  plan: boolean,
+  follow: (server: Server) => Promise<boolean>,
+): Promise<void> {
+  if (plan) throw invalidRequest(action, "a move has no dry run");
+  if (await follow(server)) return;
+  const reason = `node ${server.id} does not respond at ${server.service}, or still responds at its old address`;
+  throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action}: ${reason}`, {
+    hint: "stop the node, and start it with its new address",
   });
 }

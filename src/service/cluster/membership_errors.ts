@@ -115,6 +115,8 @@ function rejectedError(
     case "alreadyMember":
       return reject("MEMBERSHIP_REFUSED", `${nodeList} belongs to the cluster already`, "see proa cluster members");
     case "addressTaken":
-      return reject("MEMBERSHIP_REFUSED", `${nodeList} has that address already`, "each node needs its own ports");
+      return reject("MEMBERSHIP_REFUSED", `${nodeList} has that address already`, "each node needs its own ports").with(
+        { reason: "address_taken" },
+      );
   }
 }

@@ -2,18 +2,14 @@
  * Collects the status of the other nodes. Concurrent clients share one request per node, and an unresponsive node
  * delays a response only briefly.
  */
-import { exchange, type HttpResponse } from "../../client/http/exchange.ts";
-import type { Security } from "../../client/security.ts";
-import { pathInSpace } from "../../client/space_path.ts";
-import { isRecord, parseJson } from "../../lib/json.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, Millis, NodeId, Server } from "../../raft/mod.ts";
-import { decodeError } from "../../wire/mod.ts";
 import type { Access } from "../access/access.ts";
 import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
 import { spaceStatus } from "./status_json.ts";
+import type { Json } from "../../api/types.ts";
 
 /**
  * The bounds of the timeout of a status request, which outlives the client's request. A responsive node gets four times
@@ -26,17 +22,7 @@ const timeoutMsMax = 10_000;
 const waitMs = 400;
 const unresponsiveWaitMs = 50;
 
-/** A node as `GET /v1/nodes` shows it. */
-export interface NodeReply {
-  readonly id: NodeId;
-  readonly service: string;
-  /** The node's response to `GET /api/status`; null if it does not respond. */
-  readonly status: Readonly<Record<string, unknown>> | null;
-  /** Why there is no status. */
-  readonly reason: string | null;
-  /** The time since the last request succeeded or failed. */
-  readonly age_ms: Millis;
-}
+type NodeReply = Json<"nodes">["nodes"][number];
 
 /** What is known of one other node. */
 interface PeerState {
@@ -56,9 +42,7 @@ interface SurveyDependencies {
   /** Holds second-hand information about groups that this node does not host. */
   readonly router: Router;
   readonly clock: Clock;
-  /** Authenticates this node's requests to the other nodes. */
   readonly access: Access;
-  readonly security: Security;
 }
 
 /** The maximum number of spaces whose surveys are cached. */
@@ -107,7 +91,7 @@ class NodeSurvey {
     if (at === null) return { id, service, status: null, reason: "timed out", age_ms: 0 };
     const age_ms = Math.round(clock.now() - at);
     // The survey runs in the name of this node, whose policy may still admit a client that the other node would reject.
-    if (Number(status?.["policy_revision"]) > access.rules.revision)
+    if ((status?.policy_revision ?? 0) > access.rules.revision)
       return { id, service, status: null, reason: `node ${node.id} has an older access policy`, age_ms };
     return { id, service, status, reason, age_ms };
   }
@@ -136,23 +120,11 @@ class NodeSurvey {
 
   private async fetchStatus(id: NodeId, peer: PeerState): Promise<void> {
     const startedAt = this.dependencies.clock.now();
-    const limits = { headersTimeoutMs: peer.timeoutMs, totalTimeoutMs: peer.timeoutMs };
-    const path = pathInSpace("/api/status", this.space.name);
-    const request = { method: "GET", path, headers: this.dependencies.access.headersFor() } as const;
-    const result = await exchange(peer.service, request, limits, this.dependencies.security);
-    const status = result.kind === "answered" ? parseJson(result.response.body) : null;
-    // Another program, or another node, may have taken the port.
-    const isExpectedNode = isRecord(status) && status["node_id"] === id;
-    peer.status = isExpectedNode ? status : null;
-    peer.reason = isExpectedNode ? null : result.kind === "failed" ? result.reason : reasonIn(result.response);
+    const options = { timeoutMs: peer.timeoutMs, space: this.space.name, ignoresFaults: true };
+    const { value, failure } = await this.dependencies.router.http.statusOf({ id, service: peer.service }, options);
+    [peer.status, peer.reason] = [value as NodeReply["status"], failure];
     peer.at = this.dependencies.clock.now();
     const adaptedMs = Math.max(timeoutMsMin, Math.ceil(4 * (peer.at - startedAt)));
-    peer.timeoutMs = isExpectedNode ? Math.min(adaptedMs, timeoutMsMax) : timeoutMsMax;
+    peer.timeoutMs = value === null ? timeoutMsMax : Math.min(adaptedMs, timeoutMsMax);
   }
-}
-
-/** Why a response is not the status of the expected node. */
-function reasonIn({ status, body }: HttpResponse): string {
-  const rejection = status === 404 ? decodeError(body) : null;
-  return rejection?.code === "NO_SPACE" ? "it does not know the space yet" : "another program listens there";
 }

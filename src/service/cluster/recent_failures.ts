@@ -37,7 +37,7 @@ async function unresponsive(call: Call, servers: readonly Server[], timeoutMs: n
   const unresponsiveIds = new Set(servers.map(({ id }) => id));
   const majority = Promise.withResolvers<null>();
   const probes = servers.map(async (server) => {
-    if (server.id === node.id || (await router.http.get(server, "/api/status", timeoutMs)) !== null)
+    if (server.id === node.id || (await router.http.statusOf(server, { timeoutMs })).value !== null)
       unresponsiveIds.delete(server.id);
     if (2 * unresponsiveIds.size < servers.length) majority.resolve(null);
   });

@@ -1,42 +1,31 @@
 /** The JSON form of a node's status, with field names in snake_case. */
-import { isRecord } from "../../lib/json.ts";
-import type { NodeStatus, ReplicaStatus } from "../../store/groups/mod.ts";
+import type { ReplicaStatus } from "../../store/groups/mod.ts";
 import type { Access } from "../access/access.ts";
 import { groupZero, type ServedGroup } from "../group.ts";
 import type { Router } from "../routing/router.ts";
+import type { Json } from "../../api/types.ts";
+import { snakeCase } from "../../events/mod.ts";
 
 /** Transport counters appear under two names: `messages_sent`, and `messagesSent` for backward compatibility. */
-export function statusJson(status: NodeStatus | ReplicaStatus): Readonly<Record<string, unknown>> {
+export function statusJson<S extends ReplicaStatus>(status: S): S & Pick<Json<"status">, "transport"> {
   const snakeCaseEntries = Object.entries(status.transport).map(([name, value]) => [snakeCase(name), value] as const);
   return { ...status, transport: { ...status.transport, ...Object.fromEntries(snakeCaseEntries) } };
 }
 
-/** `messages_sent` for `messagesSent`. */
-export function snakeCase(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-}
-
-type Json = Readonly<Record<string, unknown>>;
 type StatusSources = ServedGroup & { readonly router: Router; readonly access: Access };
 
 /** The status of this node in a space. A node that has not caught up reports its progress, and nothing about the store. */
-export function spaceStatus(sources: StatusSources): Json {
+export function spaceStatus(sources: StatusSources): Json<"status"> {
   const { node, group, access } = sources;
-  const status: Json = { ...fullStatus(sources), policy_revision: access.rules.revision };
+  const status = { ...fullStatus(sources), policy_revision: access.rules.revision };
   if (access.freshness.hasCaughtUp(group)) return status;
-  const progress = Object.entries(status).filter(([name]) => !["revision", "key_count", "state_hash"].includes(name));
-  const { transport } = status;
   // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
-  const hidesKey = node.catchUpOf(groupZero) === "behind" && isRecord(transport);
-  return {
-    ...Object.fromEntries(progress),
-    ...(hidesKey && { transport: { ...transport, key: null } }),
-    catching_up: true,
-  };
+  const transport = node.catchUpOf(groupZero) === "behind" ? { ...status.transport, key: null } : status.transport;
+  return { ...status, revision: undefined, key_count: undefined, state_hash: undefined, transport, catching_up: true };
 }
 
 /** If this node does not host the space, its role is `none` and the rest is second-hand. */
-function fullStatus({ node, group, router }: StatusSources): Json {
+function fullStatus({ node, group, router }: StatusSources): Omit<Json<"status">, "policy_revision"> {
   if (node.hosts(group)) return statusJson({ ...node.status(group), health: node.health.status() });
   const { term, leader, revision, appliedIndex } = router.viewOf(group);
   const voters = node.locate(group).filter((host) => node.servers.some(({ id }) => id === host));

@@ -1,6 +1,5 @@
 /** The cluster's side of joining with a token: offers the CA certificate, then assigns an id and signs the host's key. */
-import type { JoinToken } from "../../auth/join_token.ts";
-import { parseJoinToken, proofOf } from "../../auth/join_token.ts";
+import { type JoinToken, parseJoinToken, proofOf } from "../../auth/join_token.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isLoopbackName } from "../../lib/hosts.ts";
 import { publicKeyOf } from "../../net/tls/keys.ts";
@@ -15,16 +14,16 @@ import { groupZero } from "../group.ts";
 import { requireLeader } from "../operation.ts";
 import { isOwnAddress, resolveHost } from "./host_lookup.ts";
 import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_records.ts";
-import type { JoinGrant, JoinOffer, JoinRequest } from "./messages.ts";
 import { removeFormerMember } from "./replacement.ts";
 import { checkToken } from "./tokens.ts";
+import type { Json } from "../../api/types.ts";
 
 const action = "join the cluster";
 /** The nodes that are admitting a host. Joins run one at a time, so that two hosts never get the same id. */
 const admitting = new WeakSet<NodeService>();
 
 /** Returns the CA certificate and the leader's address. Needs no authentication. */
-export async function offerJoin(call: Call, tokenId: string): Promise<JoinOffer> {
+export async function offerJoin(call: Call, tokenId: string): Promise<Json<"joinOffer">> {
   const records = await newestRecords(call).catch((error: unknown) => {
     throw error instanceof ProaError && ["NO_LEADER", "NO_QUORUM"].includes(error.code) ? noLeader() : error;
   });
@@ -40,7 +39,7 @@ export async function offerJoin(call: Call, tokenId: string): Promise<JoinOffer>
  * Adds the host as a learner, on the leader. A repeated request is safe: it replaces the learner of the earlier
  * request, which never started.
  */
-export async function admitHost(call: Call, request: JoinRequest): Promise<JoinGrant> {
+export async function admitHost(call: Call, request: Json<"joinRequest">): Promise<Json<"joinGrant">> {
   const { node, access } = call.context;
   const token = parseJoinToken(request.token);
   await checkToken(call, token);
@@ -68,7 +67,7 @@ function noLeader(): ProaError {
   return new ProaError("NO_LEADER", `Cannot ${action} yet: it has no leader. ${remedy}`);
 }
 
-function checkRequest(node: NodeService, request: JoinRequest): void {
+function checkRequest(node: NodeService, request: Json<"joinRequest">): void {
   const { kind, key } = node.status(groupZero).transport;
   if (request.transport !== kind) throw invalidRequest(action, `it uses ${kind}`, `add --transport ${kind}`);
   if (request.cluster_key !== key)
@@ -82,7 +81,7 @@ function checkRequest(node: NodeService, request: JoinRequest): void {
 }
 
 /** The join token is the credential. The joining host is no user, so the leader changes the members in its own name. */
-async function addLearner(call: Call, request: JoinRequest, token: JoinToken): Promise<JoinGrant> {
+async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinToken): Promise<Json<"joinGrant">> {
   const { node } = call.context;
   const own = { ...call, caller: ownCaller };
   const peerHost = request.replicate.host ?? (await hostOfCaller(call, request.hostname));
@@ -109,7 +108,7 @@ async function addLearner(call: Call, request: JoinRequest, token: JoinToken): P
   return { id, cluster, cluster_id: clusterId, servers, certificate, replaces };
 }
 
-/** Runs before any change: a member cannot change its address, and the leader must be able to connect to it. */
+/** Runs before any change: the leader must be able to connect to it. */
 async function checkAdvertised(call: Call, host: string): Promise<void> {
   if (isLoopbackName(host.toLowerCase()) && !isOwnAddress(sourceOf(call)))
     throw invalidRequest(

@@ -70,5 +70,5 @@ export async function finishReplacement(call: Call, service: string): Promise<vo
 async function isRunning(call: Call, member: number): Promise<boolean> {
   const { node } = call.context;
   if (member === node.id || node.status(groupZero).peers.some(({ id, active }) => id === member && active)) return true;
-  return (await statusOfMembers(call)).some(({ id, status }) => id === member && status?.["node_id"] === member);
+  return (await statusOfMembers(call)).some(({ id, status }) => id === member && status !== null);
 }

@@ -3,7 +3,6 @@ import { isSameSecret, type JoinToken, newJoinToken } from "../../auth/join_toke
 import { ProaError } from "../../lib/errors.ts";
 import { type Call, deny } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
-import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { requireAuthority, type StoredToken, tokenChange, tokenRecordPrefix, tokensIn } from "./join_records.ts";
 
@@ -66,5 +65,5 @@ async function newestTokens(call: Call): Promise<readonly StoredToken[]> {
 }
 
 function clusterIdOf({ context }: Call): string {
-  return context.node.status(groupZero).cluster_id;
+  return context.node.clusterId;
 }

@@ -6,11 +6,6 @@ import { metrics, samplesOf } from "./table.ts";
 
 export type Format = "prometheus" | "openMetrics";
 
-export const contentTypes: Readonly<Record<Format, string>> = {
-  prometheus: "text/plain; version=0.0.4; charset=utf-8",
-  openMetrics: "application/openmetrics-text; version=1.0.0; charset=utf-8",
-};
-
 /** Metrics without a value are left out. */
 export function exposition(readings: Readings, format: Format, extra: readonly Metric[] = []): string {
   return expose([...metrics, ...extra], readings, format);

@@ -1,11 +1,12 @@
 /** Collects the metrics of this node. It needs no leader and contacts no other node. */
-import type { AccessRequirement } from "../access/requirement.ts";
 import { backupStatus } from "../backup/schedule.ts";
 import { groupZero } from "../group.ts";
 import { type Operation, operation } from "../operation.ts";
-import { contentTypes, exposition, type Format } from "./exposition.ts";
+import { exposition, type Format } from "./exposition.ts";
 import { withTimeoutOrNull } from "./timeout.ts";
 import type { Metric } from "./metric.ts";
+import type { AccessRequirement } from "../../api/route_definition.ts";
+import { contentTypes } from "../../api/http.ts";
 
 /** The input is the `Accept` header of the request. */
 export type Scrape = Operation<string | null, { readonly contentType: string; readonly text: string }>;

@@ -1,9 +1,9 @@
 /** The metrics of one space: its leader, log, requests, peers and stored data. Each has the label `space`. */
-import { snakeCase } from "../cluster/status_json.ts";
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
 import { replicatingNodes, spareVoters } from "../../api/cluster_health.ts";
 import type { NodeStatus } from "../../store/groups/mod.ts";
+import { snakeCase } from "../../events/mod.ts";
 
 const leadership: readonly Metric<ReplicaReadings>[] = [
   {

@@ -1,18 +1,14 @@
-/** Sends HTTP requests to the service ports of other nodes. The router decides which node gets them. */
+/** Forwards HTTP requests of clients to other nodes. The router decides which node gets them. */
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
-import type { Security } from "../../client/security.ts";
 import { pathInSpace } from "../../client/space_path.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { isRecord, parseJson } from "../../lib/json.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, Server } from "../../raft/mod.ts";
-import { fetchOnce, type SingleRequest } from "../../runtime/fetch_once.ts";
-import { decodeError } from "../../wire/mod.ts";
-import type { Access } from "../access/access.ts";
 import type { Caller } from "../access/caller.ts";
 import { spaceOf } from "../group.ts";
-import type { PeerLinks } from "./peer_links.ts";
+import { parseServerError } from "../../client/http/server_error.ts";
+import { type PeerApiOptions, PeerApi } from "./peer_api.ts";
 
 /** A host of a space may forward a request once more, to its leader. A leader may not. */
 export type ForwardTarget = "host" | "leader";
@@ -40,12 +36,9 @@ export interface PeerResponse {
   readonly error: ProaError | null;
 }
 
-export interface PeerHttpOptions {
+export interface PeerHttpOptions extends PeerApiOptions {
   readonly node: NodeService;
   readonly clock: Clock;
-  readonly access: Access;
-  readonly links: PeerLinks | null;
-  readonly security: Security;
 }
 
 /** The status with which a node rejects a forwarded request for a space that it does not host. */
@@ -53,6 +46,8 @@ export const misdirected = 421;
 
 const hopHeader = "x-proa-hops";
 const hopValues = { host: "0", leader: "1" } as const;
+/** Makes a node respond itself, instead of asking or forwarding to other nodes. */
+export const lastHop = { [hopHeader]: hopValues.leader };
 const connectionHeaders = new Set(["connection", "content-length", "date", "keep-alive", "transfer-encoding"]);
 
 /** The role in which another node addressed this one; undefined if the request comes directly from a client. */
@@ -62,8 +57,10 @@ export function forwardTargetOf(headers: ServerRequest["headers"]): ForwardTarge
   return value === hopValues.host ? "host" : "leader";
 }
 
-export class PeerHttp {
-  constructor(private readonly options: PeerHttpOptions) {}
+export class PeerHttp extends PeerApi {
+  constructor(private readonly options: PeerHttpOptions) {
+    super(options);
+  }
 
   /** Sends `request` on behalf of its caller. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond. */
   async forward(server: Server, role: ForwardTarget, request: ForwardedRequest): Promise<PeerResponse | ProaError> {
@@ -94,30 +91,6 @@ export class PeerHttp {
       cancel();
     }
   }
-
-  /** Reads JSON from `server` itself, on behalf of `caller` or else of this node. Returns null after an error or a timeout. */
-  async get(server: Server, path: string, timeoutMs: number, caller?: Caller): Promise<unknown> {
-    const headers = { [hopHeader]: hopValues.leader, ...this.options.access.headersFor(caller) };
-    try {
-      const response = await this.fetch(server, path, {
-        method: "GET",
-        headers,
-        signal: AbortSignal.timeout(Math.ceil(timeoutMs)),
-      });
-      const json: unknown = await response.json();
-      return response.ok ? json : null;
-    } catch {
-      return null; // the node is down or unreachable, or another program has the port
-    }
-  }
-
-  /** Resolves when the response begins. Rejects as `fetchOnce` does. */
-  fetch({ id, service }: Server, path: string, request: Omit<SingleRequest, "tls">): Promise<Response> {
-    const { links, security } = this.options;
-    const send = async (): Promise<Response> =>
-      fetchOnce(`http://${service}${path}`, { ...request, tls: await security.materialFor(service) });
-    return links === null ? send() : links.ask(id, send);
-  }
 }
 
 async function receive(response: Response, action: string): Promise<PeerResponse> {
@@ -131,17 +104,8 @@ async function receive(response: Response, action: string): Promise<PeerResponse
 
 /** Restores the error of the other node, with its exit code and its advice to retry. */
 function errorOf({ status, headers }: Response, body: Uint8Array, action: string): ProaError {
-  const json = parseJson(body);
-  const fields = isRecord(json) ? json["error"] : null;
-  if (!isRecord(fields))
-    return new ProaError("OUTCOME_UNKNOWN", `Cannot ${action}: another node responded with status ${status}`);
-  const { code, message, exit, applied, tried, hint, revision } = decodeError(body);
-  return new ProaError(code, message, {
-    applied,
-    tried,
-    passing: headers.has("retry-after"),
-    final: fields["exit"] !== exit,
-    ...(hint !== undefined && { hint }),
-    ...(revision !== undefined && { revision }),
-  });
+  return (
+    parseServerError(body, status)?.with({ passing: headers.has("retry-after"), cause: undefined }) ??
+    new ProaError("OUTCOME_UNKNOWN", `Cannot ${action}: another node responded with status ${status}`)
+  );
 }

@@ -1,7 +1,5 @@
 /** Finds out the committed voters of every space from its leader, and waits for spaces to follow a change. */
 import { detach } from "../../net/http/failure_boundary.ts";
-import { pathInSpace } from "../../client/space_path.ts";
-import { isRecord } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { NodeService, SpaceVoters } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId, Server } from "../../raft/mod.ts";
@@ -9,6 +7,7 @@ import type { Space } from "../../wire/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
+import { lastHop } from "../routing/peer_http.ts";
 
 /** The pause between two surveys. */
 export const surveyPauseMs = 50;
@@ -54,28 +53,29 @@ export async function awaitSpaceVoters(call: Call, isSelected: (space: Space) =>
   return pending().map(({ name }) => name);
 }
 
-async function reportOf({ context: { router } }: Call, peer: Server, timeoutMs: number): Promise<SpaceVoters> {
-  const get = (path: string): Promise<unknown> => router.http.get(peer, path, timeoutMs);
-  const report = await get("/v1/members?spaces=led");
-  if (report !== null) return new Map(spacesIn(report).flatMap(({ id, voters }) => entryOf(id, voters)));
+async function reportOf(
+  {
+    context: {
+      router: { http },
+    },
+  }: Call,
+  peer: Server,
+  timeoutMs: number,
+): Promise<SpaceVoters> {
+  const report = await http.call(
+    peer,
+    "GET /v1/members",
+    { query: { spaces: "led" }, headers: lastHop },
+    { timeoutMs },
+  );
+  if (report.value !== null) return new Map(report.value.spaces?.map(({ id, voters }) => [id, voters]));
   // Builds before feature level 4 cannot confirm their spaces. Their status is the best evidence available.
-  const own = await get("/api/status");
-  const level = isRecord(own) && isRecord(own["level"]) ? own["level"]["known"] : null;
-  if (typeof level !== "number" || level >= 4) return new Map();
-  const entries = [];
-  for (const { id, name } of spacesIn(await get("/v1/spaces")).filter(({ leader }) => leader === peer.id)) {
-    const status = await get(pathInSpace("/api/status", String(name)));
-    const members = isRecord(status) && status["role"] === "leader" ? status["members"] : null;
-    if (isRecord(members) && Array.isArray(members["outgoing"]) && members["outgoing"].length === 0)
-      entries.push(...entryOf(id, members["voters"]));
+  const confirmed = new Map<GroupId, readonly NodeId[]>();
+  if (((await http.statusOf(peer, { timeoutMs })).value?.level?.known ?? Infinity) >= 4) return confirmed;
+  const { value: list } = await http.call(peer, "GET /v1/spaces", { headers: lastHop }, { timeoutMs });
+  for (const { id, name } of list?.spaces.filter(({ leader }) => leader === peer.id) ?? []) {
+    const { value: status } = await http.statusOf(peer, { timeoutMs, space: name });
+    if (status?.role === "leader" && status.members.outgoing.length === 0) confirmed.set(id, status.members.voters);
   }
-  return new Map(entries);
-}
-
-function spacesIn(json: unknown): readonly Readonly<Record<string, unknown>>[] {
-  return isRecord(json) && Array.isArray(json["spaces"]) ? json["spaces"].filter(isRecord) : [];
-}
-
-function entryOf(id: unknown, voters: unknown): readonly (readonly [GroupId, readonly NodeId[]])[] {
-  return typeof id === "number" && Array.isArray(voters) ? [[id, voters.map(Number)]] : [];
+  return confirmed;
 }

@@ -1,6 +1,5 @@
 /** The watch operation of all protocols: validates, authorizes and routes one long poll for changes. */
-import { ProaError } from "../../lib/errors.ts";
-import { validateQuery } from "../../wire/mod.ts";
+import { validateQuery, validationError } from "../../wire/mod.ts";
 import { deny } from "../call.ts";
 import type { ServiceContext } from "../context.ts";
 import { failed, type OnOutcome, type WatchPoll } from "../request.ts";
@@ -16,7 +15,7 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
   let isCancelled = false;
   let cancel: (() => void) | undefined;
   const invalid = validateQuery(query);
-  if (invalid !== null) end(failed(new ProaError(invalid.code, invalid.message)));
+  if (invalid !== null) end(failed(validationError(invalid)));
   else
     access.decide(
       caller,

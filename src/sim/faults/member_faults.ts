@@ -3,9 +3,9 @@
  * the leader.
  */
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
-import type { GroupId, NodeId } from "../../raft/mod.ts";
+import { type GroupId, type NodeId, membersOf } from "../../raft/mod.ts";
 import { checkSpacesKeepQuorum } from "../checks/spaces.ts";
-import { between, happens, pick, sample } from "../run/random_draws.ts";
+import { between, happens, pick, sample, streamOf } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import type { Host } from "../world/host.ts";
 import { serverOf } from "../world/incarnation.ts";
@@ -19,6 +19,7 @@ export const memberFaults = {
     const { faults } = cluster.plan;
     const operators = faults.has("bit-rot") || faults.has("wipes") ? 1 : random.integer(1, 3);
     for (let number = 1; number <= operators; number++) startOperator(context, number);
+    startMoves(context);
     // A removed node keeps running for a while, and must not disturb the others.
     const lingerMs = timeoutMs * between(random, 2, 20);
     repeat(lingerMs / 2, () => {
@@ -45,6 +46,23 @@ function startOperator(context: FaultContext, number: number): void {
     isPending = true;
     requestChange(context, { number, request, plan: happens(random, 0.1) }, () => (isPending = false));
   });
+}
+
+/** In some runs, members store new addresses while other changes are in progress. The network routes by id alone. */
+function startMoves(context: FaultContext): void {
+  const { cluster } = context;
+  const random = streamOf(cluster.plan.seed, "moves");
+  const moveOne = (): void => {
+    const { id } = pick(random, cluster.hosts);
+    const server = { id, replicate: `n${id}:${random.integer(3, 9999)}`, service: serverOf(id).service };
+    requestChange(
+      { ...context, random },
+      { number: 0, request: { kind: "move", server }, plan: false },
+      () => undefined,
+    );
+    context.after(between(random, 0, meanIntervalMs(context)), moveOne);
+  };
+  if (happens(random, 0.2)) context.after(between(random, 0, meanIntervalMs(context)), moveOne);
 }
 
 /** Whether a majority of healthy machines remains after the request. */
@@ -152,9 +170,15 @@ function checkOutcome(cluster: Cluster, request: MembershipRequest, outcome: Gua
   check(cluster.safety.configurations.wasCommitted(outcome.after), "M1", () => {
     return `${describeRequest(request)} was reported as done, but its configuration is not committed (M1)`;
   });
+  if (request.kind !== "move") return;
+  const { before, after } = outcome;
+  const isStored = after.servers.some(({ replicate }) => replicate === request.server.replicate);
+  check(isStored && membersOf(before).join() === membersOf(after).join(), "M1", () => {
+    return `${describeRequest(request)} was reported as done, but did not change only that address (M1)`;
+  });
 }
 
 function describeRequest(request: MembershipRequest): string {
-  if (request.kind === "add") return `add n${request.server.id}`;
+  if ("server" in request) return `${request.kind} n${request.server.id}`;
   return request.kind === "set" ? `set n${request.voters.join(", n")}` : `${request.kind} n${request.id}`;
 }

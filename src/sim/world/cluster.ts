@@ -205,6 +205,7 @@ export class Cluster {
 function votersAfter(voters: readonly NodeId[], request: MembershipRequest): readonly NodeId[] {
   switch (request.kind) {
     case "add":
+    case "move":
       return voters;
     case "promote":
       return [...new Set([...voters, request.id])];

@@ -19,6 +19,7 @@ import {
   newMembership,
   noMembership,
   type Restored,
+  isFromLeader,
 } from "../../raft/mod.ts";
 import type { NewGroup } from "../../storage/mod.ts";
 import type { Space } from "../../wire/mod.ts";
@@ -261,11 +262,6 @@ export class HostedGroups {
     });
     return hosted;
   }
-}
-
-/** Whether only a leader that has the receiver in its configuration sends this kind of message. */
-function isFromLeader({ kind }: Message): boolean {
-  return kind === "AppendEntries" || kind === "InstallSnapshot" || kind === "Heartbeat";
 }
 
 /** Adds the space's name to each line, and lowers routine messages to debug level: there may be a thousand spaces. */

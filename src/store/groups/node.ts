@@ -3,15 +3,13 @@
  * Everything is a callback in order, so that the same code runs in a simulator.
  */
 import type { Rules } from "../../auth/rules.ts";
-import type { EventLog } from "../../events/mod.ts";
-import { type EventData } from "../../events/mod.ts";
+import type { EventLog, EventData } from "../../events/mod.ts";
 import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
-import type { GroupId, Membership, NodeId, RaftState, Server } from "../../raft/mod.ts";
-import type { CatchUpState } from "../../driver/mod.ts";
+import type { GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
 import {
-  addressBook,
+  type CatchUpState,
   assertLimits,
   type Clock,
   type Consistency,
@@ -24,6 +22,7 @@ import {
   Turns,
   type WriteOutcome,
   type WriteRequest,
+  AddressBook,
 } from "../../driver/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
 import type { NodeConfig } from "./config.ts";
@@ -41,6 +40,7 @@ import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
+  readonly clusterId: string;
   readonly pid: number;
   readonly boot: number;
   health: NodeHealth = noopHealth;
@@ -56,16 +56,9 @@ export class Node implements NodeService {
   private readonly remover: NodeRemover;
   /** Whether the node hosts or has hosted a group other than `default`. */
   private hasSpaces = false;
-  /** Caches the servers of the most recent configuration, because every node heartbeat needs them. */
-  private addresses: {
-    readonly membership: Membership | null;
-    /** The servers from the options. Their addresses can change at run time. */
-    readonly configured: readonly Server[];
-    readonly servers: readonly Server[];
-  } = { membership: null, configured: [], servers: [] };
+  private readonly addresses: AddressBook;
   private readonly listeners = new Set<(group: GroupId) => void>();
   private readonly syncs = new DurationHistogram();
-  private readonly relocated = new Map<NodeId, Server>();
   /** The cluster-wide state that listeners were last notified of. */
   private announced: { readonly rules: Rules; readonly records: Records; readonly level: number } | null = null;
   private stopped = false;
@@ -75,8 +68,10 @@ export class Node implements NodeService {
     assertLimits(options.limits);
     const { storage, transport, clock } = ports;
     this.id = options.id;
+    this.clusterId = options.clusterId;
     this.pid = options.pid;
     this.options = options;
+    this.addresses = new AddressBook(options.servers);
     this.transport = transport;
     this.clock = clock;
     this.startedAt = clock.now();
@@ -147,22 +142,11 @@ export class Node implements NodeService {
   }
 
   get servers(): readonly Server[] {
-    const { membership } = this.groups.zero.group.raft.view;
-    const { servers } = this.options;
-    const { configured } = this.addresses;
-    const isSame = servers.length === configured.length && servers.every((server, at) => server === configured[at]);
-    if (membership !== this.addresses.membership || !isSame)
-      this.addresses = {
-        membership,
-        configured: [...servers],
-        servers: addressBook(membership, [...servers, ...this.relocated.values()]),
-      };
-    return this.addresses.servers;
+    return this.addresses.of(this.groups.zero.group.raft.view.membership);
   }
 
   relocate(server: Server): void {
-    this.relocated.set(server.id, server);
-    this.addresses = { ...this.addresses, membership: null };
+    this.addresses.relocate(server);
     this.notify(groupZero);
   }
 

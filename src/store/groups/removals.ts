@@ -64,7 +64,7 @@ export class NodeRemover {
   /** Takes the next step of a change of the cluster's members. */
   step(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void {
     const { request, plan } = change;
-    if (request.kind === "add" || request.kind === "promote") return this.ports.change(request, plan, done);
+    if (request.kind !== "remove" && request.kind !== "set") return this.ports.change(request, plan, done);
     this.ports.change(request, true, (planned) => {
       if (planned.kind !== "planned") return done(planned);
       this.check(change, (voters) =>

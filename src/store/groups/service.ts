@@ -26,6 +26,7 @@ export interface NodeService {
   readonly id: NodeId;
   /** The id of the process. */
   readonly pid: number;
+  readonly clusterId: string;
   readonly health: NodeHealth;
   /** The events of `default` and of the node itself. */
   readonly events: EventLog;
@@ -108,8 +109,6 @@ export interface NodeService {
   onPage(group: GroupId, listener: (revision: number) => void): () => void;
   /** The addresses of the cluster's nodes, from the configuration and this node's start options. */
   readonly servers: readonly Server[];
-  /** Overrides the addresses of another member until this node stops. */
-  relocate(server: Server): void;
 }
 
 /** A snapshot of the state and its log position. */

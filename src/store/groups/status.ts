@@ -3,17 +3,12 @@ import { replicaStatus, type ReplicaStatus, type StatusSources } from "../../dri
 import { supportedLevel } from "../../wire/mod.ts";
 import type { NodeConfig } from "./config.ts";
 import type { StoreMachine } from "./store_machine.ts";
-import type { HealthStatus } from "../../lib/alarms.ts";
+import type { Json } from "../../api/types.ts";
 
-export interface NodeStatus extends ReplicaStatus {
-  /** Covers all spaces, so the node computes it only for the status of `default`. */
-  readonly health?: HealthStatus;
+/** `health` covers all spaces, so the node computes it only for the status of `default`. */
+export interface NodeStatus extends ReplicaStatus, Pick<Json<"status">, "health" | "level" | "etcd"> {
   readonly key_count: number;
   readonly state_hash: string;
-  /** The feature level that this build supports, and the level that the cluster uses. See src/wire/level.ts. */
-  readonly level: { readonly known: number; readonly agreed: number };
-  /** The address of the etcd API, as `host:port`; null if it is disabled. */
-  readonly etcd: string | null;
 }
 
 /** Adds the store's fields to the driver's status. */

@@ -4,8 +4,12 @@
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
 import { setSession, session, sessionHeaders } from "./session.ts";
-import type { DemoState, KeyItem, Members, NodesResponse, Permission, Version } from "./shapes.ts";
-import { pathInSpace } from "./space.ts";
+import { pathInSpace as inSpace } from "../../client/space_path.ts";
+import type { DemoState, KeyItem, Permission, Version } from "./shapes.ts";
+import { pathInSpace, space } from "./space.ts";
+import { type ApiRequest, requestOf } from "../../api/build_request.ts";
+import type { RouteName } from "../../api/routes.ts";
+import type { RouteInput, ResponseBody, Json } from "../../api/types.ts";
 
 export type ApiResponse<T> =
   | { readonly ok: true; readonly value: T }
@@ -19,7 +23,7 @@ export type ApiResponse<T> =
     };
 
 interface RequestOptions {
-  readonly method?: "GET" | "PUT" | "POST" | "DELETE";
+  readonly method?: ApiRequest["method"];
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: BodyInit;
   /** The timeout. Milliseconds. */
@@ -54,7 +58,7 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
       cache: "no-store",
       signal: AbortSignal.timeout(timeoutMs + 500),
     });
-    if (response.status === 401 && path !== tokenPath && requestSession === session.peek()) setSession(null);
+    if (response.status === 401 && path !== "/v1/auth/token" && requestSession === session.peek()) setSession(null);
     const text = await response.text();
     ownReads += reads;
     // The API defines this shape.
@@ -65,6 +69,17 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
   } catch {
     return { ok: false, status: 0, code: "UNREACHABLE", message: "The node did not respond", hint: "" };
   }
+}
+
+/** Calls a route of the table, in the space that the page shows. */
+function call<R extends RouteName>(
+  route: R,
+  input: RouteInput<R>,
+  options: RequestOptions = {},
+  at = base.value,
+): Promise<ApiResponse<ResponseBody<R>>> {
+  const { path, ...rest } = requestOf(route, input);
+  return request(inSpace(path, space.value), { ...rest, ...options }, at);
 }
 
 /** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
@@ -115,19 +130,14 @@ export async function follow(
   }
 }
 
-const tokenPath = "/v1/auth/token";
-
 /** Requests a token that is valid for 12 hours. */
-export function signIn(
-  user: string,
-  password: string,
-): Promise<ApiResponse<{ readonly user: string; readonly token: string }>> {
-  return request(tokenPath, json({ user, password, ttl: "12h" }));
+export function signIn(user: string, password: string): Promise<ApiResponse<Json<"token">>> {
+  return call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } });
 }
 
 /** Needs no user, so a 401 means that the node requires a client certificate. */
-export function getAuth(): Promise<ApiResponse<{ readonly enabled: boolean; readonly roles: readonly string[] }>> {
-  return request("/v1/auth");
+export function getAuth(): Promise<ApiResponse<Json<"authStatus">>> {
+  return call("GET /v1/auth", {});
 }
 
 /** The permissions of the current user; null if access is unrestricted. */
@@ -136,9 +146,7 @@ export async function getPermissions(): Promise<ApiResponse<readonly Permission[
   if (!auth.ok) return auth;
   const { enabled, roles } = auth.value;
   if (!enabled || roles.includes("root")) return { ok: true, value: null };
-  const responses = await Promise.all(
-    roles.map((role) => request<{ readonly rights: readonly Permission[] }>(`/v1/roles/${encodeURIComponent(role)}`)),
-  );
+  const responses = await Promise.all(roles.map((name) => call("GET /v1/roles/{name}", { name })));
   const value = responses.flatMap((response) => (response.ok ? response.value.rights : []));
   return responses.find((response) => !response.ok) ?? { ok: true, value };
 }
@@ -146,16 +154,11 @@ export async function getPermissions(): Promise<ApiResponse<readonly Permission[
 /** The number of keys and ranges that this page has read. The charts subtract them from the load. */
 export let ownReads = 0;
 
-const json = (value: unknown): Pick<RequestOptions, "method" | "body"> => ({
-  method: "POST",
-  body: JSON.stringify(value),
-});
-
 /** The timeout of a status poll. Milliseconds. */
 const pollTimeoutMs = 1500;
 
-export async function getNodes(at = base.value): Promise<ApiResponse<NodesResponse>> {
-  const response = await request<NodesResponse>(pathInSpace("nodes"), { timeoutMs: pollTimeoutMs }, at);
+export async function getNodes(at = base.value): Promise<ApiResponse<Json<"nodes">>> {
+  const response = await call("GET /v1/nodes", {}, { timeoutMs: pollTimeoutMs }, at);
   if (response.ok && at === "") homeNodeId = response.value.asked;
   return response;
 }
@@ -176,58 +179,38 @@ export async function failOver(services: readonly string[]): Promise<boolean> {
 
 /** The state of a demo's nodes and links. 404 means that this is not a demo, and 403 that the secret is missing. */
 export function getDemo(): Promise<ApiResponse<DemoState>> {
-  return request("/v1/demo", { headers: secretHeader, timeoutMs: pollTimeoutMs });
+  return call("GET /v1/demo", { headers: secretHeader }, { timeoutMs: pollTimeoutMs });
 }
 
 /** Runs `proa demo <command>` on the host of the node at `at`. */
 export function runDemoCommand(command: string, at: string): Promise<ApiResponse<unknown>> {
-  return request("/v1/demo", { ...json({ command }), headers: secretHeader, timeoutMs: 30_000 }, at);
+  return call("POST /v1/demo", { body: { command }, headers: secretHeader }, { timeoutMs: 30_000 }, at);
 }
 
 const secretHeader: Readonly<Record<string, string>> = { "x-proa-secret": secret ?? "" };
 
 export function transferLeader(to: number): Promise<ApiResponse<unknown>> {
-  return request(pathInSpace("leader/transfer"), json({ to }));
+  return call("POST /v1/leader/transfer", { body: { to } });
 }
 
-export type MemberChange =
-  | { readonly add: { readonly id: number; readonly replicate: string; readonly service?: string } }
-  | { readonly promote: number }
-  | { readonly remove: number };
-
-export interface MemberOutcome {
-  readonly changed: boolean;
-  readonly before: Pick<Members, "voters" | "learners">;
-  readonly after: Pick<Members, "voters" | "learners">;
-}
+export type MemberChange = Json<"memberChange">;
+export type MemberOutcome = Json<"memberChangeResult">;
+export type Space = Json<"space">;
+export type Lease = Json<"leasesPage">["leases"][number];
 
 export function changeMembers(
   change: MemberChange,
   { plan }: { readonly plan: boolean },
 ): Promise<ApiResponse<MemberOutcome>> {
-  return request("/v1/members", { ...json(plan ? { ...change, plan } : change), timeoutMs: 10_000 });
-}
-
-export interface Space {
-  readonly name: string;
-  /** This field and the next two are null while they are unknown. */
-  readonly leader: number | null;
-  readonly keys: number | null;
-  readonly bytes: number | null;
-  /** Null if the space has no quota. */
-  readonly quota_bytes: number | null;
+  return call("POST /v1/members", { body: { ...change, plan } }, { timeoutMs: 10_000 });
 }
 
 /** Older builds do not support spaces. */
-export function getSpaces(): Promise<ApiResponse<{ readonly spaces: readonly Space[] }>> {
-  return request("/v1/spaces");
+export function getSpaces(): Promise<ApiResponse<Json<"spaces">>> {
+  return call("GET /v1/spaces", {});
 }
 
-export interface Page {
-  readonly revision: number;
-  readonly kvs: readonly KeyItem[];
-  readonly more: boolean;
-}
+export type Page = Json<"page">;
 
 /** Lists keys without values from `start` on, by a stale read on the connected node. */
 export function listKeys(range: {
@@ -265,19 +248,14 @@ export function getValues(
   keys: readonly Bytes[],
 ): Promise<ApiResponse<{ readonly results: readonly (KeyItem & { readonly ok: boolean })[] }>> {
   return request(pathInSpace("batch"), {
-    ...json({ ops: keys.map((key) => ({ op: "get", key_b64: btoa(key) })) }),
+    method: "POST",
+    body: JSON.stringify({ ops: keys.map((key) => ({ op: "get", key_b64: btoa(key) })) }),
     reads: keys.length,
   });
 }
 
-export interface Lease {
-  readonly id: number;
-  readonly ttl_ms: number;
-  readonly remaining_ms: number;
-}
-
-export function getLeases(): Promise<ApiResponse<{ readonly leases: readonly Lease[] }>> {
-  return request(pathInSpace("leases?limit=2000"));
+export function getLeases(): Promise<ApiResponse<Json<"leasesPage">>> {
+  return call("GET /v1/leases", { query: { limit: 2000 } });
 }
 
 /** The mod revision that the key must have. Null: the key must not exist. Undefined: no condition. */

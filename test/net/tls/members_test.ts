@@ -13,8 +13,6 @@ import type { Node } from "../../../src/store/groups/mod.ts";
 import type { Message } from "../../../src/raft/mod.ts";
 import { type Replica, startReplica } from "../../../src/raft_library.ts";
 import { currentRuntime } from "../../../src/runtime/current.ts";
-import { settingsOf } from "../../../src/server/library_options.ts";
-import { startNode } from "../../../src/server/start_node.ts";
 import { clusterIdBytes, writeFrame } from "../../../src/wire/mod.ts";
 import { freePorts } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
@@ -22,6 +20,9 @@ import { leftOut } from "../../helpers/tools.ts";
 import { until } from "../../helpers/until.ts";
 import { Journal } from "../../raft_app/journal.ts";
 import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl } from "./openssl.ts";
+import { startOptionsOf } from "../../../src/server/library_options.ts";
+import { startStoreNode } from "../../../src/server/store_node.ts";
+import type { NodeOptions } from "../../../src/server/node_options.ts";
 
 const host = "127.0.0.1";
 const timings = { electionTimeoutMs: 200, heartbeatMs: 40 };
@@ -55,12 +56,14 @@ class Site {
 
   /** With `member`, the node joins the cluster of that member. */
   async startNode(id: number, member?: Node): Promise<Node> {
-    const joining = member && { clusterId: member.status(0).cluster_id, servers: member.servers };
-    const settings = { ...(await settingsOf(this.optionsOf(id))), join: joining ?? null };
-    const { promise, resolve } = Promise.withResolvers<Node>();
-    const around = { runtime: await currentRuntime(), logger: silentLogger, onServing: resolve };
-    this.running.set(id, await startNode(settings, around));
-    return promise;
+    const join = member?.servers.filter((server) => server.id === member.id).map(({ service }) => service);
+    const options = { ...(await startOptionsOf(this.optionsOf(id))), join };
+    const { handle, running } = await startStoreNode(options, {
+      runtime: await currentRuntime(),
+      logger: silentLogger,
+    });
+    this.running.set(id, running);
+    return handle.node;
   }
 
   async startReplica(id: number, join: string[] = []): Promise<Replica> {
@@ -94,7 +97,7 @@ class Site {
     return socket.on("error", () => undefined).resume();
   }
 
-  private optionsOf(id: number): Parameters<typeof settingsOf>[0] {
+  private optionsOf(id: number): NodeOptions {
     const servers = id === 4 ? this.list(4) : this.list(1, 2, 3);
     return { id, servers, data: join(this.directory, String(id)), tls: this.tls, ...timings };
   }

@@ -1,7 +1,6 @@
 /** The cache of etcd clients, which any client can add to before it has authenticated. */
 import { expect, test } from "bun:test";
 import { Clients } from "../../../src/protocols/etcd/clients.ts";
-import { FeatureLevel } from "../../../src/protocols/etcd/feature_level.ts";
 import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
 import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers } from "../../service/users.ts";
@@ -10,7 +9,7 @@ test("a token is cached, but an oversized token and a password are not", () =>
   withCluster(1, async (cluster) => {
     const { context } = (await cluster.leader()).service;
     await enableUsers(cluster);
-    const { contextOf } = new Clients(context, { settings: etcdSettings({}), level: new FeatureLevel(context) });
+    const { contextOf } = new Clients(context, { settings: etcdSettings({}) });
     const isCached = (token: string): boolean => {
       const call = { metadata: (name: string) => (name === "token" ? token : null), client: { address: "127.0.0.1" } };
       return contextOf(call) === contextOf(call);

@@ -140,6 +140,7 @@ export async function withEtcd(
   const servers: EtcdServer[] = [];
   const clients: EtcdClient[] = [];
   try {
+    await cluster.upgrade();
     const leader = await cluster.leader();
     for (const { service } of cluster.nodes) {
       const server = await startEtcdServer({

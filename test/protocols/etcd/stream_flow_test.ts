@@ -7,7 +7,6 @@ import { encodeHeaders } from "../../../src/net/http2/hpack_encoder.ts";
 import { GrpcHandler } from "../../../src/net/http2/mod.ts";
 import { Clients } from "../../../src/protocols/etcd/clients.ts";
 import type { EtcdContext } from "../../../src/protocols/etcd/context.ts";
-import { FeatureLevel } from "../../../src/protocols/etcd/feature_level.ts";
 import { JsonStream } from "../../../src/protocols/etcd/json_stream.ts";
 import { KeepAlive } from "../../../src/protocols/etcd/keep_alive.ts";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
@@ -181,7 +180,7 @@ test("a watch stream authorizes one request at a time, and a keep-alive stream p
   withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const service = cluster.one.service.context;
-    const clients = new Clients(service, { settings: context.settings, level: new FeatureLevel(service) });
+    const clients = new Clients(service, { settings: context.settings });
     const metadata = (): null => null;
     const anonymous = clients.contextOf({ client: new PlainClient(() => "127.0.0.1"), metadata });
     const seen: string[] = [];

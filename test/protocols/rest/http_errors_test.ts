@@ -3,7 +3,6 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { type ErrorCode, exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import type { RejectionReason } from "../../../src/store/groups/mod.ts";
-import { statusOf } from "../../../src/protocols/rest/request/http_errors.ts";
 import {
   heldError,
   readTimeoutError,
@@ -12,6 +11,7 @@ import {
   unknownError,
 } from "../../../src/service/errors.ts";
 import { TestCluster } from "../../store/groups/cluster.ts";
+import { statusOf } from "../../../src/api/http.ts";
 
 test("the HTTP status of each error code matches the documentation", () => {
   const text = readFileSync(new URL("../../../docs/reference/http.md", import.meta.url), "utf8");

@@ -1,33 +1,15 @@
 /** The OpenAPI document matches the routes: every route is documented, and real responses match and cover the document. */
 import { expect, test } from "bun:test";
 import { eventJson } from "../../../src/events/mod.ts";
-import { demoRoute } from "../../../src/protocols/rest/cluster/demo_routes.ts";
-import { faultRoute } from "../../../src/protocols/rest/cluster/fault_routes.ts";
-import { operationDocs } from "../../../src/protocols/rest/openapi/operations.ts";
-import { routes } from "../../../src/protocols/rest/routes.ts";
 import { samples } from "../../events/samples.ts";
 import { isObject, type Schema } from "../../helpers/json_schema.ts";
 import { DescribedApi } from "./described_api.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "./join_requests.ts";
 import { askDuringAlarm, askMaintenance } from "./maintenance_requests.ts";
-import type { ClusterNode, ServiceCluster } from "../../service/service_cluster.ts";
-import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
+import { type ClusterNode, type ServiceCluster, errorOf, until, withCluster } from "../../service/service_cluster.ts";
 
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
-
-test("every route is documented, and every documented operation has a route", () => {
-  const orders = { isSecret: () => false, reload: () => undefined, list: () => [] };
-  const desk = { ...orders, state: () => ({}), run: () => Promise.resolve({ exit: 0, output: {} }) };
-  const served = [...routes, faultRoute(orders), demoRoute(desk)].flatMap(({ path, methods }) =>
-    Object.keys(methods).map((method) => `${method} ${path}`),
-  );
-  const missing = served.filter((operation) => !Object.hasOwn(operationDocs, operation));
-  expect(
-    missing.map((operation) => `${operation} has no description: add one to src/protocols/rest/openapi/operations.ts`),
-  ).toEqual([]);
-  expect(Object.keys(operationDocs).filter((operation) => !served.includes(operation))).toEqual([]);
-});
 
 test("real responses match the OpenAPI document and cover everything in it", async () => {
   const served: DescribedApi[] = [];
@@ -46,7 +28,9 @@ test("real responses match the OpenAPI document and cover everything in it", asy
   await withCluster(3, (cluster) => askWithoutMajority(api, cluster));
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
-  expect(api.unseen().filter((missing) => !missing.includes("/v1/spaces/{space}/"))).toEqual([]);
+  // These nodes have neither certificates nor names. The tests of the doctor and of etcd's members cover those fields.
+  const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name/;
+  expect(api.unseen().filter((missing) => !elsewhere.test(missing))).toEqual([]);
 }, 60_000);
 
 async function documentOf(cluster: ServiceCluster): Promise<Schema> {
@@ -349,6 +333,8 @@ async function askCluster(ask: Ask): Promise<void> {
   expect((await ask("POST /v1/members", json({ promote: 7 }))).status).toBe(404);
   expect((await ask("POST /v1/members", json({ remove: 1 }))).status).toBe(409);
   await ask("POST /v1/members", json({ set: [1], plan: true }));
+  const move = { id: 7, replicate: "127.0.0.1:1", service: "127.0.0.1:2" };
+  expect((await ask("POST /v1/members", json({ move, plan: false }))).status).toBe(409);
 }
 
 /** `fetch` cannot upgrade. */
@@ -397,6 +383,7 @@ async function askThree(api: DescribedApi, cluster: ServiceCluster): Promise<voi
   while (!(await (await api.ask(follower.url, "GET /v1/nodes")).text()).includes("catching_up"));
   cluster.network.heal();
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ promote: 4, plan: false })), 200);
+  await settled(() => api.ask(follower.url, "POST /v1/members", json({ move: cluster.serverOf(4), plan: false })), 200);
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ remove: third.id, plan: false })), 200);
   await until(() => third.node.view(0).removed);
   await api.ask(third.url, "GET /readyz");

@@ -1,6 +1,6 @@
 /** The WebSocket at /rpc: batches, errors, broken frames, slow clients. */
 import { expect, test } from "bun:test";
-import { parseNodeReport } from "../../../src/client/node_status.ts";
+import { parseNodeReport } from "../../../src/api/node_status.ts";
 import { RpcConnection } from "../../../src/client/rpc/connection.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { assert } from "../../../src/lib/assert.ts";

@@ -2,10 +2,11 @@
 import { describe, expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
-import { addressBook, targetOf } from "../../../src/driver/membership.ts";
+import { targetOf } from "../../../src/driver/membership.ts";
 import { defaultLimits, type Node } from "../../../src/store/groups/mod.ts";
 import { newMembership } from "../../../src/raft/mod.ts";
 import { serverOf, TestCluster, textOf, type WriteEnd } from "./cluster.ts";
+import { AddressBook } from "../../../src/driver/mod.ts";
 
 /** The node that leads the newest term and belongs to `ids`, once it can serve. */
 function leaderAmong(cluster: TestCluster, ids: readonly number[]): Node {
@@ -335,6 +336,6 @@ describe("the target configuration of a membership request", () => {
 test("the startup server list overrides member addresses but never adds members", () => {
   const members = newMembership({ voters: [1, 2], servers: [serverOf(1), serverOf(2)] });
   const moved = { ...serverOf(2), service: "elsewhere:1" };
-  expect(addressBook(members, [moved, serverOf(3)])).toEqual([serverOf(1), moved]);
-  expect(addressBook(newMembership({ voters: [] }), [serverOf(3)])).toEqual([serverOf(3)]);
+  expect(new AddressBook([moved, serverOf(3)]).of(members)).toEqual([serverOf(1), moved]);
+  expect(new AddressBook([serverOf(3)]).of(newMembership({ voters: [] }))).toEqual([serverOf(3)]);
 });

@@ -1,9 +1,9 @@
 /** Settings and versions that differ between nodes. */
-import type { NodeReport } from "../../../../src/client/node_status.ts";
-import { keyOf } from "../../../../src/client/node_status.ts";
+import { type NodeReport, keyOf } from "../../../../src/api/node_status.ts";
 import type { Examination } from "../examination.ts";
 import { type Finding, nodesText, type Severity } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
+import { featuresBetween } from "../../../../src/wire/mod.ts";
 
 interface SharedSetting {
   readonly check: string;
@@ -47,13 +47,14 @@ const sharedSettings: readonly SharedSetting[] = [
     order: (a, b) => releaseOf(b).localeCompare(releaseOf(a), "en", { numeric: true }),
     pluralName: "versions",
     consequence: "an upgrade is not finished",
-    fix: (examination, { id }) => restartCommandWith(examination, id, "INSTALL_THE_NEWER_BUILD && proa node start …"),
+    fix: (examination, { id }) =>
+      restartCommandWith(examination, id, "INSTALL_THE_NEWER_BUILD && proa node start --existing …"),
   },
   {
     check: "settings",
     severity: "advice",
     read: ({ node_id }, { machines }) => {
-      const timeout = machines.get(node_id)?.start?.electionTimeoutMs;
+      const timeout = machines.get(node_id)?.start?.election_timeout_ms;
       return timeout === undefined ? null : `${timeout} ms`;
     },
     pluralName: "election timeouts",
@@ -96,4 +97,13 @@ export function agreementFindings(examination: Examination): readonly Finding[] 
       ];
     },
   );
+}
+
+/** A level that every member supports, but that the cluster has not agreed on. */
+export function levelFindings({ reports, leader }: Examination): readonly Finding[] {
+  const agreed = leader?.level?.agreed ?? Infinity;
+  const known = Math.min(...reports.map(({ level }) => level?.known ?? 0));
+  if (known <= agreed || reports.length < (leader?.servers.length ?? 0)) return [];
+  const message = `feature level ${known} is pending, after which older builds cannot return: it adds ${featuresBetween(agreed, known).join("; ")}`;
+  return [{ severity: "advice", check: "level", nodes: [], here: false, message, command: "proa cluster upgrade" }];
 }

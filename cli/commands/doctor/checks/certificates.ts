@@ -1,7 +1,6 @@
 /** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
-import type { CertificateReport } from "../../../client/machine_report.ts";
 import { rootRole } from "../../../../src/auth/rules.ts";
 import { backdateMs, isMemberName } from "../../../../src/net/tls/member_certificate.ts";
 import { formatInstant } from "../../../../src/net/tls/instant.ts";
@@ -13,17 +12,21 @@ const expiryCriticalMs = 3 * dayMs;
 
 export function certificateFindings({ machines, ownCertificate, reports, isManaged }: Examination): readonly Finding[] {
   // A managed node renews its certificates after half of their lifetime, which may be shorter than `expiryWarningMs`.
-  const expiresSoon = ({ name, from, until }: Omit<CertificateReport, "kind">): boolean => {
+  const expiresSoon = ({ name, from, until }: { name: string; from: number | null; until: number }): boolean => {
     const isRenewed = isManaged && from !== null && (isMemberName(name) || name === rootRole);
     return until - Date.now() < Math.min(expiryWarningMs, isRenewed ? (until - from - backdateMs) / 3 : Infinity);
   };
   const reported = [...machines].flatMap(([id, { certificates }]) =>
-    certificates.map((certificate) => ({ id, ...certificate })),
+    certificates.map(({ kind, name, from, until }) => ({
+      id,
+      kind,
+      name,
+      from: from === undefined ? null : Date.parse(from),
+      until: Date.parse(until),
+    })),
   );
   const expiring = reported.filter(expiresSoon);
-  const servers = reports[0]?.servers.map(
-    ({ id, replicate, service }) => `${id},${replicate ?? "HOST:PORT"},${service}`,
-  );
+  const servers = reports[0]?.servers.map(({ id, replicate, service }) => `${id},${replicate},${service}`);
   // A CA or certificate that several nodes share produces one finding.
   const findings = [...Map.groupBy(expiring, ({ kind, name, until }) => `${kind} ${name} ${until}`).values()].flatMap(
     (group): readonly Finding[] => {

@@ -93,11 +93,7 @@ function fixForMissing(examination: Examination, missing: readonly NodeRow[]): s
       ? "proa demo heal"
       : "proa demo up";
   if (!areAllCutOff) {
-    const down = missing.filter(({ state }) => state === "unreachable");
-    return startCommand(
-      examination,
-      down.map(({ id }) => id),
-    );
+    return startCommand(examination);
   }
   const [first] = missing;
   const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
@@ -107,13 +103,13 @@ function fixForMissing(examination: Examination, missing: readonly NodeRow[]): s
 
 /** Whether the node accepts connections but does not respond, like a paused process. */
 function isUnresponsive({ silent }: Examination, { service }: NodeRow): boolean {
-  return silent.some(({ endpoint, reason }) => endpoint === service && !/refused/i.test(reason));
+  return silent.some(({ endpoint, isDown }) => endpoint === service && isDown !== true);
 }
 
 function noResponseFinding(examination: Examination): Finding {
   const reasons = examination.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
   const message = `no node responds (${reasons})`;
-  const command = examination.isDemo ? "proa demo up" : "proa node start --config FILE";
+  const command = examination.isDemo ? "proa demo up" : "proa node start --existing --config FILE";
   return { ...common, severity: "critical", nodes: [], message, command };
 }
 

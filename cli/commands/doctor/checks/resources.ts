@@ -1,6 +1,5 @@
 /** Slow disks, low disk space, and too few file descriptors. */
-import type { MachineReport } from "../../../client/machine_report.ts";
-import { syncMsMax, type Examination } from "../examination.ts";
+import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
 import { bytesText } from "../../../output/bytes_text.ts";
 import { nodesText, type Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
@@ -51,12 +50,12 @@ function groupByMachine({ here }: Examination, machines: readonly NodeMachine[])
   });
 }
 
-function isSlow([, { syncMs }]: NodeMachine): boolean {
+function isSlow([, { sync_ms: syncMs }]: NodeMachine): boolean {
   return syncMs !== null && syncMs > syncMsMax;
 }
 
 function slowDiskFinding(examination: Examination, { nodes, here, text }: MachineGroup): Finding {
-  const times = nodes.map((id) => examination.machines.get(id)?.syncMs ?? 0);
+  const times = nodes.map((id) => examination.machines.get(id)?.sync_ms ?? 0);
   const message = `the disk of ${text} is slow: ${Math.round(Math.max(...times))} ms per fsync, and every write waits for one`;
   const directory = quoteLine([examination.machines.get(nodes[0] ?? 0)?.start?.directory ?? "DIRECTORY"]);
   const command = `proa node stop --data ${directory} && mv ${directory} FASTER_DISK, then start it there`;
@@ -65,14 +64,15 @@ function slowDiskFinding(examination: Examination, { nodes, here, text }: Machin
 
 function isFull([, { disk }]: NodeMachine): boolean {
   if (disk === null) return false;
-  const { availableBytes: available, sizeBytes: size, usedBytes: used } = disk;
+  const { available_bytes: available, size_bytes: size } = disk;
+  const used = disk.log_bytes + disk.snapshots_bytes;
   return (
     available < headroomBytesMin + 2 * used || (available < freeShareMin * size && available < freeBytesSufficient)
   );
 }
 
 function fullDiskFinding(_examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
-  const { availableBytes = 0, sizeBytes = 0 } = machine.disk ?? {};
+  const { available_bytes: availableBytes = 0, size_bytes: sizeBytes = 0 } = machine.disk ?? {};
   const message = `the disk of ${text} has ${bytesText(availableBytes)} of ${bytesText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
   const command = `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`;
@@ -80,13 +80,13 @@ function fullDiskFinding(_examination: Examination, { nodes, here, machine, text
 }
 
 function lacksDescriptors([, { descriptors }]: NodeMachine): boolean {
-  if (descriptors === null) return false;
-  return descriptors.max < descriptorsMin || descriptors.open > descriptorsShareMax * descriptors.max;
+  const { open = null, max = null } = descriptors ?? {};
+  return open !== null && max !== null && (max < descriptorsMin || open > descriptorsShareMax * max);
 }
 
 function descriptorsFinding(examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
-  const { open = 0, max = 0 } = machine.descriptors ?? {};
+  const [open, max] = [machine.descriptors?.open ?? 0, machine.descriptors?.max ?? 0];
   const message = `${text} uses ${open} of ${max} file descriptors: further clients are rejected at the limit`;
-  const command = restartCommandWith(examination, nodes[0] ?? 0, "ulimit -n 65536 && proa node start …");
+  const command = restartCommandWith(examination, nodes[0] ?? 0, "ulimit -n 65536 && proa node start --existing …");
   return { severity: "warning", check: "descriptors", nodes, here, message, command };
 }

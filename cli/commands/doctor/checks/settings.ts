@@ -1,6 +1,5 @@
 /** Settings that can lose or expose data. Local demos are exempt. */
-import type { MachineReport, StartReport } from "../../../client/machine_report.ts";
-import type { Examination } from "../examination.ts";
+import type { Examination, MachineReport } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
@@ -18,7 +17,7 @@ interface Rule {
 
 interface StartedNode {
   readonly id: number;
-  readonly start: StartReport;
+  readonly start: NonNullable<MachineReport["start"]>;
   readonly machine: MachineReport;
 }
 
@@ -30,30 +29,39 @@ const rules: readonly Rule[] = [
     fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with --cluster-key-file cluster.key",
   },
   {
-    applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needsCertificate && hasUsers === false,
+    applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
       `anyone who can reach the service port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
     fix: () => "proa user add root && proa auth enable",
   },
   {
-    applies: ({ start }) => start.allowsFaults && isExposed(start.service),
+    applies: ({ id, start }, { reports, view }) =>
+      !isExposed(start.replicate) &&
+      view.health !== "healthy" &&
+      reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
+    describe: (nodes) => `${nodes} listens for peers on a loopback address, which other hosts cannot reach`,
+    fix: (examination, id) => restartCommandWith(examination, id, "--listen 0.0.0.0 --listen-service 0.0.0.0"),
+  },
+  {
+    applies: ({ start }) => start.takes_faults && isExposed(start.service),
     describe: (nodes) => `${nodes} has fault injection enabled: --allow-faults is for tests`,
     fix: (examination, id) => restartCommandWith(examination, id, "(without --allow-faults)"),
   },
   {
-    applies: ({ start, machine }) => !start.allowsFaults && memoryFileSystems.has(machine.disk?.fileSystem ?? ""),
+    applies: ({ start, machine }) => !start.takes_faults && memoryFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) =>
       `the data of ${nodes} is in memory (tmpfs): when the machine stops, acknowledged writes are gone`,
-    fix: (examination, id) => restartCommandWith(examination, id, "mv DIRECTORY DISK && proa node start …"),
+    fix: (examination, id) => restartCommandWith(examination, id, "mv DIRECTORY DISK && proa node start --existing …"),
   },
   {
-    applies: ({ machine }) => networkFileSystems.has(machine.disk?.fileSystem ?? ""),
+    applies: ({ machine }) => networkFileSystems.has(machine.disk?.file_system ?? ""),
     describe: (nodes) => `the data of ${nodes} is on a network file system, whose locks and syncs cannot be relied on`,
-    fix: (examination, id) => restartCommandWith(examination, id, "mv DIRECTORY LOCAL_DISK && proa node start …"),
+    fix: (examination, id) =>
+      restartCommandWith(examination, id, "mv DIRECTORY LOCAL_DISK && proa node start --existing …"),
   },
   {
     applies: ({ id, start }, { roundTrips }) =>
-      isExposed(start.replicate) && (roundTrips.get(id) ?? 0) > start.electionTimeoutMs / 4, // on loopback it is only load
+      isExposed(start.replicate) && (roundTrips.get(id) ?? 0) > start.election_timeout_ms / 4, // on loopback it is only load
     describe: (nodes) => `the election timeout is too short for the latency to ${nodes}: it should be ten round trips`,
     fix: (examination, id) => restartCommandWith(examination, id, "--election-timeout 2s --heartbeat 200ms"),
   },

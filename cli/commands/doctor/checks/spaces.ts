@@ -16,7 +16,9 @@ export function spaceFindings({
 }: Pick<Examination, "spaces" | "view" | "leader">): readonly Finding[] {
   const onOlderBuild = leader?.health === undefined ? spaces.filter((space) => space.leader === null) : [];
   const unavailable = [...view.unavailable_spaces, ...onOlderBuild.map(({ name }) => name)];
-  const full = spaces.filter(({ bytes, quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota);
+  const full = spaces.filter(
+    ({ bytes, quota_bytes: quota }) => quota !== null && (bytes ?? 0) >= quotaWarningShare * quota,
+  );
   return [...unavailableFinding(unavailable), ...full.map(quotaFinding)];
 }
 
@@ -28,7 +30,7 @@ function unavailableFinding(names: readonly string[]): readonly Finding[] {
   return [{ ...common, check: "spaces", severity: "critical", message, command }];
 }
 
-function quotaFinding({ name, bytes, quota }: SpaceReport): Finding {
+function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding {
   const [size, limit] = [bytes ?? 0, quota ?? 0];
   const share = Math.floor((100 * size) / limit);
   const message = `the space ${name} uses ${share}% of its quota of ${bytesText(limit)}: puts are rejected when it is full`;

@@ -1,73 +1,49 @@
-/** The routes about the node and its cluster: status, health, leadership. */
-import { z } from "zod";
-import { invalidRequest, type ProaError } from "../../../lib/errors.ts";
+/** The routes that show and change the cluster: members, leadership, the feature level, compaction and backups. */
+import { jsonHandlers } from "../request/json_handler.ts";
+import { choiceParameter } from "../request/target.ts";
+import { authorize } from "../../../service/call.ts";
+import { groupZero } from "../../../service/group.ts";
+import { otherEndpoints, removedReason } from "../../../service/errors.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { ownSpaceVoters } from "../../../service/spaces/space_voters.ts";
+import { memberNameOf } from "../../../service/cluster/member_record.ts";
+import { changeMembers, type MemberChange } from "../../../service/cluster/members.ts";
 import { transferLeadership } from "../../../service/cluster/leadership.ts";
-import { unreadyReason } from "../../../service/cluster/readiness.ts";
-import { spaceStatus } from "../../../service/cluster/status_json.ts";
-import { otherEndpoints } from "../../../service/errors.ts";
-import { jsonOfBody } from "../../../service/request_bodies.ts";
-import type { Handler } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
-import { parseQuery } from "../request/target.ts";
+import { compactHistory } from "../../../service/keys/compaction.ts";
+import { agreeOnLevel } from "../../../service/cluster/level.ts";
+import { backupStatus } from "../../../service/backup/schedule.ts";
+import type { Json } from "../../../api/types.ts";
 
-/** `GET /api/status`. Never waits. */
-export const getStatus: Handler = ({ context, target }) => {
-  parseQuery(target.query, []);
-  return jsonResponse(context, { status: 200 }, spaceStatus(context));
-};
+export const clusterHandlers = jsonHandlers({
+  /** The members as this node knows them. A removed node refuses, because its view is outdated. */
+  async "GET /v1/members"(exchange, { query }) {
+    const { node } = exchange.context;
+    const withSpaces = choiceParameter(query, "spaces", ["led"]) === "led";
+    if (withSpaces) await authorize(exchange, "root");
+    const { members, servers, leader, removed } = node.status(groupZero);
+    if (removed) {
+      const hint = `ask ${otherEndpoints(node).join(",")}`;
+      throw new ProaError("REMOVED", `Cannot show the members: ${removedReason}`, { hint });
+    }
+    const ledSpaces = withSpaces ? [...(await ownSpaceVoters(node))] : undefined;
+    const spaces = ledSpaces?.map(([group, voters]) => ({ id: group, voters }));
+    const named = servers.map((server) => ({ ...server, name: memberNameOf(node, server.id) }));
+    return { leader, ...members, servers: named, spaces };
+  },
+  "POST /v1/members": (exchange, { body }) => changeMembers(exchange, memberChangeOf(body)),
+  "POST /v1/leader/transfer": (exchange, { body }) => transferLeadership(exchange, body.to ?? null),
+  "POST /v1/compact": (exchange, { body }) => compactHistory(exchange, body.revision),
+  async "POST /v1/level"(exchange, { body: { level } }) {
+    await agreeOnLevel(exchange, level);
+    return { agreed: Math.max(level, exchange.context.node.view(groupZero).level) };
+  },
+  "GET /v1/backup": ({ context }) => backupStatus(context.node),
+});
 
-/** `GET /livez`. */
-export const getLive: Handler = ({ context }) => {
-  // Tools that manage local processes have no credentials, but need to know which process responds.
-  const headers = { "x-proa-pid": String(context.node.pid) };
-  return jsonResponse(context, { status: 200, headers }, { ok: true });
-};
-
-/** `GET /readyz`: whether a linearizable request could be served now. */
-export const getReady: Handler = ({ context }) => {
-  const reason = unreadyReason(context);
-  if (reason === null) return jsonResponse(context, { status: 200 }, { ok: true });
-  const { node } = context;
-  // A removed node never becomes ready again, so it lists the other nodes.
-  const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
-  const init = { status: 503, headers: { "retry-after": "1" } };
-  return jsonResponse(context, init, { ok: false, reasons: [reason], ...elsewhere });
-};
-
-const action = "transfer leadership";
-
-/** The body of `POST /v1/leader/transfer`. */
-export const transferBody = z.strictObject({ to: z.int().positive().optional() });
-
-/** `POST /v1/leader/transfer`. Only the leader can do it, so other nodes forward the request. */
-export const postTransfer: Handler = async (exchange) => {
-  const { context, request, target, deadline } = exchange;
-  parseQuery(target.query, []);
-  const bytes = await context.bodies.receive(request, {
-    action,
-    what: "the body",
-    bytesMax: context.limits.jsonBytesMax,
-    deadline,
-  });
-  const to = parseTransfer(bytes).to ?? null;
-  return jsonResponse(context, { status: 200 }, await transferLeadership(exchange, to));
-};
-
-export function parseTransfer(bytes: Uint8Array): z.infer<typeof transferBody> {
-  const value = bytes.length === 0 ? {} : jsonOfBody(bytes, { action: "transfer leadership", what: "the body" });
-  if (value === undefined) throw badBody("it is not JSON");
-  const parsed = transferBody.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const issues = parsed.error.issues.map(({ path, message }) =>
-    path.length === 0 ? message : `${path.join(".")}: ${message}`,
-  );
-  throw badBody(issues.join("; "));
-}
-
-function badBody(issue: string): ProaError {
-  return invalidRequest(
-    "transfer leadership",
-    `the body is invalid: ${issue}`,
-    'send {"to":2}, or {} for the most caught-up node',
-  );
+export function memberChangeOf({ plan = false, ...body }: Json<"memberChange">): MemberChange {
+  if ("add" in body) return { plan, request: { kind: "add", server: body.add } };
+  if ("move" in body) return { plan, request: { kind: "move", server: body.move } };
+  if ("promote" in body) return { plan, request: { kind: "promote", id: body.promote } };
+  if ("remove" in body) return { plan, request: { kind: "remove", id: body.remove } };
+  return { plan, request: { kind: "set", voters: [...new Set(body.set)] } };
 }

@@ -2,7 +2,6 @@
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
-import { backupStatus } from "../../../service/backup/schedule.ts";
 import {
   backupSettingNames,
   changeBackupSettings,
@@ -30,12 +29,6 @@ export const getSettings: Handler = async (exchange) => {
     { status: 200 },
     { ...(await readSettings(exchange)), ...readBackupSettings(exchange) },
   );
-};
-
-/** `GET /v1/backup`: the result of the backup settings. */
-export const getBackupStatus: Handler = ({ context, target }) => {
-  parseQuery(target.query, []);
-  return jsonResponse(context, { status: 200 }, backupStatus(context.node));
 };
 
 /** Responds with all settings after the change. */

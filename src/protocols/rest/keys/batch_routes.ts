@@ -11,7 +11,10 @@ import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/s
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { viewHeaders } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
-import { receiveOperations } from "./large_json.ts";
+import { receiveOperations, largeJsonResponse } from "./large_json.ts";
+import { txnOfJson, txnResultJson } from "./txn_json.ts";
+import { runTransaction } from "../../../service/keys/keys.ts";
+import { idempotent } from "./idempotency.ts";
 
 const invalid = invalidRequestTo(
   "run the batch",
@@ -88,3 +91,10 @@ async function runOne(exchange: Exchange, run: readonly Item[], response: BatchR
     while (response.results.length < end) add(JSON.stringify(resultJson({ ok: false, error })));
   }
 }
+
+/** `POST /v1/txn`: comparisons, and one of two lists of operations in one revision. */
+export const postTxn: Handler = async (exchange) => {
+  parseQuery(exchange.target.query, []);
+  const txn = txnOfJson(await receiveOperations(exchange, "run the transaction"));
+  return largeJsonResponse(exchange, await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
+};

@@ -25,7 +25,7 @@ import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./idempotency.ts";
 
 /** The path prefix of a key. */
-export const keyPathPrefix = "/v1/kv/";
+const keyPathPrefix = "/v1/kv/";
 
 const consistencies = ["linearizable", "lease", "stale"] as const;
 const booleans = ["true", "false"] as const;

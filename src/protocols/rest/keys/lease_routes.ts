@@ -30,16 +30,6 @@ const invalid = invalidRequestTo(
 const bodyBytesMax = 64 * 1024;
 const leasePath = /^\/v1\/leases\/([^/]*)(\/keep-alive)?$/;
 
-/** Whether `path` names one lease. */
-export function isLeasePath(path: string): boolean {
-  return leasePath.exec(path)?.[2] === undefined && leasePath.test(path);
-}
-
-/** Whether `path` renews a single lease. */
-export function isKeepAlivePath(path: string): boolean {
-  return leasePath.exec(path)?.[2] !== undefined;
-}
-
 /** `POST /v1/leases`. */
 export const postLeases: Handler = async (exchange) => {
   const { context, request, target, deadline } = exchange;

@@ -26,6 +26,7 @@ import {
   writeTxnQuery,
 } from "../../../wire/mod.ts";
 import { rangePage } from "./kv_json.ts";
+import { fieldsOfComparison, fieldsOfTxnOp } from "../../../api/operation_fields.ts";
 
 const invalid = invalidRequestTo(
   "run the transaction",
@@ -33,20 +34,6 @@ const invalid = invalidRequestTo(
 );
 
 type Fields = Readonly<Record<string, unknown>>;
-
-const bytesFields = (...names: readonly string[]): readonly string[] => names.flatMap((name) => [name, `${name}_b64`]);
-/** The fields that each operation allows besides `op`. */
-export const fieldsOfOp: Readonly<Record<string, readonly string[]>> = {
-  put: [...bytesFields("key", "value"), "lease"],
-  get: bytesFields("key"),
-  del: bytesFields("key", "prefix", "start", "end"),
-  range: [...bytesFields("prefix", "start", "end"), "limit", "keys_only"],
-};
-/** The fields that a comparison allows. */
-export const fieldsOfComparison = [
-  ...bytesFields("key", "prefix", "start", "end", "value"),
-  ...["target", "is", "number", "exists"],
-];
 
 /** The transaction that the body of a request describes. Throws INVALID_REQUEST. */
 export function txnOfJson(body: unknown): Txn {
@@ -99,7 +86,7 @@ function branchOf(operations: readonly Fields[]): Uint8Array {
 
 function writeOperation(writer: ByteWriter, fields: Fields): void {
   const { op } = fields;
-  const known = typeof op === "string" && Object.hasOwn(fieldsOfOp, op) ? fieldsOfOp[op] : undefined;
+  const known = typeof op === "string" && Object.hasOwn(fieldsOfTxnOp, op) ? fieldsOfTxnOp[op] : undefined;
   if (known === undefined) throw invalid(`op is ${JSON.stringify(op)}, not put, get, del or range`);
   checkNames(String(op), fields, ["op", ...known]);
   if (op === "put") {

@@ -3,7 +3,8 @@ import type { ProaError } from "../../../lib/errors.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import type { ServedGroup } from "../../../service/group.ts";
 import type { Router } from "../../../service/routing/router.ts";
-import { statusOf } from "./http_errors.ts";
+import { clusterHeader } from "../../../client/cluster_choice.ts";
+import { statusOf } from "../../../api/http.ts";
 
 export type ResponseHeaders = Readonly<Record<string, string>>;
 
@@ -15,7 +16,7 @@ export const chunkedHeaders: ResponseHeaders = { "transfer-encoding": "chunked" 
 
 /** The node's view of a space, which every response carries. */
 export function viewHeaders({ node, group, router }: Responder): ResponseHeaders {
-  const name = { "x-proa-node": String(node.id) };
+  const name = { "x-proa-node": String(node.id), [clusterHeader]: node.clusterId };
   const view = node.hosts(group) ? node.view(group) : router?.viewOf(group);
   if (view === undefined) return name;
   const { term, leader, revision, appliedIndex } = view;

@@ -1,6 +1,6 @@
 /** Requests whose path names a space: the routes of `default`, under `/v1/spaces/NAME`. */
 import { utf8Text } from "../../../client/keys/key_text.ts";
-import { pathInSpace, spaceInPath } from "../../../client/space_path.ts";
+import { spaceInPath } from "../../../client/space_path.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { authorize } from "../../../service/call.ts";
@@ -24,11 +24,6 @@ export function spaceTargetOf(path: string): SpaceTarget | null {
   const found = spaceInPath(path);
   if (found === null) return null;
   return { name: utf8Text(decodedBytes(found.space, "the name of the space")) ?? found.space, path: found.path };
-}
-
-/** The path of a route for a space other than `default`, as the documentation writes it. */
-export function pathInSpaces({ path }: Pick<Route, "path">): string {
-  return pathInSpace(path, "space").replace("/space/", "/{space}/");
 }
 
 /** Serves `route` in the space `name`, on this node or on a host of the space. */

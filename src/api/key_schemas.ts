@@ -1,0 +1,147 @@
+/** The schemas of the routes for keys, transactions, leases and watches. Their handlers use faster parsers. */
+import { z } from "zod";
+import { bytes, duration, number, text } from "./schema_parts.ts";
+import { errorBody } from "./responses.ts";
+import { fieldsOfBatchOp, fieldsOfComparison, fieldsOfTxnOp } from "./operation_fields.ts";
+
+const versionFields = { create_revision: number, mod_revision: number, version: number, lease: number };
+const keyValue = z.object({ ...bytes("key"), ...bytes("value"), ...versionFields });
+
+export const writeResult = z.object({
+  revision: number,
+  mod_revision: number,
+  lease: number.optional().describe("the lease that was granted, if the request had a ttl"),
+});
+export const deleteResult = z.object({ revision: number, deleted: number });
+
+export const page = z.object({
+  revision: number,
+  applied: number,
+  kvs: z.array(keyValue),
+  more: z.boolean(),
+  next: text.optional().describe("the percent-encoded start of the page that follows"),
+});
+
+export const history = z.object({
+  revision: number,
+  compacted_revision: number,
+  applied: number,
+  ...bytes("key"),
+  versions: z.array(
+    z.union([
+      z.object({ ...versionFields, ...bytes("value") }),
+      z.object({ mod_revision: number, deleted: z.literal(true) }),
+    ]),
+  ),
+  more: z.boolean(),
+  below: number.optional().describe("the cursor for older versions, if there are more"),
+});
+
+/** The types of the fields of operations and comparisons. Their own tables list which fields each allows. */
+const fieldTypes: Readonly<Record<string, z.ZodType>> = {
+  ...Object.fromEntries(["key", "value", "prefix", "start", "end"].flatMap((name) => Object.entries(bytes(name)))),
+  if_rev: z.int().positive(),
+  if_absent: z.boolean(),
+  limit: z.int().positive(),
+  keys_only: z.boolean(),
+  target: z.enum(["value", "version", "create_revision", "mod_revision", "lease"]),
+  is: z.enum(["=", "!=", "<", ">"]),
+  number,
+  exists: z.boolean(),
+  lease: z.int().positive(),
+  ttl: duration,
+};
+
+/** The schemas of `names`, all optional. A name without a description accepts any value, which the test forbids. */
+function fields(names: readonly string[]): Record<string, z.ZodType> {
+  return Object.fromEntries(names.map((name) => [name, (fieldTypes[name] ?? z.unknown()).optional()]));
+}
+
+function operations(table: Readonly<Record<string, readonly string[]>>): z.ZodType {
+  return z.union(Object.entries(table).map(([op, names]) => z.strictObject({ op: z.literal(op), ...fields(names) })));
+}
+
+export const batch = z.strictObject({ ops: z.array(operations(fieldsOfBatchOp)).min(1) });
+
+export const batchResults = z.object({
+  results: z.array(
+    z.union([
+      z.object({ ok: z.literal(false), ...errorBody.shape }),
+      z.object({ ok: z.literal(true), ...writeResult.shape }),
+      z.object({ ok: z.literal(true), ...deleteResult.shape }),
+      z.object({ ok: z.literal(true), ...bytes("value"), ...versionFields }),
+    ]),
+  ),
+});
+
+export const txn = z.strictObject({
+  compare: z.array(z.strictObject(fields(fieldsOfComparison))).optional(),
+  then: z.array(operations(fieldsOfTxnOp)).optional(),
+  else: z.array(operations(fieldsOfTxnOp)).optional(),
+});
+
+export const txnResult = z.object({
+  succeeded: z.boolean().describe("whether all comparisons held, so that the then branch ran"),
+  revision: number,
+  results: z.array(
+    z.union([
+      z.object({ op: z.literal("put"), mod_revision: number }),
+      z.object({ op: z.literal("del"), deleted: number }),
+      z.object({ op: z.literal("get"), found: z.literal(true), ...bytes("value"), ...versionFields }),
+      z.object({ op: z.literal("get"), found: z.literal(false) }),
+      z.object({ op: z.literal("range"), kvs: z.array(keyValue), more: z.boolean(), next: text.optional() }),
+      z.object({ op: z.literal("omitted") }),
+    ]),
+  ),
+});
+
+/** The body of `POST /v1/leases`. */
+export const grant = z.strictObject({ ttl: duration, id: z.int().positive().optional() });
+export const grantResult = z.object({ id: number, ttl_ms: number, revision: number });
+
+const lease = {
+  id: number,
+  ttl_ms: number,
+  remaining_ms: number.describe("by the clock of the leader"),
+  bound: z.boolean().describe("whether it was granted with a put, and ends with its last key"),
+  key_count: number,
+};
+
+export const leasePage = z.object({
+  revision: number,
+  ...lease,
+  keys: z.array(z.object(bytes("key"))),
+  more: z.boolean(),
+  next: text.optional().describe("the percent-encoded start of the page that follows"),
+});
+
+export const leasesPage = z.object({
+  revision: number,
+  count: number,
+  leases: z.array(z.object(lease)),
+  more: z.boolean(),
+  next: number.optional().describe("the value of the parameter after for the next page"),
+});
+
+const version = z.object({ ...bytes("value"), ...versionFields });
+
+/** The data of an event of `/v1/watch`. */
+export const watchedRevision = z.object({
+  revision: number,
+  events: z
+    .array(
+      z.union([
+        z.object({ type: z.literal("put"), ...bytes("key"), ...version.shape, previous: version.optional() }),
+        z.object({
+          type: z.literal("delete"),
+          ...bytes("key"),
+          mod_revision: number,
+          previous: version.optional(),
+        }),
+      ]),
+    )
+    .optional()
+    .describe("none in an event named progress"),
+  initial: z.literal(true).optional().describe("these keys are the initial state at this revision"),
+  more: z.literal(true).optional().describe("the revision continues in the next event"),
+});

@@ -1,0 +1,61 @@
+/** The schemas of request bodies. The service port validates a body with its schema before it calls the handler. */
+import { z } from "zod";
+import { ids, number, text, storeSettings, backupSettings, keyRange, access } from "./schema_parts.ts";
+import { addressPattern } from "./server_list.ts";
+
+const address = text.regex(addressPattern, "expected host:port");
+const id = z.int().positive().max(0xffff_ffff);
+const server = z.strictObject({ id, replicate: address, service: address });
+const plan = z.boolean().optional();
+
+export const memberChange = z.union([
+  z.strictObject({ add: server, plan }),
+  z.strictObject({ move: server, plan }),
+  z.strictObject({ promote: id, plan }),
+  z.strictObject({ remove: id, plan }),
+  z.strictObject({ set: z.array(id).min(1).max(64), plan }),
+]);
+export const transfer = z.strictObject({ to: z.int().positive().optional() });
+export const compaction = z.strictObject({ revision: z.int().positive() });
+export const level = z.strictObject({ level: z.int().positive() });
+export const settingsChange = z.strictObject({ ...storeSettings, ...backupSettings.shape }).partial();
+export const demoCommand = z.strictObject({ command: text.max(200).describe("the arguments after proa demo") });
+
+export const spaceChange = z.strictObject({
+  voters: ids.min(1).max(64).nullable().optional(),
+  quota_bytes: number.optional().describe("0: no limit"),
+});
+export const newSpace = spaceChange.extend({ name: text });
+
+const names = z.array(text).max(100).optional();
+const password = text.nullable();
+const range = z.strictObject({ space: text.optional(), ...keyRange });
+const rights = z.array(range.extend({ access })).max(100).optional();
+
+export const authSwitch = z.strictObject({ enabled: z.boolean() });
+export const signIn = z.strictObject({ user: text, password: text, ttl: text.optional() });
+export const newUser = z.strictObject({ name: text, password, roles: names });
+export const userChange = z.strictObject({ password: password.optional(), grant: names, revoke: names });
+export const newRole = z.strictObject({ name: text, rights });
+export const roleChange = z.strictObject({ grant: rights, revoke: z.array(range).max(100).optional() });
+
+const host = text.regex(/^(?:[\w.-]{1,253}|[0-9A-Fa-f:.]{2,45})$/);
+
+/** Without a host, the leader chooses one from the source address of the request. */
+const joinAddress = z.strictObject({ host: host.nullable(), port: z.int().min(1).max(65_535) });
+
+export const joinRequest = z.strictObject({
+  token: text,
+  public_key: text.max(4096),
+  hostname: text.max(253),
+  transport: text,
+  /** The fingerprint of the host's cluster key. */
+  cluster_key: text.nullable(),
+  replicate: joinAddress,
+  service: joinAddress,
+});
+
+export const joinTokenRequest = z.strictObject({
+  ttl_ms: number.max(3650 * 86_400_000).optional(),
+  token: text.optional(),
+});

@@ -1,0 +1,269 @@
+/** The schemas of responses. Only the OpenAPI document and joining nodes load them; other code uses their types. */
+import { z } from "zod";
+import { ids, number, text, backupSettings, storeSettings, access, keyRange } from "./schema_parts.ts";
+import { statusOfCode } from "./http.ts";
+import { errorReasons } from "../lib/errors.ts";
+import { alarmKinds } from "../lib/alarms.ts";
+
+/** The format of all errors, over HTTP and on the command line. */
+export const errorBody = z.object({
+  error: z.object({
+    code: z.enum([...Object.keys(statusOfCode), "INTERNAL"]),
+    exit: z.int().describe("the exit status of the command line"),
+    reason: z.enum(errorReasons).optional().describe("distinguishes some causes within a code"),
+    message: text,
+    hint: text.optional(),
+    applied: z.enum(["no", "unknown", "yes"]).describe("whether the request took effect"),
+    tried: z.array(text),
+    revision: number.optional().describe("the mod revision of the key, or the nearest revision that can be read"),
+  }),
+});
+
+const share = z.number().min(0).max(1);
+const linkFault = {
+  from: number,
+  to: number,
+  cut: z.boolean(),
+  delay_ms: z.number(),
+  jitter_ms: z.number(),
+  drop: share,
+};
+export const faults = z.object({ links: z.array(z.object(linkFault)) });
+
+export const demo = z.object({
+  directory: text,
+  links: faults.shape.links,
+  nodes: z.array(z.object({ id: z.int(), state: z.enum(["running", "paused", "stopped"]) })),
+});
+export const demoResult = z.looseObject({});
+
+export const settings = z.object({ ...storeSettings, ...backupSettings.shape });
+
+export const backupStatus = z.object({
+  state: z.enum(["off", "paused", "pending", "ok", "failing", "overdue"]),
+  to: text.nullable(),
+  interval_ms: z.number().nullable(),
+  keep: z.int().nullable(),
+  age_ms: z
+    .number()
+    .nullable()
+    .describe("of the last complete backup; before the first, the time since backup_to was set"),
+  last: z.object({ at: text, address: text, bytes: z.int(), node: z.int() }).nullable(),
+  error: text.nullable().describe("why the last run failed"),
+});
+
+export const transferResult = z.object({
+  from: z.int(),
+  to: z.int(),
+  term_before: number,
+  term: number,
+  elapsed_ms: number,
+});
+
+const membership = { voters: ids, outgoing: ids, learners: ids, learners_next: ids, retired: ids };
+const servers = z.array(z.object({ id: z.int(), replicate: text, service: text }));
+const memberSets = z.object({ voters: ids, learners: ids });
+
+export const members = z.object({
+  leader: z.int().nullable(),
+  ...membership,
+  servers: z.array(servers.element.extend({ name: text.optional().describe("if the member was started with one") })),
+  spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
+});
+export const memberChangeResult = z.object({ changed: z.boolean(), before: memberSets, after: memberSets });
+
+export const status = z.object({
+  cluster_id: z.string().regex(/^[0-9a-f]{32}$/),
+  cluster: text,
+  node_id: z.int(),
+  boot: number.describe("how often the data directory was opened"),
+  version: text,
+  pid: z.int(),
+  uptime_ms: number,
+  group: number,
+  role: z
+    .enum(["follower", "preCandidate", "candidate", "leader", "none"])
+    .describe("none: the node does not host the space that was asked for"),
+  term: number,
+  vote: z.int().nullable(),
+  leader: z.int().nullable(),
+  commit_index: number,
+  applied_index: number,
+  first_index: number,
+  last_index: number,
+  terms: z.array(z.object({ index: number, term: number })).describe("where the last terms of the log begin"),
+  snapshot_index: number,
+  revision: number.optional(),
+  key_count: number.optional(),
+  policy_revision: number.describe("the revision of the users and roles that this node has applied"),
+  catching_up: z.literal(true).optional().describe("the node has not caught up since its start, and omits the store"),
+  health: z
+    .object({
+      alarms: z.array(z.object({ kind: z.enum(alarmKinds), node: number, message: text })),
+      unavailable_spaces: z.array(text),
+    })
+    .optional(),
+  state_hash: z
+    .string()
+    .regex(/^([0-9a-f]{16})?$/)
+    .optional(),
+  members: z.object(membership),
+  removed: z.boolean(),
+  unreadable: text.nullable().describe("the leader's entry that this build cannot read, with the reason"),
+  level: z
+    .object({ known: number, agreed: number })
+    .describe("the feature levels that this build supports and that the cluster has agreed on"),
+  accepts_strangers: z.boolean().describe("whether the replicate port accepts unauthenticated peers"),
+  servers,
+  etcd: text.nullable().describe("where this node serves the API of etcd, as host:port"),
+  peers: z
+    .array(
+      z.object({
+        id: z.int(),
+        match: number,
+        next: number,
+        lag: number.describe("the entries that the leader has and the peer is not known to store"),
+        rtt_ms: z.number().nonnegative().nullable().describe("the latest heartbeat round trip"),
+        state: z
+          .enum(["probe", "replicate", "snapshot", "reverted", "refused", "unreadable"])
+          .describe(
+            "reverted: the peer lost acknowledged entries. refused: it uses another data directory than its bound one. " +
+              "unreadable: its version is too old for the next entry",
+          ),
+        active: z.boolean().describe("false once the peer has been silent for the silence timeout, until it responds"),
+      }),
+    )
+    .describe("on the leader: the other nodes"),
+  load: z
+    .object({
+      reads: number.describe("keys, ranges and histories that were read from its store"),
+      commits: z
+        .array(number)
+        .describe(
+          "cumulative commit latency histogram as leader: entries within 0.125 ms, 0.25 ms and so on to " +
+            "8,192 ms, then the total",
+        ),
+    })
+    .describe("counters since the node started"),
+  transport: z.looseObject({ kind: text, key: text.nullable() }).describe("also has counters"),
+});
+
+const right = z.object({ space: text, access, ...keyRange });
+export const user = z.object({
+  name: text,
+  roles: z.array(text),
+  password: z.boolean().describe("whether the user has a password; if not, the user authenticates with a certificate"),
+});
+export const role = z.object({ name: text, rights: z.array(right) });
+export const users = z.object({ users: z.array(user) });
+export const roles = z.object({ roles: z.array(role) });
+export const removeResult = z.object({ deleted: text });
+export const space = z.object({
+  name: text,
+  id: z.int().describe("the Raft group id, as in /rpc frames; never reused"),
+  quota_bytes: number
+    .nullable()
+    .describe("the size limit for keys and values, beyond which puts are rejected; null: no limit"),
+  wanted_voters: ids.nullable().describe("null: the space follows the cluster's voters"),
+  voters: ids,
+  leader: z
+    .int()
+    .nullable()
+    .describe("this and the following fields are also null if the responding node does not host the space"),
+  term: number.nullable(),
+  revision: number.nullable(),
+  keys: number.nullable(),
+  bytes: number.nullable().describe("the size of its keys and values"),
+});
+export const spaceChangeResult = space.extend({
+  moving: z.literal(true).optional().describe("the space did not commit its new voters within the timeout of a PATCH"),
+});
+export const spaces = z.object({ spaces: z.array(space) });
+export const spaceRemoveResult = z.object({ removed: text });
+export const authEnabled = z.object({ enabled: z.boolean() });
+export const authStatus = z.object({ enabled: z.boolean(), user: text.nullable(), roles: z.array(text) });
+export const token = z.object({ token: text, user: text, roles: z.array(text), expires_in_ms: number });
+export const machine = z.object({
+  node_id: z.int(),
+  time: text.describe("the clock of the node, as ISO 8601"),
+  machine: text.nullable().describe("identifies the machine that the node runs on"),
+  host: text.nullable(),
+  runtime: text.nullable(),
+  start: z
+    .object({
+      replicate: text.describe("where it listens for other nodes"),
+      service: text,
+      directory: text,
+      election_timeout_ms: number,
+      heartbeat_ms: number,
+      needs_certificate: z.boolean().describe("whether clients are served only with a certificate"),
+      takes_faults: z.boolean(),
+    })
+    .nullable(),
+  descriptors: z.object({ open: number.nullable(), max: number.nullable() }).nullable(),
+  disk: z
+    .object({
+      file_system: text.nullable(),
+      available_bytes: number,
+      size_bytes: number,
+      log_bytes: number,
+      snapshots_bytes: number,
+    })
+    .nullable(),
+  certificates: z
+    .array(z.object({ kind: z.enum(["node", "authority"]), name: text, from: text.optional(), until: text }))
+    .describe("the certificates in use"),
+  sync_ms: z.number().nullable().describe("with sync=true: the latency of a small disk write, capped at 1500"),
+});
+
+export const compactResult = z.object({ revision: number, compacted_revision: number });
+export const levelResult = z.object({ agreed: number });
+
+export const nodes = z.object({
+  asked: z.int().describe("the responding node"),
+  nodes: z.array(
+    z.object({
+      id: z.int(),
+      service: text,
+      status: status.nullable().describe("that node's response to GET /api/status; null if it is unreachable"),
+      reason: text.nullable().describe("why there is no status"),
+      age_ms: number.describe("the age of the status"),
+    }),
+  ),
+});
+
+export const liveness = z.object({ ok: z.literal(true) });
+export const notReady = z.object({
+  ok: z.literal(false),
+  reasons: z.array(text),
+  elsewhere: z.array(text).optional().describe("nodes to ask instead of one that was removed"),
+});
+
+/** Only the fields that identify an OpenAPI document. */
+export const document = z.looseObject({ openapi: text, info: z.looseObject({ title: text, version: text }) });
+
+const cluster = { cluster: text, cluster_id: text, servers };
+
+/** An offer is not trusted until the token has confirmed `ca`. */
+export const joinOffer = z.object({
+  ca: text,
+  /** Authenticates `ca` to the holder of the token; null if the cluster does not know the token. */
+  proof: text.nullable(),
+  /** The service address of the leader. */
+  leader: text,
+  time_ms: z.number(),
+});
+
+export const joinGrant = z.object({ ...cluster, id: z.int(), certificate: text, replaces: z.int().nullable() });
+
+/** The part of the status that a node started with `--id` needs. */
+export const joinMembers = z.object({
+  ...cluster,
+  removed: z.boolean(),
+  members: z.object({ voters: z.array(z.int()), outgoing: z.array(z.int()), retired: z.array(z.int()) }),
+});
+
+const joinToken = z.strictObject({ id: text, expires_at: text.nullable(), expired: z.boolean() });
+export const joinTokens = z.strictObject({ tokens: z.array(joinToken) });
+export const newJoinToken = joinToken.extend({ token: text });
+export const revokedJoinToken = z.strictObject({ revoked: text });

@@ -1,0 +1,37 @@
+/** The building blocks of the schemas. */
+import { z } from "zod";
+import { durationMs } from "../lib/duration.ts";
+import { settingNames, settingBounds, type Settings } from "../wire/mod.ts";
+
+export const number = z.int().nonnegative();
+export const ids = z.array(z.int().positive());
+export const text = z.string();
+const base64 = z.string().meta({ contentEncoding: "base64" });
+
+export const duration = text.regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/);
+
+/** The two JSON fields for bytes: the first for valid UTF-8, and the second otherwise. */
+export function bytes<Name extends string>(name: Name): BytesFields<Name> {
+  return { [name]: text.optional(), [`${name}_b64`]: base64.optional() } as BytesFields<Name>;
+}
+
+type BytesFields<Name extends string> = Record<Name | `${Name}_b64`, z.ZodOptional<z.ZodString>>;
+
+export const backupSettings = z
+  .object({
+    backup_to: z.string().trim().max(1024).describe("an absolute directory, s3://BUCKET/PREFIX, or none"),
+    backup_interval: z
+      .string()
+      .refine((text) => text.length < 12 && (durationMs(text) ?? 0) >= 1000)
+      .describe("a duration of at least 1s, such as 30m, 6h or 1d"),
+    backup_keep: z.int().min(1).max(100_000).describe("a number of backups from 1 to 100000"),
+  })
+  .partial();
+
+export const storeSettings = Object.fromEntries(
+  settingNames.map((name) => [name, z.int().min(settingBounds[name].min).max(settingBounds[name].max)]),
+) as Record<keyof Settings, z.ZodInt>;
+
+export const access = z.enum(["read", "write", "readwrite"]);
+/** A key, all keys that begin with a prefix, or those from `start` up to `end`. */
+export const keyRange = { ...bytes("key"), ...bytes("prefix"), ...bytes("start"), ...bytes("end") };

@@ -1,0 +1,248 @@
+/** The administration client: members, spaces, users, roles, settings, backups and join tokens. */
+import type { Json, RouteInput, ResponseBody } from "../api/types.ts";
+import type { HttpClient } from "./http/client.ts";
+import type { NodeReport } from "../api/node_status.ts";
+import { memberIdOf, memberIdsOf } from "../api/member_names.ts";
+import { ProaError } from "../lib/errors.ts";
+import { requestOf } from "../api/build_request.ts";
+import type { RouteName } from "../api/routes.ts";
+import { checkFields, shapes } from "./arguments.ts";
+import { outcomeError } from "./outcomes.ts";
+
+/** A member's id, name, host or address. */
+export type MemberReference = number | string;
+
+export interface AdminCallOptions {
+  /** Default: the timeout of the client. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface MemberChangeOptions extends AdminCallOptions {
+  /** Runs the checks and returns the result, but changes nothing. */
+  readonly plan?: boolean | undefined;
+}
+
+type Options = AdminCallOptions;
+type MemberChange = Promise<Json<"memberChangeResult">>;
+type Voters = { readonly voters?: readonly MemberReference[] | null | undefined };
+
+/** The results are the JSON responses of docs/reference/http.md. Most calls need the role root. */
+export class Admin {
+  /** Use `Client.admin`. `clientFor` returns a client whose deadline starts now. */
+  constructor(private readonly clientFor: (options: Options) => HttpClient) {}
+
+  /** The status of the first node that responds. */
+  status(options?: Options): Promise<NodeReport> {
+    return this.call("GET /api/status", {}, "ask the node for its status", options);
+  }
+
+  members(options?: Options): Promise<Json<"members">> {
+    return this.call("GET /v1/members", {}, "show the members", options);
+  }
+
+  /** Adds a non-voting member. Start it with `join`, and then {@link promote} it. */
+  addLearner(add: Json<"status">["servers"][number], options: MemberChangeOptions = {}): MemberChange {
+    return this.call("POST /v1/members", { body: { add, plan: options.plan } }, `add node ${add.id}`, options);
+  }
+
+  /** Waits until a learner has caught up, and makes it a voter. */
+  async promote(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
+    const promote = await this.idOf(member, options);
+    return this.call("POST /v1/members", { body: { promote, plan: options.plan } }, `promote node ${promote}`, options);
+  }
+
+  /** Removes a member. Its id can never be used again. */
+  async removeMember(member: MemberReference, options: MemberChangeOptions = {}): MemberChange {
+    const remove = await this.idOf(member, options);
+    return this.call("POST /v1/members", { body: { remove, plan: options.plan } }, `remove node ${remove}`, options);
+  }
+
+  /** Replaces the voters in one change. Voters that are not listed are removed. */
+  async setVoters(members: readonly MemberReference[], options: MemberChangeOptions = {}): MemberChange {
+    const set = await this.idsOf(members, options);
+    return this.call(
+      "POST /v1/members",
+      { body: { set, plan: options.plan } },
+      `set the voters ${set.join()}`,
+      options,
+    );
+  }
+
+  /** Transfers the leadership of the client's space, by default to the most up-to-date voter. */
+  async transferLeadership(member?: MemberReference, options?: Options): Promise<Json<"transferResult">> {
+    const to = member === undefined ? undefined : await this.idOf(member, options);
+    const operationName = `transfer leadership${to === undefined ? "" : ` to node ${to}`}`;
+    return this.call("POST /v1/leader/transfer", { body: { to } }, operationName, options);
+  }
+
+  /** Raises the feature level. Builds of a lower level can no longer run in the cluster. */
+  raiseLevel(level: number, options?: Options): Promise<Json<"levelResult">> {
+    return this.call("POST /v1/level", { body: { level } }, "raise the feature level", options);
+  }
+
+  /** The id of a member. Throws USAGE if a name or host matches no member, or several. */
+  async idOf(member: MemberReference, options?: Options): Promise<number> {
+    return typeof member === "number"
+      ? member
+      : memberIdOf(member, (await this.members({ timeoutMs: options?.timeoutMs })).servers);
+  }
+
+  /** The ids of distinct members, in ascending order. */
+  async idsOf(members: readonly MemberReference[], options?: Options): Promise<readonly number[]> {
+    return memberIdsOf(
+      members,
+      members.some((member) => typeof member === "string")
+        ? (await this.members({ timeoutMs: options?.timeoutMs })).servers
+        : [],
+    );
+  }
+
+  spaces(options?: Options): Promise<Json<"spaces">> {
+    return this.call("GET /v1/spaces", {}, "list spaces", options);
+  }
+
+  space(name: string, options?: Options): Promise<Json<"space">> {
+    return this.call("GET /v1/spaces/{space}", { name }, `show the space ${name}`, options);
+  }
+
+  /** Without `voters`, or with null, the space follows the voters of the cluster. */
+  async createSpace(space: Omit<Json<"newSpace">, "voters"> & Voters, options?: Options): Promise<Json<"space">> {
+    const body = { ...space, voters: space.voters && (await this.idsOf(space.voters, options)) };
+    return this.call("POST /v1/spaces", { body }, `create the space ${space.name}`, options);
+  }
+
+  async changeSpace(
+    name: string,
+    change: Omit<Json<"spaceChange">, "voters"> & Voters,
+    options?: Options,
+  ): Promise<Json<"spaceChangeResult">> {
+    const body = { ...change, voters: change.voters && (await this.idsOf(change.voters, options)) };
+    return this.call("PATCH /v1/spaces/{space}", { name, body }, `change the space ${name}`, options);
+  }
+
+  /** Removes a space and all of its data. */
+  removeSpace(name: string, options?: Options): Promise<Json<"spaceRemoveResult">> {
+    return this.call("DELETE /v1/spaces/{space}", { name }, `remove the space ${name}`, options);
+  }
+
+  auth(options?: Options): Promise<Json<"authStatus">> {
+    return this.call("GET /v1/auth", {}, "show the authentication status", options);
+  }
+
+  setAuth(enabled: boolean, options?: Options): Promise<Json<"authEnabled">> {
+    return this.call("POST /v1/auth", { body: { enabled } }, `${enabled ? "enable" : "disable"} users`, options);
+  }
+
+  /** Exchanges a password for an access token. */
+  signIn(body: Json<"signIn">, options?: Options): Promise<Json<"token">> {
+    return this.call("POST /v1/auth/token", { body }, `sign in ${body.user}`, options);
+  }
+
+  users(options?: Options): Promise<Json<"users">> {
+    return this.call("GET /v1/users", {}, "list users", options);
+  }
+
+  user(name: string, options?: Options): Promise<Json<"user">> {
+    return this.call("GET /v1/users/{name}", { name }, `show user ${name}`, options);
+  }
+
+  addUser(body: Json<"newUser">, options?: Options): Promise<Json<"user">> {
+    return this.call("POST /v1/users", { body }, `add user ${body.name}`, options);
+  }
+
+  /** Sets the password, and grants or revokes roles. */
+  changeUser(name: string, body: Json<"userChange">, options?: Options): Promise<Json<"user">> {
+    return this.call("PATCH /v1/users/{name}", { name, body }, `change user ${name}`, options);
+  }
+
+  removeUser(name: string, options?: Options): Promise<Json<"removeResult">> {
+    return this.call("DELETE /v1/users/{name}", { name }, `delete user ${name}`, options);
+  }
+
+  roles(options?: Options): Promise<Json<"roles">> {
+    return this.call("GET /v1/roles", {}, "list roles", options);
+  }
+
+  role(name: string, options?: Options): Promise<Json<"role">> {
+    return this.call("GET /v1/roles/{name}", { name }, `show role ${name}`, options);
+  }
+
+  addRole(body: Json<"newRole">, options?: Options): Promise<Json<"role">> {
+    return this.call("POST /v1/roles", { body }, `add role ${body.name}`, options);
+  }
+
+  /** Grants or revokes permissions. */
+  changeRole(name: string, body: Json<"roleChange">, options?: Options): Promise<Json<"role">> {
+    return this.call("PATCH /v1/roles/{name}", { name, body }, `change role ${name}`, options);
+  }
+
+  removeRole(name: string, options?: Options): Promise<Json<"removeResult">> {
+    return this.call("DELETE /v1/roles/{name}", { name }, `delete role ${name}`, options);
+  }
+
+  /** The settings of the client's space. Those of `default` include the backup schedule. */
+  settings(options?: Options): Promise<Json<"settings">> {
+    return this.call("GET /v1/settings", {}, "read the settings", options);
+  }
+
+  /** Returns all settings after the change. */
+  changeSettings(body: Json<"settingsChange">, options?: Options): Promise<Json<"settings">> {
+    return this.call("PATCH /v1/settings", { body }, "change settings", options);
+  }
+
+  /** The backup schedule and the result of its last run. */
+  backupStatus(options?: Options): Promise<Json<"backupStatus">> {
+    return this.call("GET /v1/backup", {}, "show the backups", options);
+  }
+
+  /**
+   * Passes a backup of the whole cluster, or of the client's space if that is not `default`, to `write`. The timeout
+   * covers only the start of the transfer. If the call rejects, discard the bytes.
+   */
+  async saveBackup(
+    write: (bytes: Uint8Array) => unknown,
+    options: Options = {},
+  ): Promise<{ readonly missing: readonly string[] }> {
+    const operationName = "save a backup";
+    const take = async (body: ReadableStream<Uint8Array>, endpoint: string): Promise<void> => {
+      try {
+        const reader = body.getReader();
+        for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) await write(chunk.value);
+      } catch (cause) {
+        // Another attempt would pass the same bytes to `write` again.
+        throw new ProaError("UNREACHABLE", `Cannot ${operationName}: the transfer from ${endpoint} was interrupted`, {
+          cause,
+        });
+      }
+    };
+    const request = { ...requestOf("GET /v1/snapshot", {}), operationName, take };
+    const { headers } = await this.clientFor(options).read(request).catch(rethrow);
+    return { missing: headers.get("x-proa-missing-spaces")?.split(",") ?? [] };
+  }
+
+  joinTokens(options?: Options): Promise<Json<"joinTokens">> {
+    return this.call("GET /v1/join/tokens", {}, "list join tokens", options);
+  }
+
+  createJoinToken(body: Json<"joinTokenRequest"> = {}, options?: Options): Promise<Json<"newJoinToken">> {
+    return this.call("POST /v1/join/tokens", { body }, "create a join token", options);
+  }
+
+  revokeJoinToken(id: string, options?: Options): Promise<Json<"revokedJoinToken">> {
+    return this.call("DELETE /v1/join/tokens/{name}", { name: id }, "revoke the join token", options);
+  }
+
+  private async call<R extends RouteName>(
+    route: R,
+    input: RouteInput<R>,
+    operationName: string,
+    options: Options = {},
+  ): Promise<ResponseBody<R>> {
+    checkFields(options, route === "POST /v1/members" ? shapes.memberChange : shapes.admin, "admin options");
+    return this.clientFor(options).call(route, input, operationName).catch(rethrow);
+  }
+}
+
+function rethrow(error: unknown): never {
+  throw error instanceof ProaError ? outcomeError(error) : error;
+}

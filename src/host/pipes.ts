@@ -1,0 +1,29 @@
+/** Keeps the contents of settings files that are pipes, which can be read only once. */
+import { statSync } from "node:fs";
+
+const contents = new Map<string, unknown>();
+
+/** The result of `read`. If `path` is a pipe, or `-` for stdin, later calls return the same result. */
+export function readOnce<T>(path: string, read: () => T): T {
+  if (contents.has(path)) return contents.get(path) as T;
+  const isStream = path === "-" || isPipe(path);
+  const content = read();
+  if (isStream) contents.set(path, content);
+  return content;
+}
+
+/**
+ * Whether re-executing this process would lose a setting: a pipe was read, or `values` name a file descriptor, which Bun
+ * would close.
+ */
+export function dependsOnPipes(values: unknown): boolean {
+  return contents.size > 0 || /\/(?:dev|proc\/self)\/fd\/\d/.test(JSON.stringify(values));
+}
+
+function isPipe(path: string): boolean {
+  try {
+    return !statSync(path).isFile();
+  } catch {
+    return false; // the read reports the error
+  }
+}

@@ -1,0 +1,220 @@
+/** Saves backups: writes every available space, and reports the unavailable spaces. */
+import { linkSync, mkdirSync, existsSync, realpathSync, copyFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { ProaError, CorruptError } from "../lib/errors.ts";
+import {
+  SavedSnapshot,
+  type MissingSpace,
+  BackupEncoder,
+  openRandomAccessFile,
+  BackupFile,
+  unusedPath,
+  type RandomAccessFile,
+} from "../storage/mod.ts";
+import { AtomicFile } from "../host/atomic_file.ts";
+import { spaceFileName } from "./backup_location.ts";
+import { defaultSpace } from "../wire/mod.ts";
+
+/** Where spaces are read from: a running cluster, or the directory of a stopped node. */
+export interface SnapshotSource {
+  /** The names of the spaces other than `default`. */
+  otherSpaces(): Promise<readonly string[]>;
+  /** Passes the saved snapshot of `space` to `onChunk`. Rejects with a `ProaError` unless all of it was passed. */
+  read(space: string, onChunk: (bytes: Uint8Array) => void): Promise<ReadReport | null>;
+}
+
+/** The source's report on a space that it has read. */
+export interface ReadReport {
+  readonly facts: Readonly<Record<string, unknown>>;
+  readonly text: string;
+  /** Set if corruption made the source leave out the end of the log, or if the data is quarantined. */
+  readonly corruption: ProaError | null;
+}
+
+export interface SavedSpace {
+  readonly space: string;
+  readonly snapshot: SavedSnapshot;
+  readonly report: ReadReport | null;
+}
+
+export interface SavedBackup {
+  readonly saved: [SavedSpace, ...SavedSpace[]];
+  readonly missing: MissingSpace[];
+  /** The new names of earlier files that were kept. */
+  readonly previous: string[];
+}
+
+export interface SaveOptions {
+  /** Saves only this space. */
+  readonly space: string | null;
+  /** Receives the backup instead of the file. */
+  readonly stream: { append(bytes: Uint8Array): void } | null;
+  readonly note: (text: string) => void;
+}
+
+/** Replaces `file` only once the whole backup is on disk. */
+export async function saveToFile(
+  file: string,
+  source: SnapshotSource,
+  { space: only, stream, note }: SaveOptions,
+): Promise<SavedBackup> {
+  const target = stream ?? new AtomicFile(file);
+  const encoder = new BackupEncoder();
+  const save = async (space: string): Promise<SavedSpace> => {
+    const saved = await readSpace(source, space, (bytes) => {
+      target.append(bytes);
+      encoder.update(bytes);
+    });
+    encoder.endSpace(space);
+    return saved;
+  };
+  try {
+    const outcome: SavedBackup =
+      only === null
+        ? await saveSpaces(source, save, note, encoder)
+        : { saved: [await save(only)], missing: [], previous: [] };
+    target.append(encoder.finish());
+    if (!(target instanceof AtomicFile)) return outcome;
+    outcome.previous.push(...keepIfMoreComplete(file, outcome));
+    target.commit();
+    return outcome;
+  } finally {
+    if (target instanceof AtomicFile) target.abort();
+  }
+}
+
+/** Writes one file for each space. */
+export async function saveToDirectory(
+  directory: string,
+  source: SnapshotSource,
+  note: SaveOptions["note"],
+): Promise<SavedBackup> {
+  mkdirSync(directory, { recursive: true });
+  const fileOf = (space: string): string => join(directory, spaceFileName(space));
+  const save = async (space: string): Promise<SavedSpace> => {
+    const target = new AtomicFile(fileOf(space));
+    try {
+      const saved = await readSpace(source, space, (bytes) => target.append(bytes));
+      target.commit();
+      return saved;
+    } finally {
+      target.abort();
+    }
+  };
+  const outcome = await saveSpaces(source, save, note, null);
+  // A restore would mistake a file from an earlier run for part of this backup.
+  const outdated = outcome.missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
+  return { ...outcome, previous: outdated.map(renameToOld) };
+}
+
+/** Saves `default`, without which nothing can be restored, and then each other space that is available. */
+async function saveSpaces(
+  source: SnapshotSource,
+  save: (space: string) => Promise<SavedSpace>,
+  note: (text: string) => void,
+  encoder: BackupEncoder | null,
+): Promise<SavedBackup> {
+  const outcome: SavedBackup = { saved: [await save(defaultSpace)], missing: [], previous: [] };
+  const skip = (space: string, error: unknown): [] => {
+    if (!(error instanceof ProaError) || error.code === "LOCAL_RESOURCE") throw error; // writing the backup failed
+    const missing = { space, reason: error.message };
+    outcome.missing.push(missing);
+    encoder?.skipSpace(missing);
+    note(`the space ${space} is not saved: ${missing.reason}`);
+    return [];
+  };
+  if (outcome.saved[0].snapshot.facts.otherSpaces === 0) return outcome;
+  for (const space of await source.otherSpaces().catch((error: unknown) => skip("*", error))) {
+    try {
+      outcome.saved.push(await save(space));
+    } catch (error) {
+      skip(space, error);
+    }
+  }
+  return outcome;
+}
+
+async function readSpace(
+  source: SnapshotSource,
+  space: string,
+  onChunk: (bytes: Uint8Array) => void,
+): Promise<SavedSpace> {
+  const headAndTail = new HeadAndTailBuffer();
+  const report = await source.read(space, (bytes) => {
+    onChunk(bytes);
+    headAndTail.append(bytes);
+  });
+  const snapshot = new SavedSnapshot(headAndTail);
+  snapshot.close();
+  return { space, snapshot, report };
+}
+
+/**
+ * An incomplete backup must not overwrite the last copy of a space. Returns the new name of the previous file if it was
+ * kept.
+ */
+function keepIfMoreComplete(file: string, { saved, missing }: SavedBackup): readonly string[] {
+  if (missing.length === 0 || !existsSync(file)) return [];
+  const bytes = openRandomAccessFile(file);
+  try {
+    const before = [...new BackupFile(bytes).others.keys()];
+    if (before.every((name) => saved.some(({ space }) => space === name))) return [];
+  } catch (error) {
+    if (error instanceof CorruptError) return [];
+    throw error;
+  } finally {
+    bytes.close();
+  }
+  // A link keeps the file under its own name too, until the new one replaces it.
+  const kept = unusedPath(`${realpathSync(file)}.old`);
+  try {
+    linkSync(realpathSync(file), kept);
+  } catch {
+    copyFileSync(file, kept); // the file system has no hard links
+  }
+  return [kept];
+}
+
+/** Renames a file to a free name that ends in `.old`, and returns that name. */
+function renameToOld(path: string): string {
+  const kept = unusedPath(`${path}.old`);
+  renameSync(path, kept);
+  return kept;
+}
+
+/** Exceeds the header of any snapshot, including the member list. */
+const firstBytesMax = 256 * 1024;
+
+/** Exceeds the trailing checksums and the digest. */
+const lastBytesMax = 4096;
+
+/** Keeps the first and last bytes of a streamed snapshot, which hold its metadata, and discards the rest. */
+class HeadAndTailBuffer implements RandomAccessFile {
+  size = 0;
+  private readonly first: Uint8Array[] = [];
+  private firstBytes = 0;
+  private last = new Uint8Array(0);
+
+  append(bytes: Uint8Array): void {
+    this.size += bytes.length;
+    if (this.firstBytes < firstBytesMax) {
+      const kept = bytes.slice(0, firstBytesMax - this.firstBytes);
+      this.first.push(kept);
+      this.firstBytes += kept.length;
+    }
+    const joined = Buffer.concat([this.last, bytes.subarray(-lastBytesMax)]);
+    this.last = new Uint8Array(joined.subarray(-lastBytesMax));
+  }
+
+  read({ position, length }: { readonly position: number; readonly length: number }): Uint8Array {
+    if (position + length <= this.firstBytes)
+      return new Uint8Array(Buffer.concat(this.first).subarray(position, position + length));
+    const start = position - (this.size - this.last.length);
+    if (start < 0 || start + length > this.last.length) throw new CorruptError("it is not kept");
+    return this.last.slice(start, start + length);
+  }
+
+  close(): void {
+    this.first.length = 0;
+  }
+}

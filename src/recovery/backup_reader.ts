@@ -1,0 +1,85 @@
+/** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
+import { statSync } from "node:fs";
+import { isBoltFile } from "./bolt_file.ts";
+import { withDecompressedFile } from "./decompressed_file.ts";
+import { Store } from "../store/mod.ts";
+import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
+import {
+  BackupFile,
+  type RandomAccessFile,
+  type MissingSpace,
+  openRandomAccessFile,
+  type SavedSnapshot,
+} from "../storage/mod.ts";
+
+const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa snapshot save";
+const otherFileHint =
+  "specify a complete file from proa snapshot save; for exports and dumps of other stores, use proa kv import";
+
+/** The handler for each format. A backup of proa is already verified; a snapshot of etcd is not. */
+interface BackupReaders<T> {
+  proa(backup: BackupFile, digest: string): T;
+  etcd(file: RandomAccessFile): T;
+}
+
+/** Runs `work` on a file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
+export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> {
+  const status = statSync(file, { throwIfNoEntry: false });
+  if (status?.isFile() !== true) {
+    const reason = status === undefined ? "there is no such file" : "it is not a regular file"; // must be seekable
+    throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
+      hint: "specify a file that proa snapshot save wrote",
+    });
+  }
+  return withDecompressedFile(file, (plain) => {
+    const bytes = openRandomAccessFile(plain);
+    try {
+      if (isBoltFile(bytes)) return work.etcd(bytes);
+      const backup = new BackupFile(bytes);
+      return work.proa(backup, backup.verify());
+    } catch (error) {
+      if (!(error instanceof CorruptError)) throw error;
+      throw new ProaError("DATA_CORRUPT", `Cannot use ${file}: ${error.message}`, {
+        hint: wrongFormatIn(error) !== null ? otherFileHint : corruptHint,
+        cause: error,
+      });
+    } finally {
+      bytes.close();
+    }
+  });
+}
+
+/** Builds the store, which checks what checksums cannot: key order, counts and the state hash. */
+export function storeOf(saved: SavedSnapshot): Store {
+  const store = new Store();
+  const sink = store.restore(saved.meta.index);
+  saved.readAll((chunk) => {
+    sink.push(chunk);
+  });
+  sink.finish();
+  return store;
+}
+
+/**
+ * The spaces that the store of `default` lists but that are not in `present`, each with its `recorded` reason if any.
+ */
+export function missingSpaces(
+  { spaces }: Store,
+  present: ReadonlyMap<string, unknown>,
+  recorded: readonly MissingSpace[],
+): readonly MissingSpace[] {
+  return spaces.list
+    .filter(({ name }) => !present.has(name))
+    .map(({ name }) => recorded.find(({ space }) => space === name) ?? { space: name, reason: "it was not saved" });
+}
+
+/** The inverse of {@link storeOf}: passes the image of `store` to `append`, slice by slice. */
+export function copyImage(store: Store, append: (slice: Uint8Array) => void): void {
+  const sliceBytes = 256 * 1024;
+  const image = store.image();
+  try {
+    for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) append(slice);
+  } finally {
+    image.close();
+  }
+}

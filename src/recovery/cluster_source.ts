@@ -1,0 +1,90 @@
+/** Downloads saved snapshots from a running cluster and checks their digests. */
+import type { HttpClient } from "../client/http/client.ts";
+import { classifyFetchFailure } from "../client/http/fetch_failure.ts";
+import { ProaError } from "../lib/errors.ts";
+import { DigestCheck } from "../storage/mod.ts";
+import { defaultSpace } from "../wire/mod.ts";
+import type { SnapshotSource } from "./backup.ts";
+import { requestOf } from "../api/build_request.ts";
+
+const operationName = "save a snapshot";
+
+/** How to reach a running cluster. */
+export interface ClusterAccess {
+  /** A client whose deadline starts now. */
+  readonly clientFor: (space: string) => HttpClient;
+  /** The limit for each request, and for each pause of a transfer. */
+  readonly timeoutMs: number;
+}
+
+export function clusterSource(
+  consistency: "linearizable" | "stale",
+  { clientFor: client, timeoutMs: idleTimeoutMs }: ClusterAccess,
+): SnapshotSource {
+  return {
+    otherSpaces: () => listSpaces(client(defaultSpace), consistency === "stale" ? consistency : undefined),
+    async read(space, onChunk) {
+      const check = new DigestCheck();
+      await client(space).read({
+        ...requestOf("GET /v1/snapshot", { query: { consistency } }),
+        operationName,
+        take: async (body, endpoint) => {
+          for await (const bytes of chunksOf(body, { endpoint, idleTimeoutMs })) {
+            check.update(bytes);
+            onChunk(bytes);
+          }
+          if (!check.isIntact()) throw interruptedError(endpoint, "the received data does not match its digest");
+        },
+      });
+      return null;
+    },
+  };
+}
+
+async function listSpaces(client: HttpClient, consistency?: "stale"): Promise<readonly string[]> {
+  try {
+    const { spaces } = await client.call("GET /v1/spaces", { query: { consistency } }, "list spaces");
+    return spaces.map(({ name }) => name).filter((name) => name !== defaultSpace);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    if (error.code === "UPGRADE_NEEDED") return []; // a build without spaces
+    if (error.code === "INVALID_REQUEST" && consistency !== undefined) return listSpaces(client); // no stale listings yet
+    throw error;
+  }
+}
+
+/** Throws UNREACHABLE if the transfer is interrupted, or stalls for longer than `idleTimeoutMs`. */
+async function* chunksOf(
+  body: ReadableStream<Uint8Array>,
+  { endpoint, idleTimeoutMs }: { readonly endpoint: string; readonly idleTimeoutMs: number },
+): AsyncIterable<Uint8Array> {
+  const reader = body.getReader();
+  const stall = new AbortController();
+  for (;;) {
+    const timer = setTimeout(() => {
+      stall.abort();
+      void reader.cancel();
+    }, idleTimeoutMs);
+    try {
+      const { done, value } = await reader.read();
+      if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${String(idleTimeoutMs)} ms`);
+      if (done) return;
+      yield value;
+    } catch (error) {
+      if (error instanceof ProaError) throw error;
+      throw interruptedError(endpoint, classifyFetchFailure(error).reason);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}
+
+function interruptedError(endpoint: string, reason: string): ProaError {
+  return new ProaError(
+    "UNREACHABLE",
+    `Cannot ${operationName}: the transfer from ${endpoint} was interrupted (${reason})`,
+    {
+      hint: "nothing was changed: try again, perhaps with a longer --timeout",
+    },
+  );
+}

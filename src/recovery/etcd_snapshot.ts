@@ -1,0 +1,116 @@
+/** Converts a snapshot of etcd 3.4 to 3.6 into a store, with its history, leases, users and roles. */
+import { createHash } from "node:crypto";
+import { BoltFile } from "./bolt_file.ts";
+import { rootRole, Rules } from "../auth/rules.ts";
+import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts";
+import { CorruptError, ProaError, WrongFormatError } from "../lib/errors.ts";
+import { decodeMessage, KeyValue, rightOf, StoredLease, StoredRole, StoredUser } from "../protocols/etcd/mod.ts";
+import type { RandomAccessFile } from "../storage/mod.ts";
+import { defaultSpace, keyBytesMax, leaseTtlMsMax, leaseTtlMsMin, type RulesChange } from "../wire/mod.ts";
+
+export interface EtcdSnapshot {
+  readonly store: Store;
+  /** SHA-256 of the database, in hexadecimal. */
+  readonly digest: string;
+}
+
+const hashBytes = 32;
+/** A key of the bucket `key`: u64 revision, `_`, u64 position in the revision. A `t` follows for a delete. */
+const revisionBytes = 17;
+
+/** Throws {@link CorruptError}, or a `ProaError` if the data exceeds a limit of proa. */
+export function readEtcdSnapshot(file: RandomAccessFile, { skipHashCheck = false } = {}): EtcdSnapshot {
+  const bolt = new BoltFile(file);
+  if (!bolt.has("key") || !bolt.has("meta"))
+    throw new WrongFormatError("it is a bbolt database, but not a snapshot of etcd");
+  const { digest, secret } = hashFile(file, skipHashCheck);
+  // etcd rejects reads below a compaction as soon as it is scheduled.
+  const compactions = ["finishedCompactRev", "scheduledCompactRev"].flatMap((key) => bolt.get("meta", key) ?? []);
+  const store = Store.imported({
+    compactedRevision: Math.max(1, ...compactions.map(revisionOf)),
+    versions: () => versionsOf(bolt),
+    leases: Array.from(bolt.entries("lease"), ([, value]) => leaseOf(value)),
+    rules: accessRulesOf(bolt, secret),
+  });
+  return { store, digest };
+}
+
+/**
+ * Verifies the hash that `etcdctl snapshot save` appends. Also derives the secret that signs tokens: all nodes must
+ * restore the same secret, and it must not be computable from the digest, which is printed.
+ */
+function hashFile(file: RandomAccessFile, skipHashCheck: boolean): { digest: string; secret: Uint8Array } {
+  const hasHash = file.size % 512 === hashBytes;
+  if (!hasHash && !skipHashCheck) {
+    throw new ProaError(
+      "DATA_CORRUPT",
+      "The etcd snapshot has no checksum: it is truncated or a copy of member/snap/db",
+      {
+        hint: "use etcdctl snapshot save; to restore the database file of a stopped member, add --skip-hash-check",
+      },
+    );
+  }
+  const end = file.size - (hasHash ? hashBytes : 0);
+  const hashes = [createHash("sha256"), createHash("sha256").update("token secret")] as const;
+  for (let position = 0; position < end;) {
+    const chunk = file.read({ position, length: Math.min(1024 * 1024, end - position) });
+    for (const hash of hashes) hash.update(chunk);
+    position += chunk.length;
+  }
+  const digest = hashes[0].digest();
+  if (!skipHashCheck && !digest.equals(file.read({ position: end, length: hashBytes })))
+    throw new CorruptError("the etcd snapshot does not match its checksum");
+  return { digest: digest.toString("hex"), secret: hashes[1].digest() };
+}
+
+function revisionOf(bytes: Buffer): number {
+  const revision = bytes.length < revisionBytes ? NaN : Number(bytes.readBigUInt64BE());
+  if (!Number.isSafeInteger(revision)) throw new CorruptError("the etcd snapshot has an invalid revision");
+  return revision;
+}
+
+function* versionsOf(bolt: BoltFile): Generator<ImportedVersion> {
+  for (const [position, bytes] of bolt.entries("key")) {
+    const { key, value, create_revision: createRevision, version, lease } = decodeMessage(KeyValue, bytes);
+    if (key.length === 0) continue; // left by etcdutl --bump-revision, which also compacts to this revision
+    if (key.length > keyBytesMax) {
+      const start = JSON.stringify(Buffer.from(key.subarray(0, 60)).toString());
+      throw new ProaError("USAGE", `The etcd key that starts with ${start} exceeds the limit of ${keyBytesMax} bytes`, {
+        hint: "delete the key in etcd, compact, and save a new snapshot",
+      });
+    }
+    const isDelete = position.length > revisionBytes;
+    if (!isDelete && (version < 1 || createRevision < 1)) throw new CorruptError("an etcd key has an invalid version");
+    yield { key, value, createRevision, modRevision: revisionOf(position), version, lease: BigInt(lease), isDelete };
+  }
+}
+
+function leaseOf(bytes: Uint8Array): ImportedLease {
+  const { ID, TTL, RemainingTTL } = decodeMessage(StoredLease, bytes);
+  const ttlMs = Math.min(Math.max(TTL * 1000, leaseTtlMsMin), leaseTtlMsMax);
+  return { id: BigInt(ID), ttlMs, remainingMs: RemainingTTL > 0 ? Math.min(RemainingTTL * 1000, ttlMs) : ttlMs };
+}
+
+function accessRulesOf(bolt: BoltFile, secret: Uint8Array): Rules {
+  const changes: RulesChange[] = [];
+  for (const [, bytes] of bolt.entries("authRoles")) {
+    const { name, keyPermission } = decodeMessage(StoredRole, bytes);
+    if (name === rootRole) continue;
+    changes.push({ kind: "addRole", name });
+    for (const permission of keyPermission) {
+      const right = rightOf(permission, defaultSpace);
+      if (right === null) throw new CorruptError(`the etcd role ${name} has a permission of an unknown type`);
+      changes.push({ kind: "allow", name, right });
+    }
+  }
+  for (const [, bytes] of bolt.entries("authUsers")) {
+    const { name, password, roles } = decodeMessage(StoredUser, bytes);
+    changes.push({ kind: "addUser", name, secret: password });
+    for (const role of roles) changes.push({ kind: "giveRole", name, role });
+  }
+  if (bolt.get("auth", "authEnabled")?.[0] === 1) changes.push({ kind: "enable", secret });
+  const rules = changes.length === 0 ? Rules.none : Rules.none.after(changes);
+  if (rules instanceof Rules) return rules;
+  if (rules.reason === "tooMany") throw new ProaError("USAGE", `The etcd snapshot exceeds the limit of ${rules.name}`);
+  throw new CorruptError(`the users and roles of the etcd snapshot are inconsistent at ${JSON.stringify(rules.name)}`);
+}

@@ -1,0 +1,121 @@
+/** Turns the directory of a surviving node into a new cluster of that node alone. */
+import { existsSync, realpathSync } from "node:fs";
+import { resolve } from "node:path";
+import { randomBytes } from "node:crypto";
+import { type ServerAddress, formatHostPort } from "../api/server_list.ts";
+import { type Survivor, type SpaceSurvivor, readSurvivors } from "./survivor.ts";
+import { type Server, newMembership } from "../raft/mod.ts";
+import {
+  type DirectoryLocation,
+  lockUsedDirectory,
+  resumeReplacement,
+  rejectIncompleteRecovery,
+  lockDirectory,
+  createRestoredDirectory,
+  replaceDirectory,
+  etcdMemberFiles,
+} from "../storage/mod.ts";
+import { restoredGroup } from "./restore.ts";
+import { ProaError } from "../lib/errors.ts";
+import { readNodeFile } from "../host/node_file.ts";
+
+/** The node's security settings and certificates, which the old store needs too if it is started again. */
+const copiedFiles = ["security.json", "pki"];
+
+export interface RecoverRequest {
+  /** The path as the operator gave it. */
+  readonly data: string;
+  /** May list new addresses for the node. */
+  readonly servers?: readonly ServerAddress[] | undefined;
+  readonly advertise?: Omit<ServerAddress, "id"> | undefined;
+  /** Called before anything is changed. A rejection ends the recovery. */
+  readonly confirm: (survivor: Survivor, spaces: readonly SpaceSurvivor[]) => Promise<void> | void;
+}
+
+export interface Recovered {
+  readonly directory: string;
+  /** Where the old store is. */
+  readonly kept: string;
+  readonly clusterId: string;
+  readonly self: Server;
+  readonly survivor: Survivor;
+}
+
+/**
+ * Completes, leaves the old store in use, or leaves a directory on which no node starts until the recovery is repeated.
+ * Throws a `ProaError`.
+ */
+export async function recoverDirectory(
+  runtime: DirectoryLocation["runtime"],
+  request: RecoverRequest,
+): Promise<Recovered> {
+  const { data } = request;
+  const directory = existsSync(data) ? realpathSync(data) : resolve(data);
+  let lock = lockUsedDirectory({ runtime, directory }); // no node may start while the operator decides
+  try {
+    resumeReplacement(directory);
+    rejectIncompleteRecovery(directory, "repair"); // each store of an interrupted repair is intact
+    const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null });
+    rejectEmptyLog(survivor, data);
+    const self = addressOf(survivor, directory, request);
+    await request.confirm(survivor, spaces);
+
+    lock ??= lockDirectory({ runtime, directory });
+    const {
+      store,
+      last,
+      identity: { cluster, nodeId },
+    } = survivor;
+    const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
+    const membership = newMembership({ voters: [nodeId], servers: [self] });
+    const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
+    store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
+    const contents = {
+      ...restoredGroup(0, store, last, membership),
+      owner: { cluster, nodeId, clusterId },
+      others: kept.map(({ space, survivor: other }) => restoredGroup(space.id, other.store, other.last, membership)),
+    };
+    const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
+    const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
+    return { directory, kept: old, clusterId, self, survivor };
+  } finally {
+    lock?.release();
+  }
+}
+
+function rejectEmptyLog({ last, leftOut }: Survivor, data: string): void {
+  if (last.index > 0) return;
+  const corruptionText = leftOut.length === 0 ? "" : `, and its contents are corrupt: ${leftOut.join("; ")}`;
+  throw new ProaError("NOT_FOUND", `Cannot recover ${data}: its log is empty${corruptionText}`, {
+    hint: "look at the directories of the other nodes",
+  });
+}
+
+/** The node's addresses: from the request, else from its last process, else from the log. */
+function addressOf(
+  { identity: { nodeId }, membership }: Survivor,
+  directory: string,
+  { data, servers, advertise }: RecoverRequest,
+): Server {
+  const addressError = (reason: string): ProaError =>
+    new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
+      hint: `set the address of node ${String(nodeId)}: --servers '${String(nodeId)},host:port'`,
+    });
+  const serverOf = ({ replicate, service }: Omit<ServerAddress, "id">): Server => ({
+    id: nodeId,
+    replicate: formatHostPort(replicate),
+    service: formatHostPort(service),
+  });
+  if (advertise !== undefined) return serverOf(advertise);
+  if (servers !== undefined) {
+    const own = servers.find(({ id }) => id === nodeId);
+    if (own === undefined)
+      throw addressError(`it belongs to node ${String(nodeId)}, which the server list does not name`);
+    return serverOf(own);
+  }
+  const latest = readNodeFile(directory); // left by a crash; may hold an address that only flags specified
+  if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };
+  const known = membership.servers.find(({ id }) => id === nodeId);
+  if (known === undefined) throw addressError(`it does not record the address of node ${String(nodeId)}`);
+  return known;
+}

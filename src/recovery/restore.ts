@@ -1,0 +1,163 @@
+/** Creates the data directory of one node of a new cluster from a backup. */
+import { statSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import { createHash } from "node:crypto";
+import { type BackupAccess, withLocalBackup, spaceFileName } from "./backup_location.ts";
+import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
+import {
+  type RestoreOptions,
+  type MissingSpace,
+  type DirectoryLocation,
+  rejectEtcdDirectory,
+  restoreDirectory,
+  type RestoredGroup,
+  type SavedSnapshot,
+} from "../storage/mod.ts";
+import type { Store } from "../store/mod.ts";
+import { type Space, defaultSpace } from "../wire/mod.ts";
+import { missingSpaces, copyImage, storeOf, withBackup } from "./backup_reader.ts";
+import { readEtcdSnapshot } from "./etcd_snapshot.ts";
+
+export interface RestoreRequest extends BackupAccess {
+  /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
+  readonly file: string;
+  readonly id: NodeId;
+  readonly cluster: string;
+  readonly membership: Membership;
+  /** Distinguishes clusters that are restored from the same backup for the same members. */
+  readonly token: string;
+  /** Whether the new cluster starts with authentication disabled. */
+  readonly withoutAuth?: boolean;
+  readonly bumpRevision?: number;
+  readonly markCompacted?: boolean;
+  readonly skipHashCheck?: boolean;
+  readonly isEtcdMember?: boolean;
+}
+
+export interface Restored extends RestoreOptions {
+  /** The store of `default`. */
+  readonly store: Store;
+  /** The other spaces that were restored, as the old cluster listed them. */
+  readonly spaces: readonly Space[];
+  readonly missing: readonly MissingSpace[];
+}
+
+/** The state of one space, and the log position at which it was saved. */
+interface SavedStore extends EntryId {
+  readonly store: Store;
+}
+
+/** A backup in memory, after all checks. */
+interface LoadedBackup {
+  readonly digest: string;
+  readonly main: SavedStore;
+  readonly others: ReadonlyMap<string, SavedStore>;
+  /** The spaces that the backup itself reports as missing. */
+  readonly missing: readonly MissingSpace[];
+}
+
+/** Completes, or leaves a directory on which no node starts and which can be restored again. Throws a `ProaError`. */
+export function restoreBackup(location: DirectoryLocation, request: RestoreRequest): Promise<Restored> {
+  for (const path of [request.file, location.directory]) rejectEtcdDirectory(path);
+  return restoreDirectory(location, async () => {
+    const backup = await withLocalBackup(request.file, request, (path) =>
+      statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? loadDirectory(path) : loadFile(path, request),
+    );
+    return newCluster(backup, request);
+  });
+}
+
+function newCluster({ digest, main, others, missing: recorded }: LoadedBackup, request: RestoreRequest): Restored {
+  const {
+    id,
+    cluster,
+    membership,
+    token,
+    withoutAuth = false,
+    bumpRevision = 0,
+    markCompacted = false,
+    isEtcdMember = false,
+  } = request;
+  const { store } = main;
+  const missing = missingSpaces(store, others, recorded);
+  const spaces = store.spaces.list.filter(({ name }) => others.has(name));
+  store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
+  if (withoutAuth) store.disableAuth();
+  for (const saved of [main, ...others.values()]) {
+    saved.store.bumpRevision(bumpRevision);
+    if (markCompacted) saved.store.compactAll();
+  }
+  const changes = [
+    ...(withoutAuth ? ["without auth"] : []),
+    ...(bumpRevision > 0 ? [`bump ${bumpRevision}`] : []),
+    ...(markCompacted ? ["compacted"] : []),
+  ];
+  return {
+    ...restoredGroup(0, main.store, main, membership),
+    owner: { clusterId: clusterIdOf({ digest, cluster, membership, token, changes }), cluster, nodeId: id },
+    others: spaces.flatMap((space) => {
+      const saved = others.get(space.name);
+      return saved === undefined ? [] : restoredGroup(space.id, saved.store, saved, membership);
+    }),
+    ...{ isEtcdMember, store, spaces, missing },
+  };
+}
+
+/** A group whose log begins after `last`, with the state of `store`. */
+export function restoredGroup(
+  group: GroupId,
+  store: Store,
+  { index, term }: EntryId,
+  membership: Membership,
+): RestoredGroup {
+  return { group, index, term, membership, copyImage: (append) => copyImage(store, append) };
+}
+
+function loadFile(file: string, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
+  const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
+  return withBackup<LoadedBackup>(file, {
+    proa: ({ main, others, missing }, digest) => ({
+      digest,
+      main: load(main),
+      others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
+      missing,
+    }),
+    etcd: (bytes) => {
+      const { store, digest } = readEtcdSnapshot(bytes, { skipHashCheck });
+      return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [] };
+    },
+  });
+}
+
+/**
+ * Loads one file per space. `default.snapshot` may itself hold several spaces; the other files add to or replace them.
+ */
+async function loadDirectory(directory: string): Promise<LoadedBackup> {
+  const first = await loadFile(join(directory, spaceFileName(defaultSpace)));
+  const others = new Map(first.others);
+  const digests = [first.digest];
+  for (const { name } of first.main.store.spaces.list) {
+    const file = join(directory, spaceFileName(name));
+    if (!existsSync(file)) continue;
+    const { main, digest } = await loadFile(file);
+    others.set(name, main);
+    digests.push(digest);
+  }
+  return { ...first, others, digest: digests.join() };
+}
+
+/** Derived from the inputs, so all nodes of one restored cluster compute the same id. */
+function clusterIdOf(inputs: {
+  readonly digest: string;
+  readonly cluster: string;
+  readonly membership: Membership;
+  readonly token: string;
+  /** The options that alter the restored state. Nodes that differ in them must not form one cluster. */
+  readonly changes: readonly string[];
+}): string {
+  const { voters, learners, servers } = inputs.membership;
+  const addresses = servers.map(({ id, replicate }) => [id, replicate]);
+  const parts = ["restored", inputs.digest, inputs.cluster, inputs.token, voters, learners, addresses];
+  const text = JSON.stringify([...parts, ...inputs.changes]);
+  return createHash("sha256").update(text).digest("hex").slice(0, 32);
+}

@@ -1,0 +1,190 @@
+/**
+ * Rebuilds the store of a stopped node from its data directory: the newest intact snapshot, followed by the rest of the
+ * log. Reports which entries are known to be committed, and which data was unusable. Does not modify the directory.
+ */
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Store } from "../store/mod.ts";
+import type { Alarm } from "../lib/alarms.ts";
+import { CorruptError, ProaError } from "../lib/errors.ts";
+import type { Entry, EntryId, GroupId, Index, Membership } from "../raft/mod.ts";
+import type { Runtime } from "../runtime/runtime.ts";
+import {
+  decodeIdentity,
+  inspectDirectory,
+  openSnapshotFiles,
+  parseSnapshotName,
+  readIdentity,
+  readQuarantine,
+  type Identity,
+  type StoredLog,
+} from "../storage/mod.ts";
+import { decodeMembership, defaultSpace, unsupportedPayloadReason, type Space } from "../wire/mod.ts";
+
+export interface Survivor {
+  readonly identity: Identity;
+  readonly store: Store;
+  /** The last entry applied to the store. */
+  readonly last: EntryId;
+  /** The membership as of `last`. */
+  readonly membership: Membership;
+  /**
+   * The last position known to be committed. Later entries may have been overwritten on other nodes, or never
+   * acknowledged.
+   */
+  readonly certain: { readonly index: Index; readonly revision: number };
+  /** Describes the corrupt or missing data that is not in the store; empty if there is none. */
+  readonly leftOut: readonly string[];
+  /** The alarm that quarantined the node because of this space. */
+  readonly alarm: Alarm | null;
+}
+
+/** The recovered state of a space other than `default`. */
+export interface SpaceSurvivor {
+  readonly space: Space;
+  readonly survivor: Survivor;
+}
+
+/**
+ * Reads `default`, and the other spaces that the node hosted and `isWanted` selects. `isLocked` means that the caller
+ * holds the directory lock. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE.
+ */
+export function readSurvivors(
+  runtime: Pick<Runtime, "openSqlite">,
+  directory: string,
+  {
+    isLocked = false,
+    isWanted = () => true,
+  }: { readonly isLocked?: boolean; readonly isWanted?: (space: Space) => boolean } = {},
+): { readonly survivor: Survivor; readonly spaces: readonly SpaceSurvivor[] } {
+  return inspectDirectory({ runtime, directory, scratch: tmpdir(), isLocked }, (log) => {
+    const survivor = readGroup(log, directory, 0);
+    const wanted = survivor.store.spaces.list.filter((space) => isWanted(space) && log.state(space.id) !== null);
+    return { survivor, spaces: wanted.map((space) => ({ space, survivor: readGroup(log, directory, space.id) })) };
+  });
+}
+
+/** The Raft group of a space, according to the `log` in `directory`. Throws NO_SPACE. */
+export function groupOfSpace(log: StoredLog, directory: string, name: string): GroupId {
+  if (name === defaultSpace) return 0;
+  const { spaces } = readGroup(log, directory, 0).store;
+  const found = spaces.named(name);
+  if (found !== null && log.state(found.id) !== null) return found.id;
+  throw new ProaError("NO_SPACE", `Cannot read ${directory}: its node did not host the space ${name}`, {
+    hint: `the node knew the spaces ${[defaultSpace, ...spaces.list.map((space) => space.name)].join(", ")}`,
+  });
+}
+
+function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor {
+  const reader = new SurvivorReader(log, group);
+  reader.restore(join(directory, "snapshots"));
+  reader.replay();
+  const identity = identityOf(directory, log);
+  const quarantine = readQuarantine(directory, identity.nodeId);
+  return { ...reader.result(identity), alarm: quarantine?.group === group ? quarantine.alarm : null };
+}
+
+/** Works even if `identity.json` is corrupt or missing, because `raft.db` holds a copy. */
+function identityOf(directory: string, log: StoredLog): Identity {
+  if (log.owner !== null) return decodeIdentity(directory, log.owner);
+  const identity = readIdentity(directory);
+  if (identity !== null) return identity;
+  throw new ProaError("DATA_CORRUPT", `Cannot read ${directory}: it has no node identity`, {
+    hint: "no node has ever started on it",
+  });
+}
+
+class SurvivorReader {
+  private store = new Store();
+  private last: EntryId = { index: 0, term: 0 };
+  private membership: Membership | null = null;
+  private certain = { index: 0, revision: 1 };
+  private readonly leftOut: string[] = [];
+  private readonly corruptSnapshots: { readonly index: Index; readonly problem: string }[] = [];
+
+  constructor(
+    private readonly log: StoredLog,
+    private readonly group: GroupId,
+  ) {}
+
+  /** Loads the newest intact snapshot. A snapshot contains only committed entries. */
+  restore(path: string): void {
+    if (!existsSync(path)) return;
+    const snapshots = openSnapshotFiles(path);
+    for (const name of [...snapshots.list()].reverse()) {
+      const id = parseSnapshotName(name);
+      if (id?.group !== this.group) continue;
+      try {
+        const reader = snapshots.open(name);
+        const store = new Store();
+        const sink = store.restore(id.index);
+        reader.readAll((chunk) => {
+          sink.push(chunk);
+        });
+        sink.finish();
+        reader.close();
+        this.store = store;
+        this.last = { index: id.index, term: id.term };
+        this.membership = reader.meta.membership;
+        this.certain = { index: id.index, revision: store.revision };
+        return;
+      } catch (error) {
+        if (!(error instanceof CorruptError)) throw error;
+        this.corruptSnapshots.push({ index: id.index, problem: error.message });
+      }
+    }
+  }
+
+  /** Applies the log to its end, or to the first entry that cannot be used. */
+  replay(): void {
+    const { log, group } = this;
+    const { first, last } = log.bounds(group);
+    const committed = log.committed(group)?.index ?? 0;
+    if (log.corruptFrame !== null)
+      this.leftOut.push(`the entries after frame ${String(log.corruptFrame)} of raft.db-wal, which is corrupt`);
+    const from = this.last.index + 1;
+    if (from > last) return;
+    if (from < first)
+      return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${String(first)}`);
+    for (const inspected of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
+      const { index, entry } = inspected;
+      const error = entry === null ? inspected.problem : this.errorOf(entry);
+      if (error !== null && index >= from) return this.leaveOut({ from: index, to: last }, error);
+      if (error !== null && entry !== null) return this.leaveOut({ from, to: last }, error);
+      if (entry === null || index < from) continue;
+      this.apply(entry);
+      if (index <= committed) this.certain = { index, revision: this.store.revision };
+    }
+  }
+
+  private errorOf(entry: Entry): string | null {
+    const { index, term, kind, payload } = entry;
+    if (index === this.last.index && term !== this.last.term) return "the snapshot belongs to another log";
+    return kind === "commands" && index > this.last.index ? unsupportedPayloadReason(payload) : null;
+  }
+
+  private apply(entry: Entry): void {
+    this.store.apply(entry, null);
+    this.last = { index: entry.index, term: entry.term };
+    if (entry.kind === "membership") this.membership = decodeMembership(entry.payload);
+  }
+
+  private leaveOut({ from, to }: { readonly from: Index; readonly to: Index }, reason: string): void {
+    this.leftOut.push(`entries ${String(from)} to ${String(to)} (${String(from)}: ${reason})`);
+  }
+
+  result(identity: Identity): Omit<Survivor, "alarm"> {
+    const { store, last, certain } = this;
+    const lost = this.corruptSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
+    const leftOut = [...lost.map(({ problem: error }) => error), ...this.leftOut];
+    return { identity, store, last, certain, leftOut, membership: this.membership ?? this.firstMembership() };
+  }
+
+  /** The membership at the start of the log. */
+  private firstMembership(): Membership {
+    const state = this.log.state(this.group);
+    if (state === null) throw new CorruptError(`state of group ${String(this.group)}: missing`);
+    return state.membership;
+  }
+}

@@ -1,0 +1,122 @@
+/** The rules for creating a cluster: an empty directory is never mistaken for an existing one. */
+import { connect } from "node:net";
+import { z } from "zod";
+import { sep, join } from "node:path";
+import { rmSync, readdirSync, statSync } from "node:fs";
+import { createHash } from "node:crypto";
+import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
+import { ProaError } from "../lib/errors.ts";
+import { notListed } from "./addresses.ts";
+import { readJsonObject } from "../host/state_file.ts";
+import type { Member } from "./member.ts";
+import { writeStateFile } from "../storage/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
+import { groupZero } from "../service/group.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
+import { writeLevel, supportedLevel } from "../wire/mod.ts";
+
+/** Records of directories that were deleted long ago are dropped, oldest first. */
+const recordsMax = 256;
+const connectTimeoutMs = 1000;
+
+/** What a host records, outside the data directory, about a member of a cluster with several members. */
+const hostRecord = z.object({
+  format: z.literal(1),
+  data: z.string(),
+  cluster: z.string(),
+  id: z.int(),
+  peers: z.array(z.string()),
+});
+
+/**
+ * Throws USAGE unless a node may start on this directory, which holds none. A volume that is not mounted looks like a
+ * new directory, and a node that founded a cluster there would accept writes that the real cluster never sees.
+ */
+export async function checkEmptyDirectory(options: StartOptions, { membersDirectory }: NodeEnvironment): Promise<void> {
+  const { data, id, servers, join: endpoints = [], managed } = options;
+  const check = "check that its volume is mounted";
+  if (options.existing === true)
+    throw new ProaError("USAGE", `Cannot restart a node: ${data} holds none`, {
+      hint: `${check}; for a first start, omit --existing`,
+    });
+  if (endpoints.length > 0 || (managed?.init === false && managed.token !== null)) return;
+  if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
+  // The nodes of a longer list found the same cluster again, which rejects a member without its data (rule P13).
+  if (servers.length > 1 || !membersDirectory) return;
+  const path = recordPath(membersDirectory, data);
+  const record = hostRecord.safeParse(readJsonObject(path)).data;
+  if (record === undefined) return;
+  // Explicit flags may mean that the operator has wiped all members and starts again.
+  const isExplicit = options.hasDefaultServers !== true || managed?.init === true;
+  if (isExplicit && !(await Promise.all(record.peers.map(acceptsConnections))).includes(true)) return;
+  const member = `node ${record.id} of the cluster "${record.cluster}", with ${record.peers.length + 1} members`;
+  throw new ProaError("USAGE", `Cannot create a cluster: ${data} is empty, but this host ran ${member}, from it`, {
+    hint: `${check}. If the data is lost, replace the member: see docs/operating/members.md. To create a separate cluster, delete ${path}`,
+  });
+}
+
+/** Returns the function that updates the host's record. Call it when the node serves, and when its members change. */
+export function memberRecorder(
+  { data, cluster }: NodeSettings,
+  member: Member,
+  { membersDirectory, logger }: NodeEnvironment,
+): () => void {
+  let recorded: string | null = null;
+  return () => {
+    const { id, servers } = member;
+    const peers =
+      member.stateOf(0)?.isRemoved === true
+        ? []
+        : servers.flatMap((server) => (server.id === id ? [] : server.service));
+    // A record on the node's own volume would be lost with it.
+    if (!membersDirectory || membersDirectory.startsWith(data + sep) || peers.join() === recorded) return;
+    recorded = peers.join();
+    const path = recordPath(membersDirectory, data);
+    try {
+      if (peers.length === 0) return rmSync(path, { force: true });
+      writeStateFile(path, `${JSON.stringify({ format: 1, data, cluster, id, peers })}\n`);
+      const files = readdirSync(membersDirectory).map((name) => join(membersDirectory, name));
+      if (files.length <= recordsMax) return;
+      const ages = new Map(files.map((file) => [file, file === path ? Infinity : statSync(file).mtimeMs]));
+      for (const file of files.sort((a, b) => (ages.get(b) ?? 0) - (ages.get(a) ?? 0)).slice(recordsMax)) rmSync(file);
+    } catch (error) {
+      logger.log("debug", "cannot record this member on the host", { reason: String(error) }); // as with a read-only home
+    }
+  };
+}
+
+/**
+ * Starts a new cluster at this build's feature level, without waiting for late members. Only a founding member that
+ * started with an empty log does so, and only if it leads before any command was written. Returns a stop function.
+ */
+export function foundAtCurrentLevel(node: Node): () => void {
+  const { log, isVoter } = node.inspect(groupZero);
+  if (log.lastIndex > 0 || !isVoter) return () => undefined;
+  const writer = new ByteWriter(16);
+  writeLevel(writer, supportedLevel);
+  let term = 0;
+  const check = (): void => {
+    const view = node.view(groupZero);
+    if (view.role !== "leader" || view.term === term || view.level > 0 || view.revision > 1) return;
+    // Entries of earlier leaders may hold commands. Once they are applied, this runs again.
+    if (node.inspect(groupZero).log.termAt(1) !== view.term && !node.isEstablishedLeader(groupZero)) return;
+    ({ term } = view);
+    node.write(groupZero, { commands: writer.peek(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
+  };
+  return node.onChange(() => queueMicrotask(check));
+}
+
+function recordPath(directory: string, data: string): string {
+  return join(directory, `${createHash("sha256").update(data).digest("hex").slice(0, 32)}.json`);
+}
+
+function acceptsConnections(address: string): Promise<boolean> {
+  const { hostname, port } = URL.parse(`tcp://${address}`) ?? { hostname: "", port: "0" };
+  const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port), timeout: connectTimeoutMs });
+  return new Promise<boolean>((resolve) => {
+    socket
+      .on("connect", () => resolve(true))
+      .on("error", () => resolve(false))
+      .on("timeout", () => resolve(false));
+  }).finally(() => socket.destroy());
+}

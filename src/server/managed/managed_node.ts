@@ -1,0 +1,210 @@
+/** The steps that a cluster with its own CA adds to the startup sequence: enrolling, certificates and `--init`. */
+import { resolve } from "node:path";
+import { CertificatePolicy } from "./certificate_policy.ts";
+import { type MemberFile, PkiDirectory, managedMember, isManaged, newAuthority } from "./pki_directory.ts";
+import { PkiMaintenance } from "./pki_maintenance.ts";
+import type { Node } from "../../store/groups/mod.ts";
+import { type JoinToken, fingerprintOf } from "../../auth/join_token.ts";
+import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
+import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
+import { addressesOf, selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { assert } from "../../lib/assert.ts";
+import { authorityIn, initializedRecord } from "../../service/join/join_records.ts";
+import type { Disposals } from "../../lib/disposals.ts";
+import type { BackgroundTask } from "../background_task.ts";
+import { waitUntilLeading, initializeCluster } from "./initialize.ts";
+import { membersOf } from "../../raft/mod.ts";
+
+/** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
+export class StartAgain extends Error {}
+
+export class ManagedNode {
+  certificatePolicy: CertificatePolicy | undefined;
+  /** Null unless the directory belongs to a managed node. */
+  private state: { readonly member: MemberFile; readonly maintenance: PkiMaintenance } | null = null;
+  private node: Node | null = null;
+  /** Set if this start has initialized the cluster. */
+  private token: JoinToken | null = null;
+
+  constructor(private readonly environment: NodeEnvironment) {}
+
+  /** Enrolls a new host. The id, the cluster and the certificates of a managed node come from its directory. */
+  async provision(given: NodeSettings): Promise<NodeSettings> {
+    const { environment } = this;
+    const { data, managed } = given;
+    const pki = new PkiDirectory(data);
+    const isNew = (): boolean => !hasIdentity(data) && managedMember(data) === null;
+    const isRequested = managed?.init === true || (isNew() && isManaged(given));
+    if (isRequested || managedMember(data) !== null) rejectConflicts(given, pki);
+    if (managed !== undefined && isRequested && isNew()) {
+      checkNewDirectory(data);
+      pki.rejectForeignFiles();
+      const enrollment = await (await import("./enroll.ts")).enroll(given, managed, environment.logger);
+      await whileLocked(data, environment, () => {
+        if (isNew()) pki.create(...enrollment);
+      });
+    }
+    const stored = managedMember(data);
+    if (stored === null) return given;
+    const settings = memberSettings(stored, given, pki);
+    const member = { ...stored, self: addressesOf(selfOf({ servers: [] }, settings)) };
+    if (managed?.init === false) rejectForeignToken(pki, managed);
+    const maintenance = new PkiMaintenance(pki, member, settings, environment.logger);
+    await whileLocked(data, environment, () => maintenance.renewCertificates()).catch((error: unknown) => {
+      // On a full disk the present certificate may still be valid. The renewal task tries again.
+      if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
+    });
+    this.state = { member, maintenance };
+    this.certificatePolicy = new CertificatePolicy(member.clusterId, () => {
+      assert(this.node !== null, "a certificate was checked before the node existed");
+      return this.node;
+    });
+    return settings;
+  }
+
+  async beforeListening(node: Node, settings: NodeSettings): Promise<void> {
+    const { data, managed, tls, insecure } = settings;
+    this.node = node;
+    if (this.state !== null) {
+      rejectEarlyMove(node, this.state.member);
+      if (managed?.newCa === true) await createPki(node, settings);
+      if (isSoleMember(node)) this.token = await initializeIfNeeded(node, new PkiDirectory(data), managed);
+      return;
+    }
+    const isRestored = authorityIn(node.records) !== null && tls === null && insecure !== true;
+    if (managed?.init === true || isRestored) await createPki(node, settings);
+    if (!managed?.token) return;
+    const hint = "join with an empty --data directory";
+    throw new ProaError("DATA_FOREIGN", `Cannot join with a token: ${data} holds the data of another cluster`, {
+      hint,
+    });
+  }
+
+  /** Returns the background tasks of the node. */
+  onServing(node: Node, { data, managed, listenService }: NodeSettings, running: Disposals): readonly BackgroundTask[] {
+    if (this.state === null) return [];
+    const { member, maintenance } = this.state;
+    new PkiDirectory(data).writeMember(member);
+    maintenance.announceAdministrator(node, this.token !== null);
+    running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
+    if (this.token !== null) managed?.onInitialized(this.token, member.self.service);
+    return [
+      maintenance.joinTask(),
+      maintenance.renewalTask(),
+      maintenance.removalTask(),
+      maintenance.localAccessTask(listenService),
+    ];
+  }
+}
+
+/** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
+async function createPki(node: Node, settings: NodeSettings): Promise<never> {
+  if (isSoleMember(node)) await waitUntilLeading(node);
+  const stored = settings.managed?.newCa === true ? null : authorityIn(node.records);
+  if (stored === null && !isSoleMember(node)) {
+    throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
+      hint: "restore a backup to one node and use --init there, or configure TLS by hand: see docs/operating/tls.md",
+    });
+  }
+  const { cluster, cluster_id: clusterId } = node.status(0);
+  const { cert, key } = stored ?? (await newAuthority(cluster));
+  const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
+  new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
+  throw new StartAgain();
+}
+
+function memberSettings(
+  { cluster, clusterId, self, seeds }: MemberFile,
+  given: NodeSettings,
+  pki: PkiDirectory,
+): NodeSettings {
+  const { id } = self;
+  const hasStarted = hasIdentity(given.data);
+  const listed = hasStarted ? given.servers : [];
+  const advertise = given.advertise ?? listed.find((server) => server.id === id) ?? parseAddress(self);
+  const files = { ca: pki.path("ca.crt"), cert: pki.path("node.crt"), key: pki.path("node.key") };
+  return {
+    ...given,
+    ...(!hasStarted && { id, cluster }),
+    ...listenAddresses({ ...given, advertise }),
+    clusterId,
+    advertise,
+    servers: hasStarted || seeds.length > 0 ? listed : [{ ...advertise, id }],
+    joined: seeds.length === 0 ? null : seeds,
+    tls: { ...files, mode: "required", clientCertificates: given.clientCerts ?? "optional" },
+  };
+}
+
+function rejectConflicts({ tls, transport, clusterKey }: NodeSettings, pki: PkiDirectory): void {
+  if (tls !== null && resolve(tls.cert ?? "") !== pki.path("node.crt")) {
+    throw new ProaError(
+      "USAGE",
+      "Cannot use --cert: with --init or a join token, the cluster issues the certificates",
+      {
+        hint: "remove --cert and PROA_CERT; if the data directory remembers a certificate, add --insecure once",
+      },
+    );
+  }
+  if (transport === "udp" && clusterKey === null)
+    throw new ProaError("USAGE", "--transport udp requires --cluster-key-file here, because TLS does not protect UDP");
+}
+
+/** Also completes an `--init` that was interrupted after the CA was written to disk. */
+async function initializeIfNeeded(
+  node: Node,
+  pki: PkiDirectory,
+  options: ManagedOptions | undefined,
+): Promise<JoinToken | null> {
+  await waitUntilLeading(node);
+  const stored = authorityIn(node.records);
+  const authority = pki.authority() ?? stored;
+  assert(authority !== null, "the only member of a cluster has no CA key");
+  const isRestored = node.records.get(initializedRecord)?.value !== node.clusterId;
+  if (stored?.key === authority.key && !(options?.init === true && isRestored)) return null;
+  const token = options?.token?.();
+  return initializeCluster(node, authority, token?.caFingerprint === null ? token : null);
+}
+
+/** A restart does not need the token. But a token of another cluster shows that the operator expects to join that one. */
+function rejectForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
+  let pinned: string | null = null;
+  try {
+    pinned = options.token?.().caFingerprint ?? null;
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+  }
+  const ca = pki.authority()?.cert;
+  if (pinned === null || ca === undefined || pinned === fingerprintOf(ca)) return;
+  throw new ProaError("DATA_FOREIGN", `The join token is for a cluster with another CA than ${pki.path("ca.crt")}`, {
+    hint: "join with an empty --data directory, or omit the token to restart the existing node",
+  });
+}
+
+async function whileLocked(
+  directory: string,
+  { runtime }: NodeEnvironment,
+  work: () => void | Promise<void>,
+): Promise<void> {
+  wrapFileErrors(`create ${directory}`, () => createDirectory(directory));
+  const lock = lockDirectory({ runtime, directory });
+  try {
+    await work();
+  } finally {
+    lock.release();
+  }
+}
+
+function isSoleMember(node: Node): boolean {
+  return membersOf(node.inspect(0).membership).join() === String(node.id);
+}
+
+/** A node that has received no entries cannot sign the request that would store its new address. */
+function rejectEarlyMove(node: Node, { self, seeds }: MemberFile): void {
+  const known = seeds.find(({ id }) => id === self.id);
+  if (known === undefined || isSameAddress(known, self) || node.status(0).last_index > 0) return;
+  const reason = `node ${self.id} has not finished joining at ${known.replicate}`;
+  throw new ProaError("USAGE", `Cannot advertise ${self.replicate}: ${reason}`, {
+    hint: `run proa cluster remove ${self.id}, then join again with an empty data directory`,
+  });
+}

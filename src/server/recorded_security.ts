@@ -1,0 +1,178 @@
+/** `security.json` in a data directory: how the node was last secured, so that no restart weakens it. */
+import { resolve, join } from "node:path";
+import type { SecurityOptions, StartOptions, NodeSettings, EtcdMemberOptions } from "./settings.ts";
+import { durationMs } from "../lib/duration.ts";
+import { certificateLifetimeMsDefault } from "../net/tls/member_certificate.ts";
+import { parseListenAddress, formatListenAddress } from "../api/listen_address.ts";
+import { ProaError } from "../lib/errors.ts";
+import { readOnce } from "../host/pipes.ts";
+import { readClusterKey } from "../transport/mod.ts";
+import { writeStateFile, hasIdentity, readStateJson } from "../storage/mod.ts";
+import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
+import { restartCommand } from "../host/node_process.ts";
+import { isRecord } from "../lib/json.ts";
+
+/** The checks of `proa etcd`, with the flags that provide each. A restart does not inherit them, and must repeat them. */
+const flagsByProtection = {
+  "client TLS": "an https client URL",
+  "client certificates": "--trusted-ca-file",
+  "client names": "--client-cert-allowed-hostname",
+  "client revocations": "--client-crl-file",
+  "peer TLS": "an https peer URL",
+  "peer names": "--peer-cert-allowed-cn or --peer-cert-allowed-hostname",
+  "peer revocations": "--peer-crl-file",
+} as const;
+
+type Protection = keyof typeof flagsByProtection;
+type Name = keyof SecurityOptions;
+
+const securityFile = "security.json";
+const protectionsKey = "etcd.protections";
+
+/** The key of an option in the file, and the conversions of its value from and to text. */
+type Field<T> = readonly [key: string, parse: (text: string) => T, format: (value: T) => string];
+
+const path = (key: string): Field<string> => [key, String, resolve];
+const list = (key: string): Field<readonly string[]> => [key, (text) => text.split(/[,;]/), String];
+const word = <W extends string>(key: string, safest: W, other: W): Field<W> => [
+  key,
+  (text) => (text === other ? other : safest),
+  String,
+];
+
+const fields: { readonly [N in Name]-?: Field<NonNullable<SecurityOptions[N]>> } = {
+  cert: path("tls.cert"),
+  key: path("tls.key"),
+  ca: path("tls.ca"),
+  tlsMode: word("tls.mode", "required", "both"),
+  clientCerts: word("tls.client_certs", "required", "optional"),
+  tlsSan: list("tls.san"),
+  certLifetime: ["tls.cert_lifetime", (text) => durationMs(text) ?? certificateLifetimeMsDefault, (ms) => `${ms}ms`],
+  clusterKeyFile: path("transport.cluster_key_file"),
+  auditLog: path("audit.log"),
+  auditWrites: ["audit.writes", (text) => text !== "false", String],
+  listen: ["listen", parseListenAddress, formatListenAddress],
+  listenService: ["listen_service", parseListenAddress, formatListenAddress],
+  allowedHosts: list("allowed_hosts"),
+  transport: word("transport.kind", "tcp", "udp"),
+};
+
+/** Adds the recorded options that a start omits, and reads the key. Throws USAGE if the start would be less secure. */
+export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
+  const stored = given.insecure === true ? {} : readRecord(given.data);
+  const hasAddresses = given.servers.length > 0 || (given.advertise ?? given.join) !== undefined;
+  // A new certificate, audit log or address replaces the options that belong to the old one.
+  const names: readonly Name[] = [
+    "clusterKeyFile",
+    ...(given.cert === undefined && given.etcdMember === undefined
+      ? (["cert", "key", "ca", "tlsMode", "clientCerts", "tlsSan", "certLifetime"] as const)
+      : []),
+    ...(given.auditLog === undefined ? (["auditLog", "auditWrites"] as const) : []),
+    ...(hasAddresses ? [] : (["listen", "listenService", "allowedHosts", "transport"] as const)),
+  ];
+  const inherited = names.flatMap((name) => {
+    const [key, parse] = fields[name];
+    const text = stored[key];
+    return given[name] === undefined && typeof text === "string" ? [[name, parse(text)]] : [];
+  });
+  const options = { ...given, ...(Object.fromEntries(inherited) as SecurityOptions) };
+  const { transport = "tcp", clusterKeyFile: keyFile, mtu } = options;
+  if ("tls.cert" in stored && stored["transport.kind"] === "tcp" && transport === "udp" && keyFile === undefined) {
+    throw new ProaError("USAGE", "Cannot switch to UDP: TLS protected the peer port, and it does not cover UDP", {
+      hint: "add --cluster-key-file, or accept an open peer port with --insecure",
+    });
+  }
+  if (mtu !== undefined && transport === "tcp") {
+    const hint = "omit it, or choose --transport udp";
+    throw new ProaError("USAGE", "Cannot use an mtu with the transport tcp: it applies only to udp", { hint });
+  }
+  const clusterKey = keyFile === undefined ? null : readOnce(keyFile, () => readClusterKey(keyFile));
+  const settings = {
+    ...options,
+    transport,
+    tls: options.etcdMember?.peerTls ?? tlsOf(options),
+    clusterKey,
+    joined: null,
+  };
+  rejectDroppedProtections(settings, stored);
+  return settings;
+}
+
+/** Requires the lock of the data directory. */
+export function recordSecurity(settings: NodeSettings): void {
+  const { data, etcdMember, insecure } = settings;
+  const kept = insecure === true ? [] : protectionsIn(readRecord(data));
+  const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
+  const record: Record<string, string> = protections.length > 0 ? { [protectionsKey]: protections.join() } : {};
+  for (const name of Object.keys(fields) as Name[]) {
+    const [key, , format] = fields[name] as Field<unknown>;
+    if (settings[name] !== undefined) record[key] = format(settings[name]);
+  }
+  writeStateFile(join(data, securityFile), `${JSON.stringify({ format: 1, settings: record }, null, 2)}\n`);
+}
+
+/** Null for a node without a certificate. Throws USAGE if a CA or key is given without one. */
+function tlsOf({
+  ca,
+  cert,
+  key,
+  tlsMode: mode = "required",
+  clientCerts = "required",
+}: SecurityOptions): NodeTlsSettings | null {
+  if (cert !== undefined) return { ca: ca ?? null, cert, key: key ?? null, mode, clientCertificates: clientCerts };
+  if (ca === undefined && key === undefined) return null;
+  throw new ProaError("USAGE", "TLS requires a certificate for this node", {
+    hint: "issue one with proa cert node, and pass it with --cert",
+  });
+}
+
+function rejectDroppedProtections({ data, etcdMember, etcdPort, tls }: NodeSettings, stored: SecurityRecord): void {
+  // Other entry points use one certificate for all ports, and have no lists of names or revocations.
+  const current: readonly (Protection | false)[] = etcdMember
+    ? protectionsOf(etcdMember)
+    : [
+        (tls !== null || etcdPort === undefined) && "client TLS",
+        tls?.clientCertificates === "required" && "client certificates",
+        tls !== null && "peer TLS",
+      ];
+  const dropped = protectionsIn(stored).filter((name) => !current.includes(name));
+  if (dropped.length === 0 && "tls.cert" in stored && tls === null) dropped.push("peer TLS");
+  if (dropped.length === 0) return;
+  const hint = etcdMember
+    ? `add ${dropped.map((name) => flagsByProtection[name]).join("; ")}. To drop them, start once with PROA_INSECURE=true`
+    : `start it with its usual flags: ${restartCommand(data)}. To drop them, start once with --insecure`;
+  throw new ProaError("USAGE", `The flags omit protections that this member last ran with: ${dropped.join(", ")}`, {
+    hint,
+  });
+}
+
+function protectionsOf({ listeners, clientTls, peerTls }: EtcdMemberOptions): readonly Protection[] {
+  const client = listeners.some(({ https, serves }) => https && serves !== "metrics") ? clientTls : null;
+  const peer = peerTls === clientTls ? null : peerTls;
+  const checksNames = (tls: NodeTlsSettings | null): boolean =>
+    (tls?.restrictions?.hosts.length ?? 0) + (tls?.restrictions?.commonNames.length ?? 0) > 0;
+  const isOn: Record<Protection, boolean> = {
+    "client TLS": client !== null,
+    "client certificates": client?.clientCertificates === "required",
+    "client names": checksNames(client),
+    "client revocations": Boolean(client?.restrictions?.checkRevocation),
+    "peer TLS": peer !== null,
+    "peer names": checksNames(peer),
+    "peer revocations": Boolean(peer?.restrictions?.checkRevocation),
+  };
+  return (Object.keys(isOn) as Protection[]).filter((name) => isOn[name]);
+}
+
+type SecurityRecord = Readonly<Record<string, unknown>>;
+
+function protectionsIn({ [protectionsKey]: text }: SecurityRecord): Protection[] {
+  return (Object.keys(flagsByProtection) as Protection[]).filter((name) => String(text).split(",").includes(name));
+}
+
+/** Empty unless the directory holds a node. */
+function readRecord(data: string): SecurityRecord {
+  const safeParse = (json: unknown): { readonly data: SecurityRecord | undefined } => ({
+    data: isRecord(json) && json["format"] === 1 && isRecord(json["settings"]) ? json["settings"] : undefined,
+  });
+  return (hasIdentity(data) ? readStateJson(join(data, securityFile), { safeParse }) : null) ?? {};
+}

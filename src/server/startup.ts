@@ -1,0 +1,242 @@
+/**
+ * The startup sequence of every node: check the directory, enforce its recorded security, found or join, open the storage
+ * and the transport, attach the state machine, and listen. `proa node start`, `proa etcd`, `startNode` and `startReplica`
+ * only build its options.
+ */
+import { existsSync } from "node:fs";
+import { createHash } from "node:crypto";
+import type { NodeSettings, Addresses, StartOptions, NodeEnvironment } from "./settings.ts";
+import type { CertificatePolicy } from "./managed/certificate_policy.ts";
+import type { ReplicaConfig } from "../driver/mod.ts";
+import {
+  GroupCommitStorage,
+  type SnapshotStore,
+  rejectIncompleteRecovery,
+  hasIdentity,
+  rejectEtcdData,
+  readIdentityOrExplain,
+  openDataDirectory,
+} from "../storage/mod.ts";
+import {
+  type Transport,
+  TcpTransport,
+  defaultTcpLimits,
+  UdpTransport,
+  defaultDatagramLimits,
+  isLoopback,
+} from "../transport/mod.ts";
+import type { NodeSecurity } from "./secure_node.ts";
+import { Disposals } from "../lib/disposals.ts";
+import type { Member } from "./member.ts";
+import { type ServerAddress, formatHostPort } from "../api/server_list.ts";
+import type { PeerApi } from "../service/routing/peer_api.ts";
+import { type Server, type Message, newMembership, noMembership, membersOf } from "../raft/mod.ts";
+import { managedMember, isManaged } from "./managed/pki_directory.ts";
+import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
+import { enforceRecordedSecurity, recordSecurity } from "./recorded_security.ts";
+import { joiningPath, addressesOf, serversOf, keepJoinedServers, selfOf } from "./addresses.ts";
+import { progressLog } from "../lib/progress_log.ts";
+import { admitsFormerPeer } from "./removed_peers.ts";
+import { listenAt } from "../api/listen_address.ts";
+import { PeerDiscovery } from "./peer_discovery.ts";
+import { waitForName, withLoopbackResolved, reportUnreachablePeers } from "./reachability.ts";
+import type { Identity } from "../storage/mod.ts";
+import { ProaError } from "../lib/errors.ts";
+
+/** What differs between a node of the store and a replica of `proa/raft`. */
+export interface Application<T> {
+  /** Completes the settings before the directory is opened. */
+  provision(settings: NodeSettings): Promise<NodeSettings> | NodeSettings;
+  /** For a cluster that has its own CA. */
+  readonly certificatePolicy?: CertificatePolicy | undefined;
+  /** Creates the driver with the state machine. */
+  attach(settings: NodeSettings, parts: NodeParts): Promise<AttachedApplication<T>> | AttachedApplication<T>;
+}
+
+export interface NodeParts {
+  readonly config: ReplicaConfig;
+  readonly storage: GroupCommitStorage;
+  readonly snapshots: SnapshotStore;
+  readonly transport: Transport;
+  readonly secure: NodeSecurity | null;
+  /** Collects everything that must be closed when the node stops. */
+  readonly running: Disposals;
+}
+
+export interface AttachedApplication<T> {
+  readonly member: Member;
+  /** Runs when the data is loaded and no port is open yet. */
+  beforeListening?(self: ServerAddress): Promise<void>;
+  /** Opens the client ports. */
+  listen(ports: Ports): Promise<{ readonly peers: PeerApi; readonly onServing: () => T }>;
+}
+
+export interface Ports {
+  /** The advertised addresses. */
+  readonly self: ServerAddress;
+  readonly bound: Addresses;
+  readonly followMember: (server: Server) => Promise<boolean>;
+}
+
+/**
+ * Disposing of `running` stops the node and releases its ports and its directory. If the start fails, throws a
+ * `ProaError`, and leaves nothing running.
+ */
+export async function startServer<T>(
+  options: StartOptions,
+  environment: NodeEnvironment,
+  application: Application<T>,
+): Promise<{ readonly handle: T; readonly self: Server; readonly running: Disposals }> {
+  const { runtime, logger } = environment;
+  const { data } = options;
+  rejectIncompleteRecovery(data);
+  if (!hasIdentity(data) || options.etcdMember !== undefined) rejectEtcdData(data);
+  readIdentityOrExplain({ runtime, directory: data });
+  if (!hasIdentity(data) && managedMember(data) === null) await checkEmptyDirectory(options, environment);
+  const secured = enforceRecordedSecurity(options);
+  const mayJoin =
+    (secured.join?.length ?? 0) > 0 || existsSync(joiningPath(data)) || (secured.etcdMember && !hasIdentity(data));
+  const settings = await application.provision(
+    mayJoin && !isManaged(secured) ? await (await import("./join.ts")).joinCluster(secured) : secured,
+  );
+
+  await using running = new Disposals();
+  const { id, cluster, clusterKey: key } = settings;
+  const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
+  const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
+  log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
+  const storage = new GroupCommitStorage(log, data);
+  running.defer(() => storage.close());
+
+  let member: Member | null = null;
+  const peers = (): readonly Server[] => member?.servers.filter((server) => server.id !== id) ?? [];
+  const tlsState = { hasPeers: () => peers().length > 0, policy: application.certificatePolicy };
+  const secure = settings.tls && (await import("./secure_node.ts")).secureNode(settings.tls, logger, tlsState);
+  const shared = {
+    ...{ self: id, clusterId: identity.clusterId, peers: [], key, logger },
+    listen: () => bound.replicate,
+    admitsFormerPeer: (message: Message) => admitsFormerPeer(message, (group) => member?.stateOf(group) ?? null),
+  };
+  const transport =
+    settings.transport === "tcp"
+      ? new TcpTransport({ ...shared, tls: secure?.peers ?? null, limits: defaultTcpLimits })
+      : new UdpTransport({
+          ...shared,
+          mtu: settings.mtu ?? null,
+          limits: defaultDatagramLimits,
+          openUdp: (udp) => runtime.openUdp(udp),
+        });
+  running.defer(() => transport.close());
+
+  // On TCP, certificates also authenticate peers.
+  const hasCredentials = key !== null || (secure !== null && settings.transport === "tcp");
+  let isOpen = false;
+  const config = driverConfigOf(settings, identity, () => isOpen);
+  const attached = await application.attach(settings, { config, storage, snapshots, transport, secure, running });
+  ({ member } = attached);
+  const self = settleAddresses(member, settings);
+  const bound = {
+    replicate: listenAt(self.replicate, settings.listen),
+    service: listenAt(self.service, settings.listenService),
+  };
+  isOpen = !hasCredentials && !isLoopback(bound.replicate.host);
+  if (peers().length > 0) secure?.tls.credentials.verify();
+  await environment.beforeListening?.(member);
+  await attached.beforeListening?.(self);
+  if (isOpen) {
+    const reason = "without a cluster key or TLS, anyone who can reach the replicate port can read and change all data";
+    logger.log("warn", "no cluster key", { replicate: formatHostPort(bound.replicate), reason });
+  }
+
+  const own = addressesOf(self);
+  const discovery = new PeerDiscovery({
+    settings,
+    clusterId: identity.clusterId,
+    member,
+    self: own,
+    transport,
+    logger,
+  });
+  for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
+  await transport.listen();
+  const resolved = { ...bound, replicate: await withLoopbackResolved(bound.replicate) };
+  const listening = await attached.listen({
+    self,
+    bound: resolved,
+    followMember: (server) => discovery.follow(server),
+  });
+  // Only a start that succeeds changes the recorded security, the cluster's addresses, or files outside the directory.
+  recordSecurity(secured);
+  const recordMember = memberRecorder(settings, member, environment);
+  member.onChange(recordMember);
+  recordMember();
+  running.defer(discovery.start(listening.peers));
+  running.defer(
+    reportUnreachablePeers({ peers, transport, logger, advertised: self.replicate, bound: resolved.replicate }),
+  );
+  return { handle: listening.onServing(), self: own, running: running.move() };
+}
+
+/**
+ * The cluster id for a directory that has none yet: the same on all nodes, because all are started with the same list.
+ * Directories that have one keep it, so that a cluster may move to other addresses.
+ */
+function clusterIdOf({ cluster, clusterId, servers }: NodeSettings): string {
+  if (clusterId !== undefined) return clusterId;
+  const hash = createHash("sha256").update(`${cluster}\n`);
+  for (const { id, replicate } of servers) hash.update(`${String(id)},${formatHostPort(replicate)}\n`);
+  return hash.digest("hex").slice(0, 32);
+}
+
+function driverConfigOf(
+  settings: NodeSettings,
+  identity: Identity,
+  acceptsUnauthenticatedPeers: () => boolean,
+): ReplicaConfig {
+  const { id, cluster, limits, version, joined, observers } = settings;
+  const servers = serversOf(settings);
+  const voters = servers.map((server) => server.id).filter((server) => !observers.includes(server));
+  return {
+    ...{ id, cluster, version, servers, limits, acceptsUnauthenticatedPeers },
+    clusterId: identity.clusterId,
+    directoryNumber: identity.directoryNumber,
+    pid: process.pid,
+    bootstrap:
+      joined === null && voters.length > 0 ? newMembership({ voters, learners: observers, servers }) : noMembership,
+    transportKind: settings.transport,
+    clusterKey: settings.clusterKey?.fingerprint ?? null,
+  };
+}
+
+/** Checks the server list against the log, and returns the addresses that this node keeps until it stops. */
+function settleAddresses(member: Member, settings: NodeSettings): ServerAddress {
+  const { id, data, servers, joined, etcdMember } = settings;
+  const { current, changedIndex } = member.stateOf(0)?.log.memberships ?? { current: noMembership, changedIndex: 0 };
+  const [members, listed] = [membersOf(current), servers.map((server) => server.id)];
+  // A list that differs from the initial members is probably a typo. After a change, the list only supplies addresses.
+  if (
+    joined === null &&
+    changedIndex === 0 &&
+    members.length > 0 &&
+    listed.length > 0 &&
+    members.join() !== listed.join()
+  ) {
+    throw new ProaError(
+      "DATA_FOREIGN",
+      `Cannot start node ${id}: the server list names nodes ${listed.join(", ")}, but ${data} belongs to a cluster of ${members.join(", ")}`,
+      { hint: "list exactly those nodes; only their addresses may change" },
+    );
+  }
+  if (!members.includes(id))
+    for (const server of joined ?? []) if (!listed.includes(server.id)) member.relocate(server);
+  if (!isManaged(settings)) keepJoinedServers(settings, members.includes(id));
+  let self = selfOf(member, settings);
+  const [replicate] = etcdMember?.peerAddresses ?? [];
+  if (
+    replicate !== undefined &&
+    !etcdMember?.peerAddresses.map(formatHostPort).includes(formatHostPort(self.replicate))
+  )
+    self = { id, replicate, service: { host: replicate.host, port: self.service.port } };
+  member.relocate(addressesOf(self));
+  return self;
+}

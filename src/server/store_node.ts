@@ -1,0 +1,180 @@
+/** Runs the key-value store on the startup sequence. */
+import { randomBytes } from "node:crypto";
+import { Node, type NodeConfig } from "../store/groups/mod.ts";
+import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
+import { startServer, type NodeParts, type AttachedApplication, type Ports } from "./startup.ts";
+import { ManagedNode, StartAgain } from "./managed/managed_node.ts";
+import { GuardedTransport } from "./health/mod.ts";
+import { timeOfDay, systemClock } from "../runtime/system_clock.ts";
+import { seededRandom } from "../lib/random.ts";
+import { Store } from "../store/mod.ts";
+import { monitorHealth } from "./monitor_health.ts";
+import { foundAtCurrentLevel } from "./founding.ts";
+import { etcdAddressOf, addressesOf } from "./addresses.ts";
+import { rejectOpenPeerPort } from "./open_peer_port.ts";
+import { lockOutEtcd } from "../storage/mod.ts";
+import { openClientPorts } from "./client_ports.ts";
+import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
+import { sleep } from "../lib/sleep.ts";
+import { rootResetTask } from "./root_reset.ts";
+import { startTask } from "./background_task.ts";
+import type { Member } from "./member.ts";
+import { groupZero } from "../service/group.ts";
+import type { Logger } from "../lib/logger.ts";
+import { type NodeEvent, textOf, allKinds } from "../events/mod.ts";
+import { formatHostPort } from "../api/server_list.ts";
+import { localAddressOf } from "../api/listen_address.ts";
+
+/** The time limit for a stopping node to transfer leadership and finish requests in flight. Milliseconds. */
+export const drainMs = 3000;
+
+export interface StoreNode {
+  readonly node: Node;
+  /** Reads the certificates again and reopens the audit log. */
+  readonly reload: () => void;
+}
+
+/** See {@link startServer}. Stopping the node responds to the requests that wait. */
+export async function startStoreNode(
+  options: StartOptions,
+  environment: NodeEnvironment,
+): ReturnType<typeof startServer<StoreNode>> {
+  const managed = new ManagedNode(environment);
+  try {
+    return await startServer(options, environment, {
+      provision: (settings) => managed.provision(settings),
+      get certificatePolicy() {
+        return managed.certificatePolicy;
+      },
+      attach: (settings, parts) => attachStore(settings, parts, managed, environment),
+    });
+  } catch (error) {
+    if (!(error instanceof StartAgain)) throw error;
+    return startStoreNode(
+      { ...options, ...(options.managed && { managed: { ...options.managed, newCa: false } }) },
+      environment,
+    );
+  }
+}
+
+async function attachStore(
+  settings: NodeSettings,
+  { config, storage, snapshots, transport: network, secure, running }: NodeParts,
+  managed: ManagedNode,
+  environment: NodeEnvironment,
+): Promise<AttachedApplication<StoreNode>> {
+  const { id, data, allowFaults: directory } = settings;
+  const { logger, runtime } = environment;
+  const faultInjection =
+    directory === undefined
+      ? null
+      : (await import("./fault_injection.ts")).withFaultInjection(network, {
+          self: id,
+          directory,
+          kind: settings.transport,
+          logger,
+          program: runtime.self,
+        });
+  const transport = new GuardedTransport(faultInjection?.transport ?? network);
+  running.defer(() => transport.close());
+  const nodeConfig: Writable<NodeConfig> = { ...config, limits: settings.limits };
+  const node = new Node(nodeConfig, {
+    ...{ storage, snapshots, transport, logger, timeOfDay },
+    clock: systemClock,
+    random: seededRandom(randomBytes(4).readUInt32BE()),
+    newMachine: () => new Store(randomBytes(4).readInt32BE()),
+  });
+  running.defer(() => node.stop());
+  running.defer(monitorHealth(node, settings, { storage, transport, logger }));
+  running.defer(foundAtCurrentLevel(node));
+  if (logger.wantsDebug === true) logEvents(node, logger);
+  faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));
+  return {
+    member: memberOf(node),
+    async beforeListening(self) {
+      nodeConfig.etcd = etcdAddressOf(self, settings);
+      await managed.beforeListening(node, settings);
+      if (settings.insecure !== true) await rejectOpenPeerPort(node, running);
+      if (settings.etcdMember !== undefined) lockOutEtcd(data);
+    },
+    async listen(ports) {
+      const service = await openClientPorts(settings, { ...ports, node, secure, faultInjection, running }, environment);
+      const { context } = service;
+      faultInjection?.control.reload(); // apply faults that were set before the port was open
+      const onServing = (): StoreNode => {
+        publish(settings, ports, logger);
+        running.defer(() => removeNodeFile(data));
+        running.defer(async () => {
+          node.emit({ kind: "stopping", facts: {} });
+          await Promise.race([Promise.all([service.drain(), transferLeaderships(node)]), sleep(drainMs)]);
+        });
+        for (const task of [rootResetTask(data, logger), ...managed.onServing(node, settings, running)])
+          running.defer(startTask(task, context, logger));
+        const reload = (): void => {
+          secure?.tls.credentials.reload();
+          context.access.audit?.reopen();
+        };
+        return { node, reload };
+      };
+      return { peers: context.router.http, onServing };
+    },
+  };
+}
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+function memberOf(node: Node): Member {
+  return {
+    id: node.id,
+    get servers() {
+      return node.servers;
+    },
+    relocate: (server) => node.relocate(server),
+    stateOf: (group) => (node.hosts(group) ? node.inspect(group) : null),
+    onChange: (listener) => node.onChange((group) => group === groupZero && listener()),
+    storeAddress: (server) =>
+      node.changeMembership(groupZero, { kind: "move", server }, { plan: false }, () => undefined),
+  };
+}
+
+/** Writes the node's events to its log. */
+function logEvents({ events }: Node, logger: Logger): void {
+  const log = (event: NodeEvent): void => {
+    logger.log("debug", textOf(event), { kind: event.kind });
+  };
+  for (const event of events.read({ after: 0, wanted: new Set(allKinds), max: Infinity }).events) log(event);
+  events.onEvent(log);
+}
+
+/** On a graceful stop, transfers leadership of every group that the node leads, which avoids an election timeout. */
+async function transferLeaderships(node: Node): Promise<void> {
+  const groups = node.ledGroups.filter((group) => node.status(group).peers.some((peer) => peer.active));
+  const transfers = groups.map(async (group) => {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    node.transferLeader(group, null, () => resolve(undefined));
+    await promise; // the outcome is ignored: after a failure, an election chooses the leader
+  });
+  await Promise.all(transfers);
+}
+
+/** Announces that the node serves, in the node file for other commands and in the log. */
+function publish({ data, tls }: NodeSettings, { self, bound }: Ports, logger: Logger): void {
+  const { id, replicate, service } = addressesOf(self);
+  const localService = formatHostPort(localAddressOf(bound.service));
+  const startedAt = new Date().toISOString();
+  writeNodeFile(data, {
+    pid: process.pid,
+    id,
+    service,
+    replicate,
+    startedAt,
+    ...(localService !== service && { localService }),
+  });
+  logger.log(
+    "info",
+    `node ${id} serving ${tls === null ? "http" : "https"}://${service} (replicate ${replicate}, data ${data})`,
+  );
+  const addresses = { replicate: formatHostPort(bound.replicate), service: formatHostPort(bound.service) };
+  if (addresses.replicate !== replicate || addresses.service !== service)
+    logger.log("info", `node ${id} listens at other addresses`, addresses);
+}

@@ -1,0 +1,33 @@
+/** Reads and writes the small files that a node keeps in its data directory besides the log and the snapshots. */
+import { dirname } from "node:path";
+import { ProaError } from "../lib/errors.ts";
+import { parseJson } from "../lib/json.ts";
+import { wrapFileErrors, readTextFile, createDirectory, replaceFileDurably } from "./files.ts";
+
+/** Null if the file does not exist. */
+export function readStateFile(path: string): string | null {
+  return wrapFileErrors(`read ${path}`, () => readTextFile(path));
+}
+
+/** Null if the file does not exist. Throws DATA_CORRUPT if `schema` rejects its content. */
+export function readStateJson<T>(
+  path: string,
+  schema: { safeParse(json: unknown): { readonly data?: T | undefined } },
+): T | null {
+  const text = readStateFile(path);
+  if (text === null) return null;
+  const { data } = schema.safeParse(parseJson(Buffer.from(text)));
+  if (data !== undefined) return data;
+  throw new ProaError("DATA_CORRUPT", `${path} is corrupt, or was written by a newer version of proa`, {
+    hint: "restore the file, or delete it and start the node with all of its original flags",
+  });
+}
+
+/** Replaces the file atomically and durably, with mode 0600. An unchanged file is not written: the disk may be full. */
+export function writeStateFile(path: string, text: string): void {
+  wrapFileErrors(`write ${path}`, () => {
+    if (readTextFile(path) === text) return;
+    createDirectory(dirname(path));
+    replaceFileDurably(dirname(path), path, text);
+  });
+}

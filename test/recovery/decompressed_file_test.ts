@@ -1,0 +1,32 @@
+/** Decompression for readers that need a plain file. */
+import { expect, test } from "bun:test";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync, zstdCompressSync } from "node:zlib";
+import { withDecompressedFile } from "../../src/recovery/decompressed_file.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+const content = Buffer.from("a snapshot, ".repeat(10_000));
+
+test("plain and compressed files yield the same bytes, and the temporary copy is removed", () =>
+  inTempDirectory(async (directory) => {
+    const file = join(directory, "file");
+    for (const bytes of [content, gzipSync(content), zstdCompressSync(content)]) {
+      writeFileSync(file, bytes);
+      const { path, read } = await withDecompressedFile(file, (path) => ({ path, read: readFileSync(path) }));
+      expect(read.equals(content)).toBe(true);
+      expect([path === file, existsSync(path)]).toEqual([bytes === content, bytes === content]);
+    }
+  }));
+
+test("corrupt files and unsupported compression formats are rejected", () =>
+  inTempDirectory(async (directory) => {
+    const file = join(directory, "file");
+    const refusal = (bytes: Uint8Array): Promise<unknown> => {
+      writeFileSync(file, bytes);
+      return withDecompressedFile(file, () => "read").catch(String);
+    };
+    expect(await refusal(gzipSync(content).subarray(0, -10))).toContain("it is corrupt or truncated");
+    expect(await refusal(Uint8Array.of(0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00, 1))).toContain("unpack it with xz -d");
+    expect(await refusal(Uint8Array.of(1))).toBe("read");
+  }));
