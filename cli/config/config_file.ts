@@ -8,7 +8,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
 import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
-import { readOnce } from "../../src/host/pipes.ts";
+import { readOnce, isPipe } from "../../src/host/pipes.ts";
 
 /** A setting from the file, in its command-line form. */
 export interface FileValue {
@@ -39,6 +39,7 @@ export function readConfig(path: string): ConfigResult {
   const lines = linesOfKeys(text);
   const issues = validateConfig(document.value).map((issue) => ({ ...issue, line: lineOf(lines, issue.key) }));
   if (issues.length > 0) return { ok: false, mistakes: issues.toSorted((a, b) => (a.line ?? 0) - (b.line ?? 0)) };
+  const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
     const { key, shape } = settingOf(name);
@@ -46,7 +47,7 @@ export function readConfig(path: string): ConfigResult {
     if (value === undefined) continue;
     const valueText = textOf(value);
     const line = lineOf(lines, key) ?? 0;
-    values.set(name, { text: shape.kind === "path" ? resolve(dirname(path), homePath(valueText)) : valueText, line });
+    values.set(name, { text: shape.kind === "path" ? resolve(base, homePath(valueText)) : valueText, line });
   }
   return { ok: true, file: { path, values } };
 }

@@ -65,8 +65,3 @@ export function futureRevisionError(from: number, revision: number): ProaError {
 export function closedError(operationName: string): ProaError {
   return new ProaError("STOPPING", `Cannot ${operationName}: the client was closed`);
 }
-
-/** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
-export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
-  return reason instanceof Error ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
-}

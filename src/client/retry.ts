@@ -5,7 +5,6 @@
  */
 import type { Timers } from "../lib/deadlines.ts";
 import type { ProaError } from "../lib/errors.ts";
-import { abortReason } from "./call_errors.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
 export type RequestKind = "read" | "write" | "identified";
@@ -100,4 +99,9 @@ export function pause(
     if (signal?.aborted === true) end();
     void until?.then(end);
   });
+}
+
+/** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
+export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
+  return reason instanceof Error ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
 }

@@ -6,7 +6,7 @@ const contents = new Map<string, unknown>();
 /** The result of `read`. If `path` is a pipe, or `-` for stdin, later calls return the same result. */
 export function readOnce<T>(path: string, read: () => T): T {
   if (contents.has(path)) return contents.get(path) as T;
-  const isStream = path === "-" || isPipe(path);
+  const isStream = isPipe(path);
   const content = read();
   if (isStream) contents.set(path, content);
   return content;
@@ -20,9 +20,10 @@ export function dependsOnPipes(values: unknown): boolean {
   return contents.size > 0 || /\/(?:dev|proc\/self)\/fd\/\d/.test(JSON.stringify(values));
 }
 
-function isPipe(path: string): boolean {
+/** Whether `path` is `-`, a pipe or a device. */
+export function isPipe(path: string): boolean {
   try {
-    return !statSync(path).isFile();
+    return path === "-" || !statSync(path).isFile();
   } catch {
     return false; // the read reports the error
   }

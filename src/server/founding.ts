@@ -1,8 +1,8 @@
 /** The rules for creating a cluster: an empty directory is never mistaken for an existing one. */
 import { connect } from "node:net";
 import { z } from "zod";
-import { sep, join } from "node:path";
-import { rmSync, readdirSync, statSync } from "node:fs";
+import { sep, join, dirname } from "node:path";
+import { rmSync, readdirSync, statSync, existsSync } from "node:fs";
 import { createHash } from "node:crypto";
 import type { StartOptions, NodeEnvironment, NodeSettings } from "./settings.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -25,7 +25,10 @@ const hostRecord = z.object({
   data: z.string(),
   cluster: z.string(),
   id: z.int(),
+  /** The service addresses of the other members. */
   peers: z.array(z.string()),
+  /** The file system that holds the directory. */
+  device: z.number(),
 });
 
 /**
@@ -35,20 +38,22 @@ const hostRecord = z.object({
 export async function checkEmptyDirectory(options: StartOptions, { membersDirectory }: NodeEnvironment): Promise<void> {
   const { data, id, servers, join: endpoints = [], managed } = options;
   const check = "check that its volume is mounted";
+  if (endpoints.length > 0) return; // an empty directory can join
   if (options.existing === true)
     throw new ProaError("USAGE", `Cannot restart a node: ${data} holds none`, {
       hint: `${check}; for a first start, omit --existing`,
     });
-  if (endpoints.length > 0 || (managed?.init === false && managed.token !== null)) return;
+  if (managed?.init === false && managed.token !== null) return;
   if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
-  // The nodes of a longer list found the same cluster again, which rejects a member without its data (rule P13).
-  if (servers.length > 1 || !membersDirectory) return;
-  const path = recordPath(membersDirectory, data);
-  const record = hostRecord.safeParse(readJsonObject(path)).data;
+  const path = membersDirectory ? recordPath(membersDirectory, data) : null;
+  const record = path === null ? undefined : hostRecord.safeParse(readJsonObject(path)).data;
   if (record === undefined) return;
-  // Explicit flags may mean that the operator has wiped all members and starts again.
+  // On the same file system, explicit flags may mean that the operator has wiped all members and starts again. If the
+  // cluster still runs, it rejects a listed member that has lost its data (rule P13).
   const isExplicit = options.hasDefaultServers !== true || managed?.init === true;
-  if (isExplicit && !(await Promise.all(record.peers.map(acceptsConnections))).includes(true)) return;
+  if (isExplicit && record.device === deviceOf(data)) {
+    if (servers.length > 1 || !(await Promise.all(record.peers.map(acceptsConnections))).includes(true)) return;
+  }
   const member = `node ${record.id} of the cluster "${record.cluster}", with ${record.peers.length + 1} members`;
   throw new ProaError("USAGE", `Cannot create a cluster: ${data} is empty, but this host ran ${member}, from it`, {
     hint: `${check}. If the data is lost, replace the member: see docs/operating/members.md. To create a separate cluster, delete ${path}`,
@@ -74,7 +79,7 @@ export function memberRecorder(
     const path = recordPath(membersDirectory, data);
     try {
       if (peers.length === 0) return rmSync(path, { force: true });
-      writeStateFile(path, `${JSON.stringify({ format: 1, data, cluster, id, peers })}\n`);
+      writeStateFile(path, `${JSON.stringify({ format: 1, data, cluster, id, peers, device: deviceOf(data) })}\n`);
       const files = readdirSync(membersDirectory).map((name) => join(membersDirectory, name));
       if (files.length <= recordsMax) return;
       const ages = new Map(files.map((file) => [file, file === path ? Infinity : statSync(file).mtimeMs]));
@@ -104,6 +109,11 @@ export function foundAtCurrentLevel(node: Node): () => void {
     node.write(groupZero, { commands: writer.peek(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
   };
   return node.onChange(() => queueMicrotask(check));
+}
+
+/** The file system of `path`, or of its nearest ancestor that exists. */
+function deviceOf(path: string): number {
+  return existsSync(path) ? statSync(path).dev : deviceOf(dirname(path));
 }
 
 function recordPath(directory: string, data: string): string {

@@ -54,7 +54,7 @@ export interface StartOptions extends SecurityOptions {
   /** The `Authorization` header and the timeout for those requests. */
   readonly joinAuthorization?: string | undefined;
   readonly joinTimeoutMs?: number | undefined;
-  /** Whether the start must fail unless the directory holds a node. */
+  /** Whether the start must never create a cluster. An empty directory can then only join one. */
   readonly existing?: boolean | undefined;
   /** Drops the recorded security settings, and allows an open peer port in a cluster with users. */
   readonly insecure?: boolean | undefined;

@@ -71,7 +71,7 @@ export async function runNode(
   process.on("SIGHUP", () => void reloadConfiguration(configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
   const options = startOptionsOf(values, flags, context, logger);
-  if (isNew && values.existing !== true) checkFirstStart(configuration.atStart, options);
+  if (isNew && (values.existing !== true || values.join !== undefined)) checkFirstStart(configuration.atStart, options);
   if (flags.usesPipes && Object.keys(runtime.nodeEnvironment).some((name) => env[name] === undefined))
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 

@@ -100,9 +100,7 @@ export const membershipSettings = {
     key: "existing",
     shape: { kind: "switch" },
     sample: true,
-    option: switchOption(
-      "fail unless the data directory holds a node, so that a restart never creates or joins a cluster",
-    ),
+    option: switchOption("never create a cluster: fail on an empty data directory, unless --join is given"),
     toml: (value) => value,
   }),
   cluster: setting({

@@ -6,7 +6,6 @@ import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { defaultCommandLimits, onceStatusError, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
 import {
-  abortReason,
   closedError,
   corruptResponseError,
   noAvailableNodeError,
@@ -18,7 +17,7 @@ import { outcomeError } from "../outcomes.ts";
 import { failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call } from "./frame.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
-import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax } from "../retry.ts";
+import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
 
 /** The timeout and abort signal of a call. */
 export interface CallLimits {

@@ -1,12 +1,18 @@
 /** Client-side watches: fetches batches of changes from any reachable node, and tracks the position. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { readChangesResponse, writeChanges } from "../../wire/mod.ts";
-import type { Change, ChangesResponse, ChangesPosition, ChangesQuery } from "../../wire/mod.ts";
-import { abortReason, futureRevisionError, transientCodes } from "../call_errors.ts";
+import {
+  readChangesResponse,
+  writeChanges,
+  type Change,
+  type ChangesResponse,
+  type ChangesPosition,
+  type ChangesQuery,
+} from "../../wire/mod.ts";
+import { futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
-import { Attempts, backoffMs, nodeTimeoutMsMax, pause } from "../retry.ts";
+import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
 import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, Router } from "../rpc/router.ts";
 

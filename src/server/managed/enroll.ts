@@ -55,6 +55,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     wrapFileErrors(`open the audit log ${auditLog}`, () =>
       accessSync(existsSync(auditLog) ? auditLog : dirname(auditLog), constants.W_OK),
     );
+  if (token === null && settings.existing === true) throw usage("--existing forbids a new cluster", "add a join token");
   if (token === null || join.length === 0) return newCluster(settings);
 
   const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
@@ -70,7 +71,7 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
     cluster_key: clusterKey?.fingerprint ?? null,
   };
   const others = join.filter((endpoint) => endpoint !== self);
-  const mayCreate = init && join[0] === self;
+  const mayCreate = init && join[0] === self && settings.existing !== true;
   if (others.length === 0 && !mayCreate) throw usage("--join lists only this host", "list another member");
   const grant = await requestGrant({ others, mayCreate, token, request, timeoutMs }, logger);
   if (grant === null) return await newCluster(settings);
