@@ -193,6 +193,44 @@ test(
   120_000,
 );
 
+test(
+  "all hosts of a cluster with its own CA move at once, and remember their addresses",
+  withHosts(async (a, b) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    await b.start(`proa node start --join ${a.service} --advertise ${b.at} --token ${await a.token()}`, "is a voter");
+    await b.ok("proa put greeting hello");
+    await Promise.all([a.kill(), b.kill()]);
+    const [atA, atB] = [a.at.replaceAll("127.0.0.1", "127.0.0.2"), b.at.replaceAll("127.0.0.1", "127.0.0.3")];
+    const stored = "the cluster has stored this node's address";
+    await Promise.all([
+      a.start(`proa node start --existing --advertise ${atA}`, stored),
+      b.start(`proa node start --existing --advertise ${atB} --join ${atA.split(",")[1]}`, stored),
+    ]);
+    await Promise.all([a.kill(), b.kill()]);
+    await Promise.all([a, b].map((host) => host.start("proa node start --existing")));
+    await b.ok("proa wait leader && proa leader transfer --to 127.0.0.2");
+    expect(await a.ok("proa get greeting")).toBe("hello");
+    expect(await b.ok("proa cluster members")).toMatch(/127\.0\.0\.2.*leader\n.*127\.0\.0\.3/);
+  }),
+);
+
+test(
+  "a host that ran a member creates no cluster on the same empty path, and reads its settings from pipes",
+  withHosts(async (a, b) => {
+    writeFileSync(join(a.home, "node.toml"), `id = 1\nservers = "1,${a.at};2,${b.at}"\ndata = "volume"\n`);
+    const start = "proa node start --config <(cat node.toml) --cluster-key-file <(printf %064d 1)";
+    await a.ok(`bash -c '${start} 2>log & until grep -qE "serving|error" log; do sleep 0.05; done; kill $!; wait'`);
+    expect(readFileSync(join(a.home, "log"), "utf8")).toContain("node 1 serving");
+    await a.ok("mv volume unmounted");
+    await a.fails("proa node start --data volume", 2, "this host ran node 1 of the cluster");
+    expect(existsSync(join(a.home, "volume"))).toBe(false);
+    // The record of format 1, from a volume that is not mounted now.
+    const sample = `{"format":1,"data":"${a.home}/volume","cluster":"proa","id":1,"peers":["${b.service}"],"device":-1}`;
+    await a.ok(`echo '${sample}' | tee .local/state/proa/members/*.json`);
+    await a.fails("proa node start --config node.toml", 2, "check that its volume is mounted");
+  }),
+);
+
 const noMount = missing(["mount"], { root: true });
 
 test.skipIf(noMount !== null)(

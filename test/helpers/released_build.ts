@@ -9,6 +9,9 @@ const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 /** What a cluster may be upgraded from, and go back to until all of it is upgraded; the newest is the last. */
 export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f61497", "92a8347", "33df7d8"] as const;
 
+/** Version 0.2.0. */
+export const previousRelease = "f0320a97";
+
 export type ReleasedCommit = (typeof releasedCommits)[number];
 
 export function isReleased(commit: string): commit is ReleasedCommit {
@@ -25,7 +28,7 @@ export function obstacleToReleasedBuilds(): string | null {
 }
 
 /** The path of a released executable. Takes three seconds the first time. */
-export function releasedBinary(released: ReleasedCommit): string {
+export function releasedBinary(released: ReleasedCommit | typeof previousRelease): string {
   const sources = join(root, "dist", "released", released);
   const binary = join(sources, "dist", "proa");
   if (existsSync(binary)) return binary;

@@ -1,11 +1,24 @@
 /** A cluster serves while its nodes are upgraded from a released build one by one, and back. */
 import { expect, test } from "bun:test";
+import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { RealCluster } from "../e2e/cluster.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
+import { Host } from "../e2e/host.ts";
+import { localNode, TestAuthority } from "../net/tls/certificates.ts";
+import { connect } from "../../src/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { obstacleToReleasedBuilds, releasedBinary, releasedCommits } from "../helpers/released_build.ts";
+import {
+  obstacleToReleasedBuilds,
+  releasedBinary,
+  releasedCommits,
+  previousRelease,
+} from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { freePorts } from "../helpers/free_port.ts";
+import { supportedLevel } from "../../src/wire/mod.ts";
 
 proaBinary();
 const obstacle = obstacleToReleasedBuilds();
@@ -106,3 +119,68 @@ async function useAll(program: string, cluster: RealCluster): Promise<void> {
   expect(await proa(`kv get two --rev ${rev}`)).toBe("2");
   await proa("kv history two");
 }
+
+test.skipIf(obstacle !== null)(
+  "a cluster of 0.2.0 with TLS and users is upgraded under writes, and all three nodes return to 0.2.0",
+  () =>
+    inTempDirectory(async (directory) => {
+      const old = releasedBinary(previousRelease);
+      const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+      const endpoints = addresses.slice(3);
+      const servers = endpoints.map((service, at) => `${at + 1},${addresses[at]},${service}`).join(";");
+      const hosts = [1, 2, 3].map((id) => new Host(join(directory, String(id))));
+      const material = await (await TestAuthority.make()).issue("node", localNode);
+      for (const name of ["ca", "cert", "key"] as const)
+        writeFileSync(join(directory, name), material[name] ?? "", { mode: 0o600 });
+      const operator = new Host(join(directory, "operator"));
+      Object.assign(operator.options.env, { PROA_ENDPOINTS: endpoints.join(), PROA_CA: "../ca" });
+      const flags = `--servers '${servers}' --data data --ca ../ca --cert ../cert --key ../key --client-certs optional`;
+      const start = (program: string, at: number) => hosts[at]?.start(`${program} node start --id ${at + 1} ${flags}`);
+      const level = async () => JSON.parse(await operator.ok("proa node status --json")).level.agreed;
+      let [acknowledged, isWriting] = [0, true];
+      try {
+        await Promise.all(hosts.map((_, at) => start(old, at)));
+        await operator.ok(`echo secret-word | ${old} user add root && ${old} auth enable`);
+        Object.assign(operator.options.env, { PROA_USER: "root:secret-word" });
+        const before = await level();
+        await using client = connect({
+          endpoints,
+          tls: { ca: join(directory, "ca") },
+          credentials: { user: "root", password: "secret-word" },
+          timeoutMs: 60_000,
+        });
+        const load = (async () => {
+          for (; isWriting; acknowledged++) await client.put(`key/${acknowledged}`, "value");
+        })();
+        for (const program of [proaBinary(), old]) {
+          for (const [at, host] of hosts.entries()) {
+            await host.ok("proa node stop --data data");
+            await start(program, at);
+            await operator.ok(`proa wait ready -e ${endpoints[at]}`);
+            const seen = acknowledged;
+            await Promise.race([load, until("writes continue", () => Promise.resolve(acknowledged > seen + 20))]);
+          }
+          if (program !== old) expect((await operator.run("proa doctor")).stdout).toContain("proa cluster upgrade");
+          expect(await level()).toBe(before);
+        }
+        isWriting = false;
+        await load;
+        expect(before).toBeLessThan(supportedLevel);
+        expect(await operator.ok(`${old} kv ls --prefix key/ --keys-only | grep -c key/`)).toBe(String(acknowledged));
+      } finally {
+        isWriting = false;
+        await Promise.all(hosts.map((host) => host.kill()));
+      }
+    }),
+  180_000,
+);
+
+test.skipIf(obstacle !== null)("a founding member with an older build is told to upgrade", async () => {
+  const cluster = await RealCluster.start(3, [], { programs: { 3: [releasedBinary("33df7d8")] } });
+  try {
+    await until("node 3 logs the cause", () => Promise.resolve(/error .*level 4/.test(cluster.log(3))));
+    expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 runs a build that is too old to read the log");
+  } finally {
+    await cluster.stop();
+  }
+});

@@ -179,7 +179,7 @@ export class ServiceCluster {
       limits: this.limits,
       hostname: "127.0.0.1",
       port: 0,
-      followMember: (server) => Promise.resolve(isSameAddress(server, this.serverOf(server.id))), // these nodes never move
+      followMember: (server) => Promise.resolve(this.servers.some((own) => isSameAddress(own, server))), // these nodes never move
       ...this.more,
       machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),
       start: {

@@ -380,10 +380,13 @@ async function askThree(api: DescribedApi, cluster: ServiceCluster): Promise<voi
   await askWhileBehind(api, await cluster.join(4));
   cluster.isolate(4);
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ add: cluster.serverOf(4), plan: false })), 200);
+  const moveBack = cluster.redirect(4, "127.0.0.1:9");
+  await settled(() => api.ask(follower.url, "POST /v1/members", json({ move: cluster.serverOf(4), plan: false })), 200);
+  moveBack();
   while (!(await (await api.ask(follower.url, "GET /v1/nodes")).text()).includes("catching_up"));
   cluster.network.heal();
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ promote: 4, plan: false })), 200);
-  await settled(() => api.ask(follower.url, "POST /v1/members", json({ move: cluster.serverOf(4), plan: false })), 200);
+
   await settled(() => api.ask(follower.url, "POST /v1/members", json({ remove: third.id, plan: false })), 200);
   await until(() => third.node.view(0).removed);
   await api.ask(third.url, "GET /readyz");
