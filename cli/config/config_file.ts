@@ -9,6 +9,7 @@ import { settingNames, settingOf, type NodeSettingName } from "./node_settings.t
 import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 import { readOnce, isPipe } from "../../src/host/pipes.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 
 /** A setting from the file, in its command-line form. */
 export interface FileValue {
@@ -113,4 +114,9 @@ function valueAt(document: unknown, [field, ...below]: readonly string[]): unkno
   if (field === undefined) return document;
   const inner: unknown = typeof document === "object" && document !== null ? Reflect.get(document, field) : undefined;
   return inner === undefined ? undefined : valueAt(inner, below);
+}
+
+/** The flag that repeats a configuration in a hint, with a leading space. A pipe cannot be read again. */
+export function configFlagOf(path: string | undefined): string {
+  return path === undefined ? "" : ` --config ${isPipe(path) ? "FILE" : quoteWord(path)}`;
 }

@@ -10,6 +10,7 @@ type Member = Json<"members">["servers"][number];
  */
 export function memberIdOf(reference: number | string, members: readonly Member[]): number {
   if (typeof reference === "number" || /^\d+$/.test(reference)) return Number(reference);
+  if (typeof reference !== "string") throw new ProaError("USAGE", "A member must be an id, a name or a host");
   const wanted = reference.toLowerCase().replace(/^\w+:\/\/|\/$/g, "");
   const named = members.filter(({ name }) => name?.toLowerCase() === wanted);
   const matches = named.length > 0 ? named : members.filter((member) => addressesOf(member).includes(wanted));

@@ -83,11 +83,6 @@ export class Rules {
     return rights;
   }
 
-  /** The individual permissions that a user's roles grant in a space. */
-  allowedTo({ roles }: Pick<User, "roles">, space: string): readonly Right[] {
-    return roles.flatMap((role) => this.state.roles.get(role)?.allowedIn(space) ?? []);
-  }
-
   /** The policy after all `changes`, or the reason why one change is invalid. Changes apply atomically. */
   after(changes: Iterable<RulesChange>): Rules | RulesRejection {
     return runToEnd(this.afterInSteps(changes));

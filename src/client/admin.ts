@@ -8,6 +8,8 @@ import { requestOf } from "../api/build_request.ts";
 import type { RouteName } from "../api/routes.ts";
 import { checkFields, shapes } from "./arguments.ts";
 import { outcomeError } from "./outcomes.ts";
+import { servicePortOffset } from "../api/server_list.ts";
+import { supportedLevel } from "../wire/mod.ts";
 
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
@@ -40,8 +42,16 @@ export class Admin {
     return this.call("GET /v1/members", {}, "show the members", options);
   }
 
-  /** Adds a non-voting member. Start it with `join`, and then {@link promote} it. */
-  addLearner(add: Json<"status">["servers"][number], options: MemberChangeOptions = {}): MemberChange {
+  /** Adds a non-voting member. Its service port is by default the peer port + 1000. Start it with `join`, and then {@link promote} it. */
+  addLearner(
+    { id, replicate, service }: { readonly id: number; readonly replicate: string; readonly service?: string },
+    options: MemberChangeOptions = {},
+  ): MemberChange {
+    const add = {
+      id,
+      replicate,
+      service: service ?? replicate.replace(/\d+$/, (port) => String(Number(port) + servicePortOffset)),
+    };
     return this.call("POST /v1/members", { body: { add, plan: options.plan } }, `add node ${add.id}`, options);
   }
 
@@ -75,8 +85,8 @@ export class Admin {
     return this.call("POST /v1/leader/transfer", { body: { to } }, operationName, options);
   }
 
-  /** Raises the feature level. Builds of a lower level can no longer run in the cluster. */
-  raiseLevel(level: number, options?: Options): Promise<Json<"levelResult">> {
+  /** Raises the feature level, by default to that of this library. Builds of a lower level can no longer run in the cluster. */
+  raiseLevel(level: number = supportedLevel, options?: Options): Promise<Json<"levelResult">> {
     return this.call("POST /v1/level", { body: { level } }, "raise the feature level", options);
   }
 
@@ -205,14 +215,24 @@ export class Admin {
   ): Promise<{ readonly missing: readonly string[] }> {
     const operationName = "save a backup";
     const take = async (body: ReadableStream<Uint8Array>, endpoint: string): Promise<void> => {
-      try {
-        const reader = body.getReader();
-        for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) await write(chunk.value);
-      } catch (cause) {
-        // Another attempt would pass the same bytes to `write` again.
+      const reader = body.getReader();
+      const interrupted = (cause: unknown): never => {
         throw new ProaError("UNREACHABLE", `Cannot ${operationName}: the transfer from ${endpoint} was interrupted`, {
           cause,
         });
+      };
+      // A ProaError ends the request. Another attempt would pass the same bytes to `write` again.
+      for (
+        let chunk = await reader.read().catch(interrupted);
+        !chunk.done;
+        chunk = await reader.read().catch(interrupted)
+      ) {
+        try {
+          await write(chunk.value);
+        } catch (cause) {
+          void reader.cancel();
+          throw new ProaError("LOCAL_RESOURCE", `Cannot ${operationName}: ${String(cause)}`, { cause });
+        }
       }
     };
     const request = { ...requestOf("GET /v1/snapshot", {}), operationName, take };

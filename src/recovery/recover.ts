@@ -14,13 +14,14 @@ import {
   createRestoredDirectory,
   replaceDirectory,
   etcdMemberFiles,
+  securityFile,
 } from "../storage/mod.ts";
 import { restoredGroup } from "./restore.ts";
 import { ProaError } from "../lib/errors.ts";
 import { readNodeFile } from "../host/node_file.ts";
 
 /** The node's security settings and certificates, which the old store needs too if it is started again. */
-const copiedFiles = ["security.json", "pki"];
+const copiedFiles = [securityFile, "pki"];
 
 export interface RecoverRequest {
   /** The path as the operator gave it. */

@@ -32,6 +32,8 @@ export interface RestoreRequest extends BackupAccess {
   readonly markCompacted?: boolean;
   readonly skipHashCheck?: boolean;
   readonly isEtcdMember?: boolean;
+  /** As in {@link RestoreOptions}. */
+  readonly security?: string | undefined;
 }
 
 export interface Restored extends RestoreOptions {
@@ -100,6 +102,7 @@ function newCluster({ digest, main, others, missing: recorded }: LoadedBackup, r
       return saved === undefined ? [] : restoredGroup(space.id, saved.store, saved, membership);
     }),
     ...{ isEtcdMember, store, spaces, missing },
+    security: request.security,
   };
 }
 

@@ -1,6 +1,4 @@
 /** Asks a running cluster for its identity and its members, for a node that joins it under an id that was added before. */
-import { X509Certificate } from "node:crypto";
-import { isIP } from "node:net";
 import { joinMembers } from "../api/responses.ts";
 import type { Json } from "../api/types.ts";
 import type { NodeSettings, EtcdMemberOptions } from "./settings.ts";
@@ -8,7 +6,6 @@ import { readIdentity, readStateJson } from "../storage/mod.ts";
 import { joiningPath, serversOf, peerHeadersOf } from "./addresses.ts";
 import { ProaError } from "../lib/errors.ts";
 import { sleep } from "../lib/sleep.ts";
-import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { requestOf } from "../api/build_request.ts";
 import { parseJson } from "../lib/json.ts";
 import { HttpClient } from "../client/http/client.ts";
@@ -99,7 +96,12 @@ async function findEtcdMember(
   const idIn = ({ servers: all, members }: Status): number | undefined =>
     all.findLast(({ id, replicate }) => replicate.toLowerCase() === address && !members.retired.includes(id))?.id;
   const usage = (message: string, hint: string): ProaError => new ProaError("USAGE", message, { hint });
-  if (tls !== null && servers.length > 1) await checkPeerHost(tls, address.replace(/^\[|\]?:\d+$/g, ""));
+  const host = address.replace(/^\[|\]?:\d+$/g, "");
+  if (tls !== null && servers.length > 1 && !(await import("./secure_node.ts")).isValidForHost(tls, host))
+    throw usage(
+      `The certificate ${tls.cert ?? ""} secures the peer port, but is not valid for ${host}`,
+      "use https peer URLs, and a --peer-cert-file that names this host",
+    );
   if (endpoints.length === 0) {
     const running = await statusIfRunning(settings);
     const id = running === null || running.cluster_id === settings.clusterId ? undefined : idIn(running);
@@ -117,19 +119,6 @@ async function findEtcdMember(
     else if (id === undefined) throw usage(`The cluster has no member with the peer address ${address}`, `run ${add}`);
     else throw usage(`The member at ${address} has run before, but its data directory is empty`, replace(id));
   }
-}
-
-async function checkPeerHost(tls: NodeTlsSettings, host: string): Promise<void> {
-  const { readMaterial } = await import("../net/tls/files.ts");
-  const certificate = new X509Certificate(readMaterial(tls).cert ?? "");
-  if ((isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined) return;
-  throw new ProaError(
-    "USAGE",
-    `The certificate ${tls.cert ?? ""} secures the peer port, but is not valid for ${host}`,
-    {
-      hint: "use https peer URLs, and a --peer-cert-file that names this host",
-    },
-  );
 }
 
 /** Asks the other members once, so that the first member of a new cluster starts without delay. */

@@ -87,10 +87,12 @@ export class PeerDiscovery {
     const { member, self, settings, transport, logger } = this.options;
     const { leader, isRemoved, membership } = this.state;
     if (isRemoved) return;
+    this.update(); // nothing signals that a configuration is committed
     const { isUnstored } = this;
     if (isUnstored && leader === self.id) member.storeAddress(self);
     if (isUnstored && round === roundsBeforeWarning) {
-      const hint = "if other members have moved too, name their new addresses with --join or --servers";
+      const hint =
+        "check the address, or start with the old one; if other members have moved too, name them with --join or --servers";
       logger.log("warn", "the cluster has not stored this node's address", {
         address: self.replicate,
         reason: this.moveFailure,
@@ -189,7 +191,10 @@ export class PeerDiscovery {
     const wasMoving = this.isMoving;
     this.isMoving = this.isUnstored;
     if (wasMoving && !this.isMoving)
-      logger.log("info", "the cluster has stored this node's address", { address: self.replicate });
+      logger.log("info", "the cluster has stored this node's address", {
+        replicate: self.replicate,
+        service: self.service,
+      });
     transport.setPeers(this.peers.map((peer) => ({ id: peer.id, ...parseAddress(peer).replicate })));
   }
 

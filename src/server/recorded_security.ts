@@ -7,7 +7,7 @@ import { parseListenAddress, formatListenAddress } from "../api/listen_address.t
 import { ProaError } from "../lib/errors.ts";
 import { readOnce } from "../host/pipes.ts";
 import { readClusterKey } from "../transport/mod.ts";
-import { writeStateFile, hasIdentity, readStateJson } from "../storage/mod.ts";
+import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { restartCommand } from "../host/node_process.ts";
 import { isRecord } from "../lib/json.ts";
@@ -26,7 +26,6 @@ const flagsByProtection = {
 type Protection = keyof typeof flagsByProtection;
 type Name = keyof SecurityOptions;
 
-const securityFile = "security.json";
 const protectionsKey = "etcd.protections";
 
 /** The key of an option in the file, and the conversions of its value from and to text. */
@@ -103,12 +102,17 @@ export function recordSecurity(settings: NodeSettings): void {
   const { data, etcdMember, insecure } = settings;
   const kept = insecure === true ? [] : protectionsIn(readRecord(data));
   const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
+  writeStateFile(join(data, securityFile), securityRecordOf(settings, protections));
+}
+
+/** The contents of the file. */
+export function securityRecordOf(options: SecurityOptions, protections: readonly Protection[] = []): string {
   const record: Record<string, string> = protections.length > 0 ? { [protectionsKey]: protections.join() } : {};
   for (const name of Object.keys(fields) as Name[]) {
     const [key, , format] = fields[name] as Field<unknown>;
-    if (settings[name] !== undefined) record[key] = format(settings[name]);
+    if (options[name] !== undefined) record[key] = format(options[name]);
   }
-  writeStateFile(join(data, securityFile), `${JSON.stringify({ format: 1, settings: record }, null, 2)}\n`);
+  return `${JSON.stringify({ format: 1, settings: record }, null, 2)}\n`;
 }
 
 /** Null for a node without a certificate. Throws USAGE if a CA or key is given without one. */

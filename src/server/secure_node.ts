@@ -1,4 +1,6 @@
 /** Sets up a node's TLS: one set of certificates for both ports and for its requests to other nodes. */
+import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
 import { type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { exchange } from "../client/http/exchange.ts";
 import { plainHttp } from "../client/security.ts";
@@ -7,6 +9,7 @@ import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { PeerTls } from "../net/tls/peer_tls.ts";
 import type { CertificatePolicy } from "./managed/certificate_policy.ts";
 import type { ClientMaterial, TlsCredentials } from "../net/tls/credentials.ts";
+import { readPemFile } from "../net/tls/pem.ts";
 
 export interface NodeSecurity {
   readonly tls: NodeTls;
@@ -96,4 +99,9 @@ class PeerSecurity {
     if (supportsTls !== null) this.known.set(endpoint, { isSecure, untilMs: performance.now() + validMs });
     return isSecure ? this.credentials.current() : null;
   }
+}
+
+export function isValidForHost(tls: NodeTlsSettings, host: string): boolean {
+  const certificate = new X509Certificate(readPemFile(tls.cert ?? "").certificates[0] ?? "");
+  return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }

@@ -16,6 +16,7 @@ import {
   rejectEtcdData,
   readIdentityOrExplain,
   openDataDirectory,
+  type Identity,
 } from "../storage/mod.ts";
 import {
   type Transport,
@@ -40,8 +41,8 @@ import { admitsFormerPeer } from "./removed_peers.ts";
 import { listenAt } from "../api/listen_address.ts";
 import { PeerDiscovery } from "./peer_discovery.ts";
 import { waitForName, withLoopbackResolved, reportUnreachablePeers } from "./reachability.ts";
-import type { Identity } from "../storage/mod.ts";
 import { ProaError } from "../lib/errors.ts";
+import type { Logger } from "../lib/logger.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -141,6 +142,7 @@ export async function startServer<T>(
   };
   isOpen = !hasCredentials && !isLoopback(bound.replicate.host);
   if (peers().length > 0) secure?.tls.credentials.verify();
+  await warnOfCertificateHost(settings, self, logger);
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);
   if (isOpen) {
@@ -239,4 +241,19 @@ function settleAddresses(member: Member, settings: NodeSettings): ServerAddress 
     self = { id, replicate, service: { host: replicate.host, port: self.service.port } };
   member.relocate(addressesOf(self));
   return self;
+}
+
+/** Peers only see a failed handshake, so the node itself names the cause. */
+async function warnOfCertificateHost(
+  { tls, transport }: NodeSettings,
+  self: ServerAddress,
+  logger: Logger,
+): Promise<void> {
+  if (tls === null) return;
+  const { isValidForHost } = await import("./secure_node.ts");
+  for (const host of new Set([self.service.host, ...(transport === "tcp" ? [self.replicate.host] : [])])) {
+    if (["0.0.0.0", "::"].includes(host) || isValidForHost(tls, host)) continue;
+    const hint = "issue a certificate that names this host, or correct the address";
+    logger.log("warn", "the certificate is not valid for this node's address", { host, cert: tls.cert, hint });
+  }
 }

@@ -15,6 +15,7 @@ import { databaseFile } from "./sqlite_database.ts";
 import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
+import { writeStateFile, securityFile } from "./state_files.ts";
 
 export interface RestoreOptions extends RestoredGroup {
   readonly owner: Owner;
@@ -22,6 +23,8 @@ export interface RestoreOptions extends RestoredGroup {
   readonly others?: readonly RestoredGroup[];
   /** Whether `proa etcd` will run the node. */
   readonly isEtcdMember?: boolean;
+  /** The recorded security settings, so that a start without flags is as secure as the node's configuration. */
+  readonly security?: string | undefined;
 }
 
 export interface RestoredGroup {
@@ -80,6 +83,7 @@ export async function restoreDirectory<T extends RestoreOptions>(
     try {
       createRestoredDirectory(location, contents, () => {
         if (contents.isEtcdMember === true) lockOutEtcd(directory);
+        if (contents.security !== undefined) writeStateFile(join(directory, securityFile), contents.security);
         copyOwner(directory, directory);
         markComplete(directory, "restore");
       });

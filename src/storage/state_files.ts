@@ -31,3 +31,6 @@ export function writeStateFile(path: string, text: string): void {
     replaceFileDurably(dirname(path), path, text);
   });
 }
+
+/** How the node was last secured. See src/server/recorded_security.ts. */
+export const securityFile = "security.json";

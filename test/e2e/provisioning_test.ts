@@ -207,6 +207,9 @@ test(
       b.start(`proa node start --existing --advertise ${atB} --join ${atA.split(",")[1]}`, stored),
     ]);
     await Promise.all([a.kill(), b.kill()]);
+    // A mistyped address is not remembered.
+    await a.start(`proa node start --existing --advertise ${a.at.replaceAll("127.0.0.1", "127.0.0.9")}`);
+    await a.kill();
     await Promise.all([a, b].map((host) => host.start("proa node start --existing")));
     await b.ok("proa wait leader && proa leader transfer --to 127.0.0.2");
     expect(await a.ok("proa get greeting")).toBe("hello");

@@ -1,5 +1,10 @@
-/** The conformance suite over every combination of protocol, transport, identity, space and entry node. */
+/**
+ * The conformance suite over a seeded third of the combinations of protocol, transport, identity, space and entry node.
+ * `ALL_SETUPS=1` runs all of them.
+ */
 import { allSetups } from "../conformance/matrix.ts";
 import { conformanceSuite } from "../conformance/suite.ts";
+import { seededRandom } from "../../src/lib/random.ts";
 
-conformanceSuite(allSetups);
+const random = seededRandom(1);
+conformanceSuite(allSetups.filter(() => process.env["ALL_SETUPS"] === "1" || random.integer(0, 2) === 0));

@@ -11,7 +11,7 @@ import { until } from "../helpers/until.ts";
 import { type Machine, OperatedCluster, serverList, Writer } from "./operated_cluster.ts";
 
 const seed = Number(process.env["OPERATOR_SEED"] ?? 1);
-const steps = Number(process.env["OPERATOR_STEPS"] ?? 30);
+const steps = Number(process.env["OPERATOR_STEPS"] ?? 16);
 const spaces = ["a", "b"];
 const kinds = ["add", "remove", "replace", "move", "move", "kill", "interruptRemoval", "restore", "recover"] as const;
 

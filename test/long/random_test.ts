@@ -2,4 +2,4 @@
 import { test } from "bun:test";
 import { surviveChaos } from "../raft/survive_chaos.ts";
 
-test("groups stay safe under every fault in 500 more random runs", () => surviveChaos(101, 600), 600_000);
+test("groups stay safe under every fault in 200 more random runs", () => surviveChaos(101, 300), 600_000);

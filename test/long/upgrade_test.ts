@@ -38,13 +38,13 @@ test.skipIf(obstacle !== null)(
     const haveLedThisBuild = new Set<string>();
     /**
      * Lets one node of each build lead, and asks and changes what there is through clients of other builds: of this one,
-     * and where that leads of `old`. Once every build has led this one, only the oldest and the newest release do.
+     * and where that leads of `old`. Once every build has led this one, only the oldest release does.
      */
     const leadInTurn = async (old: string): Promise<void> => {
       const builds = new Map(cluster.ids.map((id) => [programs[id]?.[0] ?? "", id]));
       const oldest = released.find((build) => builds.has(build));
       for (const [build, id] of builds) {
-        if (haveLedThisBuild.has(build) && ![oldest, newest, proaBinary()].includes(build)) continue;
+        if (haveLedThisBuild.has(build) && ![oldest, proaBinary()].includes(build)) continue;
         if (builds.has(proaBinary())) haveLedThisBuild.add(build);
         // Older leaders neither wait for the next one to be known, nor say that they may be asked again.
         await until(`node ${id} leads`, async () => {

@@ -8,6 +8,8 @@ import { proa } from "../cli/proa.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
+import { withSlowProxy } from "../helpers/slow_proxy.ts";
+import type { NodeReport } from "../../src/api/node_status.ts";
 
 type Start = (options: NodeOptions) => Promise<Pick<NodeHandle, "stop">>;
 
@@ -41,7 +43,7 @@ class Nodes {
   }
 
   /** Waits until the node's status has a leader and satisfies `condition`. */
-  until(service: string, condition: (status: Record<string, any>) => boolean = () => true): Promise<void> {
+  until(service: string, condition: (status: NodeReport) => boolean = () => true): Promise<void> {
     return until(`the status of ${service}`, async () => {
       const status = await (await fetch(`http://${service}/api/status`, { headers: { connection: "close" } })).json();
       return status.leader !== null && status.applied_index > 0 && condition(status);
@@ -65,7 +67,7 @@ for (const [name, entryPoint] of Object.entries({ node: startNode, replica }))
     `a ${name} that restarts under a new address is found by peers that still list the old one`,
     withNodes(async (nodes) => {
       const moved = nodes.server(3, "new");
-      const isFound = ({ servers }: Record<string, any>): boolean => servers[2].replicate === moved.replicate;
+      const isFound = ({ servers }: NodeReport): boolean => servers[2]?.replicate === moved.replicate;
       await nodes.start([1, 2, 3]);
       await nodes.until(nodes.server(3, "old").service);
       await nodes.stop([3]);
@@ -82,7 +84,7 @@ for (const [name, entryPoint] of Object.entries({ node: startNode, replica }))
 test(
   "a new cluster starts at the current feature level while a founding member is late",
   withNodes(async (nodes) => {
-    const isCurrent = ({ level }: Record<string, any>): boolean => level.agreed === supportedLevel;
+    const isCurrent = ({ level }: NodeReport): boolean => level?.agreed === supportedLevel;
     await nodes.start([1, 2]);
     await nodes.until(nodes.server(1, "old").service, isCurrent);
     await using client = connect({ endpoints: [nodes.server(1, "old").service] });
@@ -107,6 +109,15 @@ test(
     const keysAt = async (service: string): Promise<number> =>
       (await (await fetch(`http://${service}/v1/kv?prefix=by-`)).json()).kvs.length;
     expect([await keysAt(first), await keysAt(odd)]).toEqual([2, 0]);
+
+    // The odd endpoint responds only after the others have settled the choice.
+    await withSlowProxy(Number(odd.split(":")[1]), 200, async (slow) => {
+      const chunks: Uint8Array[] = [];
+      await using saver = connect({ endpoints: [slow, first, second], timeoutMs: 30_000 });
+      await saver.admin.saveBackup((chunk) => chunks.push(chunk));
+      const bytes = Buffer.concat(chunks);
+      expect([bytes.includes("by-cli"), bytes.lastIndexOf(bytes.subarray(0, 8))]).toEqual([true, 0]); // one file, of the majority
+    });
 
     await using undecided = connect({ endpoints: [odd, first] });
     await expect(undecided.put("tie", "1")).rejects.toThrow("belong to different clusters");
@@ -133,5 +144,6 @@ test(
     let bytes = 0;
     expect(await admin.saveBackup((chunk) => (bytes += chunk.length))).toEqual({ missing: [] });
     expect(bytes).toBeGreaterThan(100);
+    await expect(admin.saveBackup(() => Promise.reject(new Error("disk full")))).rejects.toThrow("disk full");
   }),
 );

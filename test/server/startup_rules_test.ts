@@ -7,10 +7,12 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
 import { startReplica } from "../../src/raft_library.ts";
+import { proa } from "../cli/proa.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
+import { silentLogger } from "../../src/lib/logger.ts";
 
 interface Start {
   /** Holds the data directory `data`, and serves as the home directory. */
@@ -95,6 +97,27 @@ async function servesPlainHttp({ ports }: Start): Promise<boolean> {
 }
 
 const securityOf = ({ home }: Start): string => readFileSync(join(home, "data/security.json"), "utf8");
+
+test(
+  "a restore records the security settings of the node's configuration, and a start reports a certificate for another host",
+  withHome(async (options) => {
+    const { home } = options;
+    const source = await startNode({ ...libraryOptions(options), data: join(home, "source") });
+    const saved = proa(["snapshot", "save", join(home, "backup"), "-e", source.service, "--timeout", "30s"]);
+    await saved.finally(() => source.stop());
+    writeFileSync(
+      join(home, "node.toml"),
+      `id = 1\nservers = "${serversOf(options)}"\ndata = "data"\ntls.cert = "cert"\ntls.key = "key"\ntls.ca = "ca"`,
+    );
+    await proa(["snapshot", "restore", join(home, "backup"), "--config", join(home, "node.toml")]);
+    const lines: string[] = [];
+    const logger = { ...silentLogger, log: (_: unknown, message: string) => void lines.push(message) };
+    const servers = serversOf(options).replaceAll("127.0.0.1", "127.0.0.2");
+    await (await startNode({ ...libraryOptions({ ...options, existing: true }), servers, logger })).stop();
+    expect(lines).toContain("the certificate is not valid for this node's address");
+    expect(lines.join()).toContain("serving https://");
+  }),
+);
 
 describe.each(Object.entries(entryPoints))("%s", (name, start) => {
   const startAndStop = async (options: Start): Promise<unknown> => (await start(options))();

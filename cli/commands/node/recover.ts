@@ -15,6 +15,7 @@ import { type MissingSpace, isEtcdMemberDirectory } from "../../../src/storage/m
 import { type DirectoryFlags, nodeDirectoryOf } from "../../config/resolve.ts";
 import { recoverDirectory, type Recovered } from "../../../src/recovery/recover.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
+import { configFlagOf } from "../../config/config_file.ts";
 
 export interface RecoverFlags extends DirectoryFlags {
   readonly servers: readonly ServerAddress[] | undefined;
@@ -75,12 +76,9 @@ function printResult(
   const { store, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   // The list replaces one in the node's configuration, which names the old members.
-  const flags = [
-    ...(config === undefined ? [] : ["--config", config]),
-    "--servers",
-    `${self.id},${self.replicate},${self.service}`,
-  ];
-  const next = restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : ` ${quoteLine(flags)}`);
+  const flags = ["--servers", `${self.id},${self.replicate},${self.service}`];
+  const next =
+    restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : `${configFlagOf(config)} ${quoteLine(flags)}`);
   const json = {
     directory,
     old_directory: kept,

@@ -8,9 +8,9 @@ import { surveyAll } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { findNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
 import { verifiedProcess, useAdministratorCertificate } from "./subcommands.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { configureTls } from "../../client/security.ts";
+import { configFlagOf } from "../../config/config_file.ts";
 
 const stopTimeoutMs = 15_000;
 
@@ -28,7 +28,7 @@ export async function repairNode(flags: DirectoryFlags, given: Context): Promise
       if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs);
     },
   });
-  const config = flags.config === undefined ? "" : ` --config ${quoteWord(flags.config)}`;
+  const config = configFlagOf(flags.config);
   const lines = [
     `repaired node ${result.id} (spaces: ${result.repaired.join(", ")}); its old data is in ${result.old_data}`,
     ...result.kept.map((space) => `kept space ${space} as it was: it has no quorum without this node`),

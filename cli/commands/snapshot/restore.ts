@@ -1,6 +1,6 @@
 /** `proa snapshot restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
-import { configFileOf } from "../../config/config_file.ts";
+import { configFileOf, configFlagOf } from "../../config/config_file.ts";
 import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode } from "../../config/resolve.ts";
@@ -13,9 +13,9 @@ import { formatHostPort } from "../../../src/api/server_list.ts";
 import { newMembership, type Membership } from "../../../src/raft/mod.ts";
 import { authorityIn } from "../../../src/service/join/join_records.ts";
 import { type RestoreRequest, restoreBackup } from "../../../src/recovery/restore.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { serversOf } from "../../../src/server/addresses.ts";
+import { securityRecordOf } from "../../../src/server/recorded_security.ts";
 
 export interface RestoreFlags
   extends
@@ -32,7 +32,14 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
   const values = resolveNode({ typed: flags, env, file: configFileOf(flags, env) });
   const { id, cluster } = values;
   const directory = resolve(values.data);
-  const request = { ...flags, ...backupAccessOf(context), id, cluster, membership: membershipOf(values, flags) };
+  const request = {
+    ...flags,
+    ...backupAccessOf(context),
+    id,
+    cluster,
+    membership: membershipOf(values, flags),
+    security: isEtcdMember || config === undefined ? undefined : securityRecordOf({ ...values, tlsMode: values.tls }),
+  };
   const {
     store,
     index,
@@ -73,7 +80,7 @@ function noteNextStep(
       `proa: warning: the cluster has users, but a backup holds no TLS settings: without ${flag}, the node serves plain HTTP`,
     );
   }
-  const file = config === undefined || isEtcdMember ? "" : ` --config ${quoteWord(config)}`;
+  const file = isEtcdMember ? "" : configFlagOf(config);
   output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
 }
 

@@ -153,7 +153,18 @@ export class HttpClient {
 
   /** Sends one request to one endpoint. Waits longer than `headersTimeoutMs` if the network has been slow. */
   async ask(endpoint: string, original: HttpRequest, headersTimeoutMs: number): Promise<Exchange> {
-    const request = { ...original, path: pathInSpace(original.path, this.options.space ?? null) };
+    const { take } = original;
+    const request: HttpRequest = {
+      ...original,
+      path: pathInSpace(original.path, this.options.space ?? null),
+      // A stream cannot be taken back, so its cluster is checked first.
+      ...(take && {
+        take: (body, _, headers) => {
+          this.recordCluster(endpoint, headers);
+          return this.foreignFailure(endpoint) === null ? take(body, endpoint, headers) : body.cancel();
+        },
+      }),
+    };
     const startedAt = performance.now();
     const totalTimeoutMs = this.remainingMs();
     const limits = {
@@ -161,8 +172,7 @@ export class HttpClient {
       totalTimeoutMs,
     };
     const result = await exchange(endpoint, request, limits, this.options.security, this.options.authorization);
-    const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
-    if (cluster !== null) this.options.clusters?.record(endpoint, cluster);
+    if (result.kind === "answered") this.recordCluster(endpoint, result.response.headers);
     if (result.kind === "answered" && result.response.status < 500) this.network.measure(performance.now() - startedAt);
     const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;
     const elapsedMs = (performance.now() - startedAt).toFixed(1);
@@ -260,6 +270,11 @@ export class HttpClient {
       if (!(isCutShort || result === noTimeLeft) || !failures.has(endpoint)) failures.set(endpoint, result);
     }
     return null;
+  }
+
+  private recordCluster(endpoint: string, headers: Headers): void {
+    const cluster = headers.get(clusterHeader);
+    if (cluster !== null) this.options.clusters?.record(endpoint, cluster);
   }
 
   private foreignFailure(endpoint: string): EndpointFailure | null {

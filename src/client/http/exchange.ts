@@ -16,7 +16,7 @@ export interface HttpRequest {
    * Streams the body of a successful response, which is then neither buffered nor subject to the timeout. Rejecting
    * with a `ProaError` ends the exchange.
    */
-  readonly take?: (body: ReadableStream<Uint8Array>, endpoint: string) => Promise<void>;
+  readonly take?: (body: ReadableStream<Uint8Array>, endpoint: string, headers: Headers) => Promise<void>;
 }
 
 export interface HttpResponse {
@@ -72,7 +72,7 @@ export async function exchange(
     const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
     if (consumeBody !== undefined && response.body !== null) {
       clearTimeout(totalTimer);
-      await consumeBody(response.body, endpoint);
+      await consumeBody(response.body, endpoint, response.headers);
     }
     const body = new Uint8Array(consumeBody === undefined ? await response.arrayBuffer() : []);
     if (!response.headers.get("X-Proa-Node")) {

@@ -9,11 +9,6 @@ export function ensureRoot(context: EtcdContext): Promise<void> {
   return authorize(callOf(context), "root");
 }
 
-/** Throws UNAUTHORIZED for an unauthenticated client, if the cluster has users. */
-export function ensureUser(context: EtcdContext): Promise<void> {
-  return authorize(callOf(context), "user");
-}
-
 /**
  * As in etcd, a client stays authenticated while its stream is open, because clients treat a stream that ends on token
  * expiry as an error. Changing the password or deleting the user still ends the stream.

@@ -50,7 +50,7 @@ export class ManagedNode {
     const settings = memberSettings(stored, given, pki);
     const member = { ...stored, self: addressesOf(selfOf({ servers: [] }, settings)) };
     if (managed?.init === false) rejectForeignToken(pki, managed);
-    const maintenance = new PkiMaintenance(pki, member, settings, environment.logger);
+    const maintenance = new PkiMaintenance(pki, member, stored.self, settings, environment.logger);
     await whileLocked(data, environment, () => maintenance.renewCertificates()).catch((error: unknown) => {
       // On a full disk the present certificate may still be valid. The renewal task tries again.
       if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
@@ -82,10 +82,11 @@ export class ManagedNode {
   }
 
   /** Returns the background tasks of the node. */
-  onServing(node: Node, { data, managed, listenService }: NodeSettings, running: Disposals): readonly BackgroundTask[] {
+  onServing(node: Node, { managed, listenService }: NodeSettings, running: Disposals): readonly BackgroundTask[] {
     if (this.state === null) return [];
     const { member, maintenance } = this.state;
-    new PkiDirectory(data).writeMember(member);
+    maintenance.recordMove(node);
+    running.defer(node.onChange(() => maintenance.recordMove(node)));
     maintenance.announceAdministrator(node, this.token !== null);
     running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
     if (this.token !== null) managed?.onInitialized(this.token, member.self.service);

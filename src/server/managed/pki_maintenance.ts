@@ -4,14 +4,14 @@ import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { type ListenAddress, listenAt } from "../../api/listen_address.ts";
 import { memberSubject, certificateLifetimeMsDefault } from "../../net/tls/member_certificate.ts";
-import type { NodeService } from "../../store/groups/mod.ts";
+import type { NodeService, Node } from "../../store/groups/mod.ts";
 import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
 import { inheritedSpaces, requireAuthority } from "../../service/join/join_records.ts";
 import { finishReplacement } from "../../service/join/replacement.ts";
-import { parseAddress } from "../addresses.ts";
+import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
@@ -26,6 +26,8 @@ export class PkiMaintenance {
   constructor(
     private readonly pki: PkiDirectory,
     private readonly member: MemberFile,
+    /** The addresses in the member file. They differ from those in `member` until a move reaches the log. */
+    private recorded: Server,
     private readonly settings: NodeSettings,
     private readonly logger: Logger,
   ) {}
@@ -35,10 +37,21 @@ export class PkiMaintenance {
     const { pki, member } = this;
     const { tlsSan = [], certLifetime = certificateLifetimeMsDefault } = this.settings;
     const { id, replicate, service } = parseAddress(member.self);
-    const subject = memberSubject({ id, clusterId: member.clusterId }, [replicate.host, service.host, ...tlsSan]);
+    const old = parseAddress(this.recorded);
+    const hosts = new Set([replicate.host, service.host, old.replicate.host, old.service.host, ...tlsSan]);
+    const subject = memberSubject({ id, clusterId: member.clusterId }, [...hosts]);
     const isRenewal = pki.has("node.crt");
     if ((await pki.renew("node", subject, certLifetime)) && isRenewal) this.logger.log("info", "certificate renewed");
     await pki.renew("root", { commonName: rootRole }, certLifetime);
+  }
+
+  /** Records the node's addresses once its log has them, so that a mistyped address does not outlast the process. */
+  recordMove(node: Node): void {
+    const { self } = this.member;
+    const logged = node.inspect(0).membership.servers.find(({ id }) => id === self.id);
+    if (isSameAddress(this.recorded, self) || !isSameAddress(logged, self)) return;
+    this.pki.writeMember({ ...this.member, wantsPromotion: this.pki.readMember()?.wantsPromotion ?? false });
+    this.recorded = self;
   }
 
   /** Reports how the administrator on this host reaches the cluster, if that has changed. */
@@ -120,7 +133,7 @@ export class PkiMaintenance {
           await changeMembers(call, { request: { kind: "promote", id }, plan: false });
         }
         if (inheritedSpaces(records, service) !== null) await finishReplacement(call, service);
-        pki.writeMember({ ...member, wantsPromotion: false });
+        pki.writeMember({ ...member, self: this.recorded, wantsPromotion: false });
         this.logger.log("info", `node ${id} has caught up and is a voter`);
         return true;
       },

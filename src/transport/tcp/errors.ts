@@ -13,7 +13,7 @@ export function listenError(cause: Error, { host, port }: TcpAddress): ProaError
   const code = errorCode(cause);
   if (code === "EADDRINUSE") {
     return new ProaError("PORT_BUSY", `Cannot listen on ${host}:${port}: ${portInUse}`, {
-      hint: "stop the process that listens there (`ss -ltnp` lists it), or give this node another port in --servers",
+      hint: "stop the process that listens there (`ss -ltnp` lists it), or give this node another port",
       cause,
     });
   }
