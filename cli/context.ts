@@ -1,6 +1,5 @@
 /** What every command receives in addition to its own input: the resolved global options and the environment. */
-import { Output, stdoutIsTerminal, wantsColor } from "./output/output.ts";
-import type { OutputMode } from "./output/output.ts";
+import { Output, stdoutIsTerminal, wantsColor, type OutputMode } from "./output/output.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import type { TlsPaths } from "../src/net/tls/credentials.ts";
 

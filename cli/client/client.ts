@@ -22,9 +22,7 @@ export function clientOf(
     deadline,
     space: context.globals.space,
     ...(endpoints.join() === endpointsOf(context).join() && { clusters: clusterChoiceOf(context) }),
-    trace: (line) => {
-      context.output.trace(line);
-    },
+    trace: (line) => context.output.trace(line),
   });
 }
 

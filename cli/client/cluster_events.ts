@@ -35,22 +35,18 @@ export class ClusterEvents {
   }
 
   private async readOne({ id, service }: EventServer): Promise<void> {
-    const node = `node ${String(id)}`;
+    const node = `node ${id}`;
     const source = new NodeEvents(service, this.context, {
       event: (event) => {
         this.arrivals.set(event, performance.now());
         this.timeline.add(event);
       },
-      missed: () => {
-        this.notify(`${node} has already discarded some events before the next one`);
-      },
+      missed: () => this.notify(`${node} has already discarded some events before the next one`),
       lost: (end) => {
         if (end.kind === "noSpace") this.problem = end.error;
         else this.notify(`${node} ${failureText(end)}`);
       },
-      reconnected: () => {
-        this.notify(`${node} is reachable again`);
-      },
+      reconnected: () => this.notify(`${node} is reachable again`),
     });
     this.sources.set(id, source);
     const end = await source.readRetained();

@@ -91,7 +91,7 @@ export class NodeEvents {
     if (error?.code === "NO_SPACE") return { kind: "noSpace", error };
     if (status === 200) return { kind: "ended" };
     if (status === 404) return { kind: "untold" };
-    return { kind: "failed", reason: error?.message ?? `HTTP ${String(status)}` };
+    return { kind: "failed", reason: error?.message ?? `HTTP ${status}` };
   }
 
   private take(data: string): void {

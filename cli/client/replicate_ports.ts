@@ -25,7 +25,7 @@ export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
-  const reason = `${first.replicate} is the replicate port of node ${String(first.id)}, which is for peer traffic only`;
+  const reason = `${first.replicate} is the replicate port of node ${first.id}, which is for peer traffic only`;
   return error.with({
     reason: undefined,
     message: `${error.message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
@@ -43,7 +43,7 @@ interface NodePorts {
 async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
   const [, host = "", portText = ""] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
   const port = Number(portText);
-  const service = `${host}:${String(port + servicePortOffset)}`;
+  const service = `${host}:${port + servicePortOffset}`;
   if (port + servicePortOffset > 65_535) return null;
   const limits = { headersTimeoutMs: probeTimeoutMsMax, totalTimeoutMs: probeTimeoutMsMax };
   const pending = exchange(service, { method: "GET", path: "/api/status" }, limits);

@@ -70,7 +70,7 @@ export function configFileOf({ config }: { readonly config: string | undefined }
 
 /** `line 7: timing.heartbeat: expected …`. */
 export function issueText({ line, key, message }: LocatedConfigIssue): string {
-  return [line === null ? "" : `line ${String(line)}`, key, message].filter((part) => part !== "").join(": ");
+  return [line === null ? "" : `line ${line}`, key, message].filter((part) => part !== "").join(": ");
 }
 
 /** Far above the size of a file with every setting and a thousand nodes. Bytes. */

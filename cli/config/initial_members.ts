@@ -15,11 +15,11 @@ export function initialMembersOf({ servers = [], members, observers = [] }: Node
       hint: "each node of --servers must be in exactly one list: --members 1,2,3 --observers 4",
     });
   const unknown = [...voters, ...observers].find((id) => !ids.includes(id));
-  if (unknown !== undefined) throw invalid(`the server list does not name ${String(unknown)}`);
+  if (unknown !== undefined) throw invalid(`the server list does not name ${unknown}`);
   const both = voters.find((id) => observers.includes(id));
-  if (both !== undefined) throw invalid(`${String(both)} is in both`);
+  if (both !== undefined) throw invalid(`${both} is in both`);
   const neither = ids.find((id) => !voters.includes(id) && !observers.includes(id));
-  if (neither !== undefined) throw invalid(`${String(neither)} is in neither`);
+  if (neither !== undefined) throw invalid(`${neither} is in neither`);
   if (ids.length > 0 && voters.length === 0) throw invalid("no node votes");
   return { servers, observers };
 }

@@ -79,7 +79,7 @@ export function resolveNode(sources: Sources): NodeValues {
 export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict | null {
   const { electionTimeout, heartbeat, transport, mtu, listen, listenService } = values;
   if (electionTimeout !== undefined && heartbeat !== undefined && electionTimeout < 3 * heartbeat) {
-    const reason = `${String(electionTimeout)} ms is less than three heartbeats of ${String(heartbeat)} ms`;
+    const reason = `${electionTimeout} ms is less than three heartbeats of ${heartbeat} ms`;
     return {
       name: "electionTimeout",
       message: `Cannot use this election timeout: ${reason}`,
@@ -96,7 +96,7 @@ export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict 
   if (typeof listen?.port === "number" && listen.port === listenService?.port && listen.host === listenService.host) {
     return {
       name: "listenService",
-      message: `Cannot listen on port ${String(listen.port)} for nodes and for clients: each needs a port of its own`,
+      message: `Cannot listen on port ${listen.port} for nodes and for clients: each needs a port of its own`,
       hint: "omit the ports to use those of the server list: --listen 0.0.0.0 --listen-service 0.0.0.0",
     };
   }
@@ -126,7 +126,7 @@ function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): S
   }
   const fileValue = file?.values.get(name);
   if (file !== null && fileValue !== undefined) {
-    return { value: option.read([fileValue.text]), source: `${file.path}:${String(fileValue.line)}` };
+    return { value: option.read([fileValue.text]), source: `${file.path}:${fileValue.line}` };
   }
   return option.defaultText === null ? null : { value: option.read([option.defaultText]), source: "default" };
 }

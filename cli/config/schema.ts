@@ -3,8 +3,7 @@ import { z } from "zod";
 import { InvalidValueError } from "../parser/command.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
-import { settingNames, settingOf } from "./node_settings.ts";
-import type { NodeSettingName, Shape } from "./node_settings.ts";
+import { settingNames, settingOf, type NodeSettingName, type Shape } from "./node_settings.ts";
 
 /** One validation error. */
 export interface ConfigIssue {

@@ -1,9 +1,7 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, Java properties and nested JSON. */
 import { parseKeepingDigits } from "./json_text.ts";
-import { badLine, pairOf } from "./pair.ts";
-import type { Pair } from "./pair.ts";
-import { badDocument, flatten, Literal } from "./tree.ts";
-import type { FlatDocument } from "./tree.ts";
+import { badLine, pairOf, type Pair } from "./pair.ts";
+import { badDocument, flatten, Literal, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { isRecord, readJsonText, findDuplicateKey } from "../../src/lib/json.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";

@@ -2,8 +2,7 @@
  * Reads `.env` files as shells and dotenv write them, without expanding variables. The dotenv parsers are not used because
  * they skip malformed lines and cut `a#b` to `a` without an error.
  */
-import { badLine, pairOf } from "./pair.ts";
-import type { Pair } from "./pair.ts";
+import { badLine, pairOf, type Pair } from "./pair.ts";
 import { curlyQuoteError } from "../input/curly_quotes.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import type { Line } from "../input/line_reader.ts";

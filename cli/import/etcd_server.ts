@@ -242,8 +242,7 @@ function translateError(error: unknown, address: string): unknown {
 }
 
 function watchCanceledError(address: string, compacted: number): ProaError {
-  const reason =
-    compacted === 0 ? "it ended the watch" : `it has compacted the changes up to revision ${String(compacted)}`;
+  const reason = compacted === 0 ? "it ended the watch" : `it has compacted the changes up to revision ${compacted}`;
   return new ProaError("COMPACTED", `Cannot follow ${address}: ${reason}`, {
     hint: "repeat the import with --delete to remove keys that were deleted in the meantime",
   });

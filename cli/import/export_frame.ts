@@ -38,7 +38,7 @@ export class ExportFrame {
     const reason =
       this.declaredKeys === null
         ? "the export is truncated: its last line is missing"
-        : `the export declares ${String(this.declaredKeys)} keys but holds a different number`;
+        : `the export declares ${this.declaredKeys} keys but holds a different number`;
     throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
 }

@@ -55,8 +55,8 @@ export class JsonSplitter {
     this.pendingBytes += chunk.length - this.start;
     this.start = 0;
     if (this.pendingBytes <= valueBytesMax) return pieces;
-    const reason = `the value that begins there has more than ${String(valueBytesMax)} bytes`;
-    throw new ProaError("TOO_LARGE", `Cannot import line ${String(this.pendingLine)}: ${reason}`, {
+    const reason = `the value that begins there has more than ${valueBytesMax} bytes`;
+    throw new ProaError("TOO_LARGE", `Cannot import line ${this.pendingLine}: ${reason}`, {
       hint: "put each key on its own line: jq -c 'to_entries[]' FILE | proa kv import",
     });
   }
@@ -67,7 +67,7 @@ export class JsonSplitter {
     if (this.inside === "word") this.end(new Uint8Array(), 0, pieces);
     if (this.start === null && this.level === 0) return pieces;
     const line = this.start === null ? this.line : this.pendingLine;
-    throw new ProaError("USAGE", `Cannot import line ${String(line)}: the file ends in the middle of a JSON value`, {
+    throw new ProaError("USAGE", `Cannot import line ${line}: the file ends in the middle of a JSON value`, {
       hint: "the file is truncated, or a bracket or quote is missing",
     });
   }
@@ -125,7 +125,7 @@ export class JsonSplitter {
 
   private close(chunk: Uint8Array, at: number, pieces: JsonPiece[]): void {
     if (this.depth === 0) {
-      throw new ProaError("USAGE", `Cannot import line ${String(this.line)}: unmatched closing bracket`);
+      throw new ProaError("USAGE", `Cannot import line ${this.line}: unmatched closing bracket`);
     }
     const closesList = this.depth === this.level;
     this.depth--;

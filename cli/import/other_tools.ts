@@ -32,7 +32,7 @@ function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
     if (only === undefined) return [];
     if (others.length === 0) return kubernetesRecords({ kind: String(kind).replace(/List$/, ""), ...only }, line);
     const hint = "import one after another: kubectl get configmap NAME -o json | proa kv import";
-    throw badLine(line, `it is a list of ${String(items.length)} objects, whose keys may collide`, hint);
+    throw badLine(line, `it is a list of ${items.length} objects, whose keys may collide`, hint);
   }
   if (kind !== "ConfigMap" && kind !== "Secret")
     throw badLine(
@@ -53,5 +53,5 @@ function membersOf(members: unknown, field: "value" | "value_b64"): readonly Fie
 function leavesOf(node: Fields): readonly Fields[] {
   const { key, value, ttl, nodes, dir } = node;
   if (dir === true || Array.isArray(nodes)) return Array.isArray(nodes) ? nodes.filter(isRecord).flatMap(leavesOf) : [];
-  return [{ key, value, ...(typeof ttl === "number" && { ttl: `${String(ttl)}s` }) }];
+  return [{ key, value, ...(typeof ttl === "number" && { ttl: `${ttl}s` }) }];
 }

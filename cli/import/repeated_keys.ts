@@ -30,8 +30,7 @@ export class RepeatedKeys {
     for (const pair of pairs) {
       const key = nameOf(pair);
       const line = this.lines.get(key);
-      if (line !== undefined && this.count++ === 0)
-        this.first = `line ${String(pair.line)} has the key of line ${String(line)}`;
+      if (line !== undefined && this.count++ === 0) this.first = `line ${pair.line} has the key of line ${line}`;
       else if (line === undefined && this.lines.size < keysMax) this.lines.set(key, pair.line);
     }
   }
@@ -39,7 +38,7 @@ export class RepeatedKeys {
   /** The note for the user; null if no key was repeated. */
   get note(): string | null {
     if (this.count === 0) return null;
-    const more = this.count === 1 ? "" : `, and ${String(this.count - 1)} more keys are repeated`;
+    const more = this.count === 1 ? "" : `, and ${this.count - 1} more keys are repeated`;
     return `${this.first}${more}: a later value replaces an earlier one`;
   }
 }

@@ -1,13 +1,9 @@
 /** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
 import { EnvReader, isAssignment } from "./env_pairs.ts";
-import { JsonReader } from "./json_pairs.ts";
-import type { JsonFormat } from "./json_pairs.ts";
-import { JsonSplitter } from "./json_splitter.ts";
-import type { JsonPiece } from "./json_splitter.ts";
-import { badLine } from "./pair.ts";
-import type { Pair } from "./pair.ts";
-import { layoutOf, likelyCells } from "./table_layout.ts";
-import type { ColumnNames, Separator, TableLayout } from "./table_layout.ts";
+import { JsonReader, type JsonFormat } from "./json_pairs.ts";
+import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
+import { badLine, type Pair } from "./pair.ts";
+import { layoutOf, likelyCells, type ColumnNames, type Separator, type TableLayout } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";

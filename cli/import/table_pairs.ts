@@ -1,10 +1,8 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, parse } from "csv-parse";
-import { badLine, isKnownField, knownFields, pairOf } from "./pair.ts";
-import type { Pair } from "./pair.ts";
-import { nameOf } from "./table_layout.ts";
-import type { TableLayout } from "./table_layout.ts";
+import { badLine, isKnownField, knownFields, pairOf, type Pair } from "./pair.ts";
+import { nameOf, type TableLayout } from "./table_layout.ts";
 
 /** The maximum size of a row: a key and a 1 MiB value that consists of doubled quotes. Bytes. */
 const rowBytesMax = 4 * 1024 * 1024;
@@ -100,8 +98,7 @@ const quotesHint = "end a quoted field with a quote, and double any quotes insid
 
 function reasonOf({ code, message }: CsvError): string {
   if (code === "CSV_QUOTE_NOT_CLOSED") return "a quote is not closed at the end of the file";
-  if (code === "CSV_MAX_RECORD_SIZE")
-    return `the row has more than ${String(rowBytesMax)} bytes, or a quote is not closed`;
+  if (code === "CSV_MAX_RECORD_SIZE") return `the row has more than ${rowBytesMax} bytes, or a quote is not closed`;
   return code.includes("QUOTE") ? "text follows the quote that closes a field" : message;
 }
 

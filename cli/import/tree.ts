@@ -1,6 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
-import { pairOf } from "./pair.ts";
-import type { Pair } from "./pair.ts";
+import { pairOf, type Pair } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** The deepest nesting that is imported or exported. */

@@ -1,10 +1,8 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
-import { isScalar, LineCounter, parseAllDocuments, visit } from "yaml";
-import type { Document } from "yaml";
+import { isScalar, LineCounter, parseAllDocuments, visit, type Document } from "yaml";
 import { wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf } from "./pair.ts";
-import { badDocument, flatten, Literal, valueText } from "./tree.ts";
-import type { FlatDocument } from "./tree.ts";
+import { badDocument, flatten, Literal, valueText, type FlatDocument } from "./tree.ts";
 
 /** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
 export function readYaml(text: string, unwraps: boolean): FlatDocument {

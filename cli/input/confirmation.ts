@@ -1,7 +1,6 @@
 /** Confirmation prompts at the terminal. */
 import { isatty } from "node:tty";
-import type { Output } from "../output/output.ts";
-import { err } from "../output/output.ts";
+import { type Output, err } from "../output/output.ts";
 
 /** Whether the command is interactive. */
 export function isInteractive(output: Pick<Output, "mode">): boolean {
@@ -23,11 +22,7 @@ function readTerminalLine(): Promise<string> {
       process.stdin.destroy();
       resolve(text);
     };
-    process.stdin.once("data", (bytes: Uint8Array) => {
-      end(new TextDecoder().decode(bytes));
-    });
-    process.stdin.once("end", () => {
-      end("");
-    });
+    process.stdin.once("data", (bytes: Uint8Array) => end(new TextDecoder().decode(bytes)));
+    process.stdin.once("end", () => end(""));
   });
 }

@@ -57,8 +57,8 @@ class LineSplitter {
     if (rest.length > 0) this.pending.push(rest);
     this.pendingBytes += rest.length;
     if (this.pendingBytes <= lineBytesMax) return lines;
-    const reason = `it is longer than ${String(lineBytesMax)} bytes`;
-    throw new ProaError("TOO_LARGE", `Cannot read line ${String(this.number + 1)}: ${reason}`);
+    const reason = `it is longer than ${lineBytesMax} bytes`;
+    throw new ProaError("TOO_LARGE", `Cannot read line ${this.number + 1}: ${reason}`);
   }
 
   private endIn(bytes: Uint8Array): number {
@@ -76,7 +76,7 @@ class LineSplitter {
     if (this.lineEnd === carriageReturn && bytes.includes(lineFeed)) {
       throw new ProaError(
         "USAGE",
-        `Cannot read line ${String(this.number + 1)}: it ends with LF, but earlier lines end with CR`,
+        `Cannot read line ${this.number + 1}: it ends with LF, but earlier lines end with CR`,
         {
           hint: "save the file with consistent line endings",
         },

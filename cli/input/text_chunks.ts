@@ -59,7 +59,7 @@ function decoderOf(head: Uint8Array, name: string): Decode {
       line += text.split("\n").length - 1;
       return utf8.encode(text);
     } catch (error) {
-      throw new ProaError("USAGE", `Cannot read ${name}: half a UTF-16 character on or after line ${String(line)}`, {
+      throw new ProaError("USAGE", `Cannot read ${name}: half a UTF-16 character on or after line ${line}`, {
         hint: "save the file as UTF-8",
         cause: error,
       });
@@ -82,7 +82,7 @@ export async function* decodeChunks(
     try {
       text = decoder.decode(chunk, { stream: true });
     } catch (error) {
-      const reason = `line ${String(line - 1 + firstInvalidLine(chunk))} ${notUtf8}`;
+      const reason = `line ${line - 1 + firstInvalidLine(chunk)} ${notUtf8}`;
       throw new ProaError("USAGE", `Cannot read the text: ${reason}`, { cause: error });
     }
     line += text.split("\n").length - 1;

@@ -18,7 +18,7 @@ export function eventLine({ json }: ReceivedEvent, time: number, output: Pick<Ou
   const text = escapeText(json.text);
   const style = styles[json.kind];
   const sentence = style === undefined ? text : output.paint(style, text);
-  return `${output.paint("dim", clockText(time))}  node ${String(json.node)}  ${sentence}\n`;
+  return `${output.paint("dim", clockText(time))}  node ${json.node}  ${sentence}\n`;
 }
 
 function clockText(time: number): string {

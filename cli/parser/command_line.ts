@@ -7,8 +7,7 @@ import type { CommanderError, CommandUnknownOpts } from "@commander-js/extra-typ
 import { InvalidValueError, kebabCase } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
 import type { OptionOutline } from "../context.ts";
-import { globalOptions } from "./global_options.ts";
-import type { GlobalInput } from "./global_options.ts";
+import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
@@ -130,9 +129,7 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
     group.addCommand(parser);
   }
   const help = newParser(["help"]).argument("[words...]");
-  help.action(() => {
-    decide(() => ({ kind: "help", path: help.args }));
-  });
+  help.action(() => decide(() => ({ kind: "help", path: help.args })));
   root.addCommand(help);
   return root;
 }

@@ -1,6 +1,5 @@
 /** The global flags, and the precedence of flag, environment variable and default. */
-import { flag, InvalidValueError, option } from "./command.ts";
-import type { Input, OptionSpec } from "./command.ts";
+import { flag, InvalidValueError, option, type Input, type OptionSpec } from "./command.ts";
 import { pathText } from "./home_path.ts";
 import { choice, duration, serviceList, spaceName, switchText, text } from "./values.ts";
 import type { Environment, Globals } from "../context.ts";

@@ -1,11 +1,9 @@
 /** Builds help pages from the table of commands: the overview, a group or one command. Prints nothing. */
 import type { CommandOutline, OptionOutline } from "../context.ts";
-import type { Command } from "./command.ts";
-import { kebabCase } from "./command.ts";
+import { type Command, kebabCase } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
-import { columnsMax, pageText } from "./help_layout.ts";
-import type { Part, Row } from "./help_layout.ts";
+import { columnsMax, pageText, type Part, type Row } from "./help_layout.ts";
 
 /** What the groups of commands are for. A first word without an entry is a command of its own. */
 export const groupSummaries: Readonly<Record<string, string>> = {

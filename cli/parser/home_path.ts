@@ -1,8 +1,7 @@
 /** Expands a leading home directory in paths. Shells do not expand it after `--data=`, in quotes or in files. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { InvalidValueError } from "./command.ts";
-import type { Parse } from "./command.ts";
+import { InvalidValueError, type Parse } from "./command.ts";
 
 /**
  * Replaces `~` or `$HOME` with the home directory. Throws for paths that are probably mistakes, unless the file exists:

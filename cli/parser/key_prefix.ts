@@ -1,6 +1,5 @@
 /** The `--prefix` option: followed by a prefix, or without a value after a key, as in etcdctl. */
-import { option } from "./command.ts";
-import type { OptionSpec } from "./command.ts";
+import { option, type OptionSpec } from "./command.ts";
 import { usageError } from "./usage_error.ts";
 
 /** The placeholder for an omitted prefix. No process argument can contain it. */

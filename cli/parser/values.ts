@@ -1,6 +1,5 @@
 /** Parsers for command-line values: durations, numbers, choices, lists. Their errors state what was expected. */
-import { InvalidValueError } from "./command.ts";
-import type { Parse } from "./command.ts";
+import { InvalidValueError, type Parse } from "./command.ts";
 import {
   type EndpointParseResult,
   hasSecureScheme,
@@ -66,8 +65,7 @@ export function integer(min: number, max = Number.MAX_SAFE_INTEGER): Parse<numbe
   return (value) => {
     const number = Number(value);
     if (/^\d{1,16}$/.test(value) && number >= min && number <= max) return number;
-    const range =
-      max === Number.MAX_SAFE_INTEGER ? `of at least ${String(min)}` : `from ${String(min)} to ${String(max)}`;
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     throw new InvalidValueError(`expected an integer ${range}`);
   };
 }
@@ -84,7 +82,7 @@ export function percent(max: number): Parse<number> {
   return (value) => {
     const number = Number(value.replace(/ ?%$/, ""));
     if (/^\d{1,3}(\.\d{1,6})?( ?%)?$/.test(value) && number <= max) return number;
-    throw new InvalidValueError(`expected a percentage from 0 to ${String(max)}, such as 1 or 0.5`);
+    throw new InvalidValueError(`expected a percentage from 0 to ${max}, such as 1 or 0.5`);
   };
 }
 

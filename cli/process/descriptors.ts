@@ -25,7 +25,7 @@ function nonBlocking(descriptor: number, access: number): number {
   const status = fstatSync(descriptor);
   if (status.isFIFO() || status.isCharacterDevice()) {
     try {
-      opened = openSync(`/proc/self/fd/${String(descriptor)}`, access | constants.O_NONBLOCK | constants.O_NOCTTY);
+      opened = openSync(`/proc/self/fd/${descriptor}`, access | constants.O_NONBLOCK | constants.O_NOCTTY);
     } catch {
       // Unsupported on this system, or the other end is closed, which the read or write will report.
     }

@@ -3,8 +3,7 @@
  * group, shared with a small guard script. The guard is repeatedly told how long the program may still run, and kills
  * the group when that time is over or this process is gone.
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { Writable } from "node:stream";
 import { guardScript } from "./guard_script.ts";
 import { exitStatusOf, startedPid } from "./process_group.ts";
@@ -70,9 +69,7 @@ export class GuardedChild {
         `${Array(sleeps)
           .fill((seconds / sleeps).toFixed(3))
           .join(" ")}\n`,
-        () => {
-          resolve();
-        },
+        () => resolve(),
       );
     });
   }
@@ -85,12 +82,7 @@ export class GuardedChild {
   /** Sends SIGTERM to the group, and SIGKILL at `killAt`. */
   end({ killAt }: { readonly killAt: number }): void {
     this.signal("SIGTERM");
-    this.killTimer = setTimeout(
-      () => {
-        this.signal("SIGKILL");
-      },
-      Math.max(0, killAt - performance.now()),
-    );
+    this.killTimer = setTimeout(() => this.signal("SIGKILL"), Math.max(0, killAt - performance.now()));
   }
 
   /**
@@ -102,9 +94,7 @@ export class GuardedChild {
     if (this.killTimer !== null) clearTimeout(this.killTimer);
     this.hasEnded = true;
     return new Promise((resolve) => {
-      this.guard.end(isLost ? "" : "end\n", () => {
-        resolve(status);
-      });
+      this.guard.end(isLost ? "" : "end\n", () => resolve(status));
     });
   }
 }

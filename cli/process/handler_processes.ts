@@ -2,8 +2,7 @@
  * Runs shell commands one at a time, so that none outlives this process. Each has its own process group, and a small
  * guard script kills the running one when this process ends, even by SIGKILL. Commands have no time limit.
  */
-import { spawn } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, type ChildProcess } from "node:child_process";
 import { Writable } from "node:stream";
 import { exitStatusOf, startedPid } from "./process_group.ts";
 import { signalProcess } from "../../src/host/processes.ts";

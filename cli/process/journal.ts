@@ -12,6 +12,6 @@ const stderr = 2;
 /** Returns a function that adds the prefix to each line, or leaves the text unchanged if stderr is not the journal. */
 export function journalPrefixer({ JOURNAL_STREAM: stream }: Environment): (text: string, level: LogLevel) => string {
   const { dev, ino } = fstatSync(stderr);
-  if (stream !== `${String(dev)}:${String(ino)}`) return (text) => text; // the variable may be inherited without stderr
-  return (text, level) => text.replaceAll(/^(?=.)/gm, `<${String(priority[level])}>`);
+  if (stream !== `${dev}:${ino}`) return (text) => text; // the variable may be inherited without stderr
+  return (text, level) => text.replaceAll(/^(?=.)/gm, `<${priority[level]}>`);
 }

@@ -29,9 +29,7 @@ export async function startedPid(child: ChildProcess): Promise<number> {
 /** Resolves to the exit status: 128 + N where signal N ended it. */
 export function exitStatusOf(child: ChildProcess): Promise<number> {
   return new Promise((resolve) => {
-    child.once("exit", (code, signal) => {
-      resolve(signal === null ? (code ?? 1) : 128 + constants.signals[signal]);
-    });
+    child.once("exit", (code, signal) => resolve(signal === null ? (code ?? 1) : 128 + constants.signals[signal]));
   });
 }
 

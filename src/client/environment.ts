@@ -1,8 +1,7 @@
 /** Connection options from the variables and contexts that the CLI uses. */
 import { durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
-import { givenCredentials, withContext } from "./contexts.ts";
-import type { Variables } from "./contexts.ts";
+import { givenCredentials, withContext, type Variables } from "./contexts.ts";
 import { splitEndpoints } from "./endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 

@@ -46,13 +46,9 @@ export async function planPorts(count: number, skipped = 0, firstPort = firstRep
 export function portIsFree(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();
-    server.once("error", () => {
-      resolve(false);
-    });
+    server.once("error", () => resolve(false));
     server.listen({ host, port, exclusive: true }, () => {
-      server.close(() => {
-        resolve(true);
-      });
+      server.close(() => resolve(true));
     });
   });
 }
@@ -144,8 +140,6 @@ function bindUdp(host: string, port: number): Promise<Socket | null> {
       socket.close();
       resolve(null);
     });
-    socket.bind({ address: host, port, exclusive: true }, () => {
-      resolve(socket);
-    });
+    socket.bind({ address: host, port, exclusive: true }, () => resolve(socket));
   });
 }

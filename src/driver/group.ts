@@ -130,9 +130,7 @@ export class Group<M extends Machine = Machine> {
     this.applier = new Applier({
       machine,
       resultsFor: (entry) => this.writes.resultsFor(entry),
-      onApplied: (entry) => {
-        this.onApplied(entry);
-      },
+      onApplied: (entry) => this.onApplied(entry),
     });
   }
 

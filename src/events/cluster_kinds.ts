@@ -16,14 +16,14 @@ export const memberKinds = {
     text: ({ index, voters, learners, outgoing }) => {
       const old = outgoing.length === 0 ? "" : `, together with a majority of the old voters ${listText(outgoing)}`;
       const others = learners.length === 0 ? "" : `; learners ${listText(learners)}`;
-      return `adopts the configuration at ${String(index)}: voters ${listText(voters)}${old}${others}`;
+      return `adopts the configuration at ${index}: voters ${listText(voters)}${old}${others}`;
     },
   }),
   "voters-bound": kind({
     description: "the configuration binds each voter to its data directory",
     facts: { index: integer("the index of the configuration entry"), nodes: integers("all nodes that are bound now") },
     text: ({ index, nodes }) =>
-      `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${String(index)}`,
+      `registers the data ${nodes.length === 1 ? "directory" : "directories"} of ${nodesText(nodes)} at ${index}`,
   }),
   removed: kind({
     description: "a node learns that it was removed from the cluster",
@@ -36,12 +36,12 @@ export const peerKinds = {
   "peer-lost": kind({
     description: "a leader has heard nothing from a node for an election timeout",
     facts: { peer, silentMs: millis("for how long it has been silent") },
-    text: ({ peer, silentMs }) => `has heard nothing from node ${String(peer)} for ${durationText(silentMs)}`,
+    text: ({ peer, silentMs }) => `has heard nothing from node ${peer} for ${durationText(silentMs)}`,
   }),
   "peer-back": kind({
     description: "an unreachable node responds to the leader again",
     facts: { peer, silentMs: millis("for how long it was silent") },
-    text: ({ peer, silentMs }) => `hears from node ${String(peer)} again, after ${durationText(silentMs)}`,
+    text: ({ peer, silentMs }) => `hears from node ${peer} again, after ${durationText(silentMs)}`,
   }),
 } as const;
 
@@ -62,7 +62,7 @@ export const nodeKinds = {
       isNew: flag("whether its data directory is new"),
     },
     text: ({ isNew, ...log }, { term }) =>
-      isNew ? "starts for the first time" : `restarts in term ${String(term)} (${logEndText(log)})`,
+      isNew ? "starts for the first time" : `restarts in term ${term} (${logEndText(log)})`,
   }),
   stopping: kind({ description: "a node is asked to stop", facts: {}, text: () => "stops" }),
 } as const;

@@ -41,17 +41,17 @@ function rejectionText(facts: VoteRejection, term: number): string {
     case "hears-leader":
       return facts.leader === null
         ? "less than an election timeout has passed since it heard from a leader or started"
-        : `it heard from leader ${String(facts.leader)} less than an election timeout ago`;
+        : `it heard from leader ${facts.leader} less than an election timeout ago`;
     case "leads":
       return "it is the leader and has an active quorum";
     case "past-term":
-      return `it is in term ${String(term)} already`;
+      return `it is in term ${term} already`;
     case "has-voted":
       return `it already voted for node ${String(facts.votedFor)} in this term`;
     case "knows-leader":
       return `node ${String(facts.leader)} leads this term`;
     case "log-behind":
-      return `its own log is more up-to-date (it ends at ${String(facts.lastIndex)}, term ${String(facts.lastTerm)})`;
+      return `its own log is more up-to-date (it ends at ${facts.lastIndex}, term ${facts.lastTerm})`;
     case "directory":
       return "its data directory is not the registered one, so it may have lost a vote";
   }
@@ -66,25 +66,24 @@ export const electionKinds = {
     text: ({ leader, silentMs }) =>
       leader === null
         ? `election timeout: no leader for ${durationText(silentMs)}`
-        : `election timeout: no heartbeat from leader ${String(leader)} for ${durationText(silentMs)}`,
+        : `election timeout: no heartbeat from leader ${leader} for ${durationText(silentMs)}`,
   }),
   "pre-votes-asked": kind({
     description: "a node checks whether it could win an election, before it starts a term",
     facts: { forTerm, silentMs, lastIndex, lastTerm },
     text: ({ forTerm, silentMs, ...log }) =>
-      `no heartbeat for ${durationText(silentMs)}: asks for pre-votes for term ${String(forTerm)} ` +
-      `(${logEndText(log)})`,
+      `no heartbeat for ${durationText(silentMs)}: asks for pre-votes for term ${forTerm} ` + `(${logEndText(log)})`,
   }),
   "pre-vote-granted": kind({
     description: "a node grants a pre-vote, which is not binding",
     facts: { candidate, forTerm },
-    text: ({ candidate, forTerm }) => `would vote for node ${String(candidate)} in term ${String(forTerm)}`,
+    text: ({ candidate, forTerm }) => `would vote for node ${candidate} in term ${forTerm}`,
   }),
   "pre-vote-refused": kind({
     description: "a node rejects a pre-vote",
     facts: rejectionFacts,
     text: ({ candidate, forTerm, ...facts }, { term }) =>
-      `would not vote for node ${String(candidate)} in term ${String(forTerm)}: ${rejectionText(facts, term)}`,
+      `would not vote for node ${candidate} in term ${forTerm}: ${rejectionText(facts, term)}`,
   }),
   "votes-asked": kind({
     description: "a candidate begins a term, votes for itself and asks for votes",
@@ -99,31 +98,31 @@ export const electionKinds = {
       const reasonText =
         transferFrom === null
           ? `no heartbeat for ${durationText(silentMs)}`
-          : `leader ${String(transferFrom)} transfers leadership to it`;
-      return `${reasonText}: asks for votes in term ${String(term)} (${logEndText(log)})`;
+          : `leader ${transferFrom} transfers leadership to it`;
+      return `${reasonText}: asks for votes in term ${term} (${logEndText(log)})`;
     },
   }),
   "vote-granted": kind({
     description: "a node votes for a candidate",
     facts: { candidate },
-    text: ({ candidate }, { term }) => `votes for node ${String(candidate)} in term ${String(term)}`,
+    text: ({ candidate }, { term }) => `votes for node ${candidate} in term ${term}`,
   }),
   "vote-refused": kind({
     description: "a node refuses its vote",
     facts: rejectionFacts,
     text: ({ candidate, forTerm, ...facts }, { term }) =>
-      `does not vote for node ${String(candidate)} in term ${String(forTerm)}: ${rejectionText(facts, term)}`,
+      `does not vote for node ${candidate} in term ${forTerm}: ${rejectionText(facts, term)}`,
   }),
   elected: kind({
     description: "a candidate has the votes of a majority",
     facts: { votes: integers("the nodes that voted for it"), voters: integer("the number of voters") },
     text: ({ votes, voters }, { term }) =>
-      `is elected leader of term ${String(term)} with ${String(votes.length)} of ${String(voters)} votes (${nodesText(votes)})`,
+      `is elected leader of term ${term} with ${votes.length} of ${voters} votes (${nodesText(votes)})`,
   }),
   "leader-followed": kind({
     description: "a node hears from the leader of its term for the first time",
     facts: { leader: integer("the leader") },
-    text: ({ leader }, { term }) => `follows node ${String(leader)}, the leader of term ${String(term)}`,
+    text: ({ leader }, { term }) => `follows node ${leader}, the leader of term ${term}`,
   }),
   "stepped-down": kind({
     description: "a leader or candidate becomes a follower",
@@ -136,12 +135,10 @@ export const electionKinds = {
     },
     text: ({ role, reason, from, refusedBy, forTerm }, { term }) => {
       const action =
-        role === "leader"
-          ? `steps down as leader of term ${String(forTerm)}`
-          : `gives up its candidacy for term ${String(forTerm)}`;
-      const sender = from === null ? "another node" : `node ${String(from)}`;
+        role === "leader" ? `steps down as leader of term ${forTerm}` : `gives up its candidacy for term ${forTerm}`;
+      const sender = from === null ? "another node" : `node ${from}`;
       const reasonText = {
-        "later-term": `${sender} is in term ${String(term)}`,
+        "later-term": `${sender} is in term ${term}`,
         "leader-heard": `${sender} leads`,
         refused: `${nodesText(refusedBy)} refused, so it cannot win a majority`,
         "no-quorum": "it lost contact with the majority",
@@ -154,16 +151,16 @@ export const electionKinds = {
   "transfer-started": kind({
     description: "a leader starts a leadership transfer and pauses writes",
     facts: { to: integer("the target node") },
-    text: ({ to }) => `starts transferring leadership to node ${String(to)} and pauses writes`,
+    text: ({ to }) => `starts transferring leadership to node ${to} and pauses writes`,
   }),
   "transfer-ordered": kind({
     description: "the transfer target has caught up and is told to start an election",
     facts: { to: integer("the target node") },
-    text: ({ to }) => `tells node ${String(to)}, which has caught up, to start an election`,
+    text: ({ to }) => `tells node ${to}, which has caught up, to start an election`,
   }),
   "transfer-failed": kind({
     description: "the transfer target did not take over in time",
     facts: { to: integer("the transfer target") },
-    text: ({ to }) => `remains leader: node ${String(to)} did not take over in time`,
+    text: ({ to }) => `remains leader: node ${to} did not take over in time`,
   }),
 } as const;

@@ -12,19 +12,18 @@ export const logKinds = {
     description: "a new leader begins its term with an empty entry",
     facts: { index: integer("the index of the entry") },
     text: ({ index }, { term }) =>
-      `appends a no-op entry at ${String(index)} (term ${String(term)}): committing it commits all earlier entries`,
+      `appends a no-op entry at ${index} (term ${term}): committing it commits all earlier entries`,
   }),
   "entries-sent": kind({
     description: "a leader sends entries to a node",
     facts: { to: integer("the receiving node"), ...range },
-    text: ({ to, entryTerm, ...range }) =>
-      `sends ${entriesText(range)} (term ${String(entryTerm)}) to node ${String(to)}`,
+    text: ({ to, entryTerm, ...range }) => `sends ${entriesText(range)} (term ${entryTerm}) to node ${to}`,
     isPerEntry: true,
   }),
   "entries-stored": kind({
     description: "a node has written entries to disk",
     facts: range,
-    text: ({ entryTerm, ...range }) => `has ${entriesText(range)} (term ${String(entryTerm)}) on disk`,
+    text: ({ entryTerm, ...range }) => `has ${entriesText(range)} (term ${entryTerm}) on disk`,
     isPerEntry: true,
   }),
   "append-refused": kind({
@@ -37,26 +36,22 @@ export const logKinds = {
     },
     text: ({ leader, previousIndex, previousTerm, lastIndex }) => {
       const reason =
-        lastIndex < previousIndex
-          ? `its log ends at ${String(lastIndex)}`
-          : `its entry ${String(previousIndex)} has a different term`;
+        lastIndex < previousIndex ? `its log ends at ${lastIndex}` : `its entry ${previousIndex} has a different term`;
       return (
-        `rejects entries from leader ${String(leader)} after entry ${String(previousIndex)} (term ` +
-        `${String(previousTerm)}): ${reason}`
+        `rejects entries from leader ${leader} after entry ${previousIndex} (term ` + `${previousTerm}): ${reason}`
       );
     },
   }),
   "follower-behind": kind({
     description: "a leader learns that a follower is missing entries, and retries from an earlier index",
     facts: { peer: integer("the follower"), next: integer("the entry that it tries next") },
-    text: ({ peer, next }) => `learns that node ${String(peer)} is missing entries: retries from ${String(next)}`,
+    text: ({ peer, next }) => `learns that node ${peer} is missing entries: retries from ${next}`,
   }),
   "tail-cut": kind({
     description: "a follower drops entries that were never committed and conflict with those of the leader",
     facts: { leader: integer("the leader whose entries replace them"), ...range },
     text: ({ leader, entryTerm, ...range }) =>
-      `truncates its uncommitted ${entriesText(range)} (term ${String(entryTerm)}) after a conflict with ` +
-      `leader ${String(leader)}`,
+      `truncates its uncommitted ${entriesText(range)} (term ${entryTerm}) after a conflict with ` + `leader ${leader}`,
   }),
   committed: kind({
     description: "a leader commits entries that a majority has stored, or a follower learns of the commit",
@@ -68,13 +63,13 @@ export const logKinds = {
     text: ({ storedBy, voters, entryTerm: _, ...range }) =>
       storedBy.length === 0
         ? `learns that ${entriesText(range)} ${range.first === range.last ? "is" : "are"} committed`
-        : `commits ${entriesText(range)}: on disk on ${String(storedBy.length)} of ${String(voters)} nodes (${listText(storedBy)})`,
+        : `commits ${entriesText(range)}: on disk on ${storedBy.length} of ${voters} nodes (${listText(storedBy)})`,
     isPerEntry: true,
   }),
   applied: kind({
     description: "a node applies committed entries to its store",
     facts: { first, last, revision: integer("the revision of the store afterwards") },
-    text: ({ revision, ...range }) => `applies ${entriesText(range)}: its store is at revision ${String(revision)}`,
+    text: ({ revision, ...range }) => `applies ${entriesText(range)}: its store is at revision ${revision}`,
     isPerEntry: true,
   }),
   "flow-skipped": kind({
@@ -86,8 +81,8 @@ export const logKinds = {
       commitIndex: integer("the last entry that it knows to be committed"),
     },
     text: ({ count, firstIndex, lastIndex, commitIndex }) =>
-      `is busy: ${String(count)} events omitted for ${entriesText({ first: firstIndex, last: lastIndex })}, ` +
-      `committed up to ${String(commitIndex)}`,
+      `is busy: ${count} events omitted for ${entriesText({ first: firstIndex, last: lastIndex })}, ` +
+      `committed up to ${commitIndex}`,
     isPerEntry: true,
   }),
   "snapshot-taken": kind({
@@ -98,7 +93,7 @@ export const logKinds = {
       firstIndex: integer("the first index of the log after compaction"),
     },
     text: ({ index, bytes, firstIndex }) =>
-      `takes a snapshot up to entry ${String(index)} (${bytesText(bytes)}): its log begins at ${String(firstIndex)}`,
+      `takes a snapshot up to entry ${index} (${bytesText(bytes)}): its log begins at ${firstIndex}`,
   }),
   "snapshot-sent": kind({
     description: "a leader starts sending a snapshot because the entries that a node needs are compacted",
@@ -108,8 +103,7 @@ export const logKinds = {
       bytes: integer("its size"),
     },
     text: ({ to, index, bytes }) =>
-      `sends node ${String(to)} a snapshot up to entry ${String(index)} (${bytesText(bytes)}): the missing entries ` +
-      "are compacted",
+      `sends node ${to} a snapshot up to entry ${index} (${bytesText(bytes)}): the missing entries ` + "are compacted",
   }),
   "snapshot-installed": kind({
     description: "a follower replaces its log with the leader's snapshot",
@@ -119,6 +113,6 @@ export const logKinds = {
       bytes: integer("its size"),
     },
     text: ({ index, bytes }) =>
-      `installs the leader's snapshot up to entry ${String(index)} (${bytesText(bytes)}) in place of its own log`,
+      `installs the leader's snapshot up to entry ${index} (${bytesText(bytes)}) in place of its own log`,
   }),
 } as const;

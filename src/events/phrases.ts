@@ -13,21 +13,21 @@ export function listText(ids: readonly number[]): string {
 
 /** `entry 7` or `entries 7–9`. */
 export function entriesText({ first, last }: { readonly first: number; readonly last: number }): string {
-  return first === last ? `entry ${String(first)}` : `entries ${String(first)}–${String(last)}`;
+  return first === last ? `entry ${first}` : `entries ${first}–${last}`;
 }
 
 /** Where a log ends, as elections compare it. */
 export function logEndText({ lastIndex, lastTerm }: { readonly lastIndex: number; readonly lastTerm: number }): string {
-  return lastIndex === 0 ? "its log is empty" : `its log ends at ${String(lastIndex)}, term ${String(lastTerm)}`;
+  return lastIndex === 0 ? "its log is empty" : `its log ends at ${lastIndex}, term ${lastTerm}`;
 }
 
 /** `612 ms` or `2.4 s`. */
 export function durationText(ms: number): string {
-  return ms < 1000 ? `${String(Math.round(ms))} ms` : `${(ms / 1000).toFixed(1)} s`;
+  return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
 }
 
 /** `812 bytes`, `1.2 MB`. */
 export function bytesText(bytes: number): string {
-  if (bytes < 1000) return `${String(bytes)} bytes`;
+  if (bytes < 1000) return `${bytes} bytes`;
   return bytes < 1e6 ? `${(bytes / 1000).toFixed(1)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
 }

@@ -14,16 +14,16 @@ export function faultRows(faults: readonly LinkFault[]): readonly (readonly [lin
     const { from, to } = fault;
     const text = impairmentText(fault);
     const reverse = faults.find((other) => other.from === to && other.to === from);
-    if (reverse === undefined || impairmentText(reverse) !== text) return [[`${String(from)} → ${String(to)}`, text]];
-    return from < to ? [[`${String(from)} ↔ ${String(to)}`, text]] : [];
+    if (reverse === undefined || impairmentText(reverse) !== text) return [[`${from} → ${to}`, text]];
+    return from < to ? [[`${from} ↔ ${to}`, text]] : [];
   });
 }
 
 function impairmentText({ cut, delayMs, jitterMs, drop }: LinkFault): string {
-  const jitter = jitterMs === 0 ? "" : ` ± ${String(jitterMs)}ms`;
+  const jitter = jitterMs === 0 ? "" : ` ± ${jitterMs}ms`;
   return [
     ...(cut ? ["cut"] : []),
-    ...(delayMs === 0 ? [] : [`delay ${String(delayMs)}ms${jitter}`]),
-    ...(drop === 0 ? [] : [`drop ${String(Math.round(drop * 1e8) / 1e6)}%`]),
+    ...(delayMs === 0 ? [] : [`delay ${delayMs}ms${jitter}`]),
+    ...(drop === 0 ? [] : [`drop ${Math.round(drop * 1e8) / 1e6}%`]),
   ].join(", ");
 }

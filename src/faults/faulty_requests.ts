@@ -51,12 +51,9 @@ export class FaultyRequests {
       cancelTimer();
       done(outcome);
     };
-    const fail = (reason: string): void => {
+    const fail = (reason: string): void =>
       end(phase === "leaving" ? { kind: "notSent", reason } : { kind: "lost", reason });
-    };
-    const cancelTimer = timers.at(deadline, () => {
-      fail("no response in time");
-    });
+    const cancelTimer = timers.at(deadline, () => fail("no response in time"));
     this.transmit({ from: self, to: peer }, (isDelivered) => {
       if (phase === "ended") return;
       if (!isDelivered) return fail("no connection");
@@ -86,9 +83,7 @@ export class FaultyRequests {
   }
 
   private traverse(direction: Direction): Promise<boolean> {
-    return new Promise((resolve) => {
-      this.transmit(direction, resolve);
-    });
+    return new Promise((resolve) => this.transmit(direction, resolve));
   }
 
   /** Calls `arrive` once data has crossed the link, or with false if there is no connection. */
@@ -103,9 +98,7 @@ export class FaultyRequests {
     const name = `${direction.from}→${direction.to}`;
     const line = this.lines.get(name) ?? new DelayLine(timers, true);
     this.lines.set(name, line);
-    const isInFlight = line.push(delayMs, () => {
-      arrive(!this.isBroken(direction));
-    });
+    const isInFlight = line.push(delayMs, () => arrive(!this.isBroken(direction)));
     if (!isInFlight) arrive(false);
   }
 

@@ -19,9 +19,7 @@ export class AtomicFile {
   private readonly path: string;
   private readonly temporary: string;
   private descriptor: number | null;
-  private readonly onExit = (): void => {
-    this.abort();
-  };
+  private readonly onExit = (): void => this.abort();
 
   /**
    * Starts a file that will replace any file of the same name. Throws USAGE if the path is not a regular file, and
@@ -35,7 +33,7 @@ export class AtomicFile {
       });
     }
     this.path = path;
-    this.temporary = `${path}.${String(process.pid)}.tmp`;
+    this.temporary = `${path}.${process.pid}.tmp`;
     this.descriptor = this.translateErrors(() => openSync(this.temporary, "w", 0o600));
     process.once("exit", this.onExit); // signal handlers also end with an exit
   }

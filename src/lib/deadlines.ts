@@ -54,9 +54,7 @@ export class Deadlines<T extends Waiter> {
   private arm(deadline: number): void {
     this.cancelTimer?.();
     this.timerDeadline = deadline;
-    this.cancelTimer = this.timers.at(deadline, () => {
-      this.expire();
-    });
+    this.cancelTimer = this.timers.at(deadline, () => this.expire());
   }
 
   private expire(): void {

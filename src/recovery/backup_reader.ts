@@ -53,9 +53,7 @@ export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> 
 export function storeOf(saved: SavedSnapshot): Store {
   const store = new Store();
   const sink = store.restore(saved.meta.index);
-  saved.readAll((chunk) => {
-    sink.push(chunk);
-  });
+  saved.readAll((chunk) => sink.push(chunk));
   sink.finish();
   return store;
 }

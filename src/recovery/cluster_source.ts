@@ -67,7 +67,7 @@ async function* chunksOf(
     }, idleTimeoutMs);
     try {
       const { done, value } = await reader.read();
-      if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${String(idleTimeoutMs)} ms`);
+      if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${idleTimeoutMs} ms`);
       if (done) return;
       yield value;
     } catch (error) {

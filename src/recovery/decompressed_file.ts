@@ -23,9 +23,7 @@ export async function withDecompressedFile<T>(path: string, work: (path: string)
   if (format === null) throw new ProaError("USAGE", `Cannot use ${path}: ${formatError}`);
   const decompressor = format === "gzip" ? createGunzip() : createZstdDecompress();
   const directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));
-  const remove = (): void => {
-    rmSync(directory, { recursive: true, force: true });
-  };
+  const remove = (): void => rmSync(directory, { recursive: true, force: true });
   process.once("exit", remove); // a signal skips the finally block
   try {
     const plain = join(directory, "plain");

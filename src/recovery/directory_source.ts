@@ -58,7 +58,7 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
   }
   if (leftOut.length === 0) return null;
   return new ProaError("DATA_CORRUPT", `Cannot save all of ${directory}: left out ${leftOut.join("; ")}`, {
-    hint: `the file holds everything up to index ${String(last.index)}; the directory of another node may have more`,
+    hint: `the file holds everything up to index ${last.index}; the directory of another node may have more`,
   });
 }
 
@@ -81,8 +81,6 @@ function encode(
     users: store.rules.users.size,
   };
   const encoder = new SavedSnapshotEncoder(metadata, { group: space.id, ...last, membership }, onChunk);
-  copyImage(store, (slice) => {
-    encoder.append(slice);
-  });
+  copyImage(store, (slice) => encoder.append(slice));
   encoder.finish();
 }

@@ -100,7 +100,7 @@ function addressOf(
 ): Server {
   const addressError = (reason: string): ProaError =>
     new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
-      hint: `set the address of node ${String(nodeId)}: --servers '${String(nodeId)},host:port'`,
+      hint: `set the address of node ${nodeId}: --servers '${nodeId},host:port'`,
     });
   const serverOf = ({ replicate, service }: Omit<ServerAddress, "id">): Server => ({
     id: nodeId,
@@ -110,13 +110,12 @@ function addressOf(
   if (advertise !== undefined) return serverOf(advertise);
   if (servers !== undefined) {
     const own = servers.find(({ id }) => id === nodeId);
-    if (own === undefined)
-      throw addressError(`it belongs to node ${String(nodeId)}, which the server list does not name`);
+    if (own === undefined) throw addressError(`it belongs to node ${nodeId}, which the server list does not name`);
     return serverOf(own);
   }
   const latest = readNodeFile(directory); // left by a crash; may hold an address that only flags specified
   if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };
   const known = membership.servers.find(({ id }) => id === nodeId);
-  if (known === undefined) throw addressError(`it does not record the address of node ${String(nodeId)}`);
+  if (known === undefined) throw addressError(`it does not record the address of node ${nodeId}`);
   return known;
 }

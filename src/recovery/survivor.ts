@@ -119,9 +119,7 @@ class SurvivorReader {
         const reader = snapshots.open(name);
         const store = new Store();
         const sink = store.restore(id.index);
-        reader.readAll((chunk) => {
-          sink.push(chunk);
-        });
+        reader.readAll((chunk) => sink.push(chunk));
         sink.finish();
         reader.close();
         this.store = store;
@@ -142,11 +140,10 @@ class SurvivorReader {
     const { first, last } = log.bounds(group);
     const committed = log.committed(group)?.index ?? 0;
     if (log.corruptFrame !== null)
-      this.leftOut.push(`the entries after frame ${String(log.corruptFrame)} of raft.db-wal, which is corrupt`);
+      this.leftOut.push(`the entries after frame ${log.corruptFrame} of raft.db-wal, which is corrupt`);
     const from = this.last.index + 1;
     if (from > last) return;
-    if (from < first)
-      return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${String(first)}`);
+    if (from < first) return this.leaveOut({ from, to: last }, `no intact snapshot covers the entries before ${first}`);
     for (const inspected of log.entries(group, { from: Math.max(first, from - 1), to: last })) {
       const { index, entry } = inspected;
       const error = entry === null ? inspected.problem : this.errorOf(entry);
@@ -171,7 +168,7 @@ class SurvivorReader {
   }
 
   private leaveOut({ from, to }: { readonly from: Index; readonly to: Index }, reason: string): void {
-    this.leftOut.push(`entries ${String(from)} to ${String(to)} (${String(from)}: ${reason})`);
+    this.leftOut.push(`entries ${from} to ${to} (${from}: ${reason})`);
   }
 
   result(identity: Identity): Omit<Survivor, "alarm"> {
@@ -184,7 +181,7 @@ class SurvivorReader {
   /** The membership at the start of the log. */
   private firstMembership(): Membership {
     const state = this.log.state(this.group);
-    if (state === null) throw new CorruptError(`state of group ${String(this.group)}: missing`);
+    if (state === null) throw new CorruptError(`state of group ${this.group}: missing`);
     return state.membership;
   }
 }

@@ -48,9 +48,7 @@ class BunDatabase implements SqliteDatabase {
   close(): void {
     for (const statement of this.statements) statement.finalize();
     this.statements.length = 0;
-    translateErrors(() => {
-      this.database.close(true);
-    });
+    translateErrors(() => this.database.close(true));
   }
 }
 

@@ -32,9 +32,7 @@ class NodeDatabase implements SqliteDatabase {
   }
 
   exec(sql: string): void {
-    translateErrors(() => {
-      this.database.exec(sql);
-    });
+    translateErrors(() => this.database.exec(sql));
   }
 
   prepare(sql: string): SqliteStatement {
@@ -42,9 +40,7 @@ class NodeDatabase implements SqliteDatabase {
   }
 
   close(): void {
-    translateErrors(() => {
-      this.database.close();
-    });
+    translateErrors(() => this.database.close());
   }
 }
 

@@ -30,12 +30,8 @@ class NodeStream implements ByteStream {
     socket.on("data", (chunk: Buffer) => {
       receiver.data(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)); // a Buffer's slice() does not copy
     });
-    socket.on("end", () => {
-      receiver.ended();
-    });
-    socket.on("close", () => {
-      receiver.closed();
-    });
+    socket.on("end", () => receiver.ended());
+    socket.on("close", () => receiver.closed());
     socket.on("error", () => undefined); // the peer is gone, and "close" follows
   }
 

@@ -13,9 +13,7 @@ export const systemClock = {
       else timer = setTimeout(fire, waitMs(deadline)); // timers may fire a fraction of a millisecond early
     };
     let timer = setTimeout(fire, waitMs(deadline));
-    return () => {
-      clearTimeout(timer);
-    };
+    return () => clearTimeout(timer);
   },
   defer(callback: () => void): void {
     setImmediate(callback);

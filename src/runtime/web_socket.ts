@@ -44,9 +44,7 @@ export function openWebSocket(
   if (deno === undefined) return new Socket(url, { headers, ...(tls !== null && { tls: { ...tls } }) });
   const client = deno.createHttpClient(tls === null ? directClientOptions(url) : tlsClientOptions(tls));
   const socket = new Socket(url, { client, headers });
-  socket.addEventListener("close", () => {
-    client.close();
-  });
+  socket.addEventListener("close", () => client.close());
   return socket;
 }
 

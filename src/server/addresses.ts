@@ -23,10 +23,10 @@ export function selfOf({ servers }: Pick<Member, "servers">, settings: NodeSetti
 
 export function notListed(id: number, servers: readonly { readonly id: number }[]): ProaError {
   const names = servers.map((server) => server.id).join(", ");
-  return new ProaError("USAGE", `Cannot start node ${String(id)}: the server list names ${names}`, {
+  return new ProaError("USAGE", `Cannot start node ${id}: the server list names ${names}`, {
     hint:
       "add the node to --servers, or correct --id; to add it to a running cluster: proa cluster add " +
-      `${String(id)} host:port`,
+      `${id} host:port`,
   });
 }
 
@@ -47,7 +47,7 @@ export function etcdAddressOf({ service }: Pick<ServerAddress, "service">, { etc
 }
 
 export function parseAddress({ id, replicate, service }: Server): ServerAddress {
-  const [address] = parseServers(`${String(id)},${replicate},${service}`);
+  const [address] = parseServers(`${id},${replicate},${service}`);
   assert(address !== undefined, "an address is one element of a server list");
   return address;
 }

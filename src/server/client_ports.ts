@@ -91,7 +91,7 @@ export async function openClientPorts(
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";
     const urls = settings.etcd?.clientUrls?.join() ?? `${scheme}://${etcdAddressOf(self, settings) ?? ""}`;
-    logger.log("info", `node ${String(id)} serves etcd's API at ${urls}`);
+    logger.log("info", `node ${id} serves etcd's API at ${urls}`);
   }
   isUnusedAuditLog = false;
   return service;

@@ -186,7 +186,7 @@ export async function startServer<T>(
 function clusterIdOf({ cluster, clusterId, servers }: NodeSettings): string {
   if (clusterId !== undefined) return clusterId;
   const hash = createHash("sha256").update(`${cluster}\n`);
-  for (const { id, replicate } of servers) hash.update(`${String(id)},${formatHostPort(replicate)}\n`);
+  for (const { id, replicate } of servers) hash.update(`${id},${formatHostPort(replicate)}\n`);
   return hash.digest("hex").slice(0, 32);
 }
 

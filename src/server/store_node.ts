@@ -139,9 +139,7 @@ function memberOf(node: Node): Member {
 
 /** Writes the node's events to its log. */
 function logEvents({ events }: Node, logger: Logger): void {
-  const log = (event: NodeEvent): void => {
-    logger.log("debug", textOf(event), { kind: event.kind });
-  };
+  const log = (event: NodeEvent): void => logger.log("debug", textOf(event), { kind: event.kind });
   for (const event of events.read({ after: 0, wanted: new Set(allKinds), max: Infinity }).events) log(event);
   events.onEvent(log);
 }

@@ -117,9 +117,7 @@ export class SqliteStorage implements Storage {
 
   /** Durably records the owner of the store. */
   claim(owner: string): void {
-    this.use("write to", () => {
-      this.statements.replaceOwner.run(owner);
-    });
+    this.use("write to", () => this.statements.replaceOwner.run(owner));
   }
 
   storedGroups(): StoredGroups {

@@ -13,8 +13,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { KeyState } from "./response_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
-import { validateBoundLength, throwIfInvalid } from "./limits.ts";
-import type { ValidationFailure } from "./limits.ts";
+import { validateBoundLength, throwIfInvalid, type ValidationFailure } from "./limits.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
 
 /** A reader's position in the change stream. All earlier changes have been read. */

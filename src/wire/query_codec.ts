@@ -16,15 +16,12 @@ import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { validateChangesQuery, decodeChangesBody, writeChangesBody } from "./changes_codec.ts";
-import type { ChangesQuery } from "./changes_codec.ts";
+import { validateChangesQuery, decodeChangesBody, writeChangesBody, type ChangesQuery } from "./changes_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
-import { validateCountQuery, decodeCountBody, writeCountBody } from "./count_codec.ts";
-import type { CountQuery } from "./count_codec.ts";
+import { validateCountQuery, decodeCountBody, writeCountBody, type CountQuery } from "./count_codec.ts";
 import { decodeLeaseBody, decodeLeasesBody, writeLeaseBody, writeLeasesBody } from "./lease_query_codec.ts";
 import type { LeaseQuery, LeasesQuery } from "./lease_query_codec.ts";
-import type { ValidationFailure } from "./limits.ts";
-import { validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
+import { type ValidationFailure, validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
 import { type AliasesQuery, decodeAliasesBody } from "./lease_alias_codec.ts";
 
 export type Query =

@@ -1,7 +1,6 @@
 /** Iterates over a batch of queries, and validates a batch on receipt. */
 import { CorruptError } from "../lib/errors.ts";
-import type { BatchCheck } from "./limits.ts";
-import { validateKeyLength, validationFailure } from "./limits.ts";
+import { type BatchCheck, validateKeyLength, validationFailure } from "./limits.ts";
 import { needsLeaseClock, decodeQuery, isPlainGet, queryEnd, queryHeaderBytes, validateQuery } from "./query_codec.ts";
 import type { Query } from "./query_codec.ts";
 

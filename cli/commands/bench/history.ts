@@ -4,8 +4,7 @@
  */
 import { assert } from "../../../src/lib/assert.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { checkLinearizability } from "../../../src/sim/mod.ts";
-import type { Model, Operation as Call } from "../../../src/sim/mod.ts";
+import { checkLinearizability, type Model, type Operation as Call } from "../../../src/sim/mod.ts";
 import type { Operation } from "./plan.ts";
 
 /** One request that is being recorded. Exactly one of its methods is called, once. */

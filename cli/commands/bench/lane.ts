@@ -1,6 +1,5 @@
 /** One connection of `proa bench`. Follows the leader, pauses while there is none, and never resends a frame. */
-import { RpcConnection } from "../../../src/client/rpc/connection.ts";
-import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
+import { RpcConnection, type RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 import type { Frame, FrameBuilder } from "./frames.ts";
 import type { Consistency } from "./plan.ts";

@@ -66,7 +66,7 @@ export function benchText(plan: BenchPlan, { tally, elapsedMs }: Measurement, ch
     ["cores", String(cpus().length)],
   );
   const quantiles = [0.5, 0.9, 0.99, 0.999] as const;
-  const percentiles = quantiles.map((share) => `p${String(share * 100)} ${timeText(latency.percentile(share))}`);
+  const percentiles = quantiles.map((share) => `p${share * 100} ${timeText(latency.percentile(share))}`);
   const width = Math.max(...fields.map(([name]) => name.length));
   const lines = fields.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join("");
   return `${lines}${"latency".padEnd(width)}  ${[...percentiles, `max ${timeText(latency.max)}`].join("   ")}\n${histogramText(latency)}${checkText(check)}`;

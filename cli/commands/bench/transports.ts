@@ -107,7 +107,7 @@ export function optionsOf(request: BenchRequest): readonly string[] {
   return [
     ...["--op", op, "--consistency", consistency, "--connections", String(connections)],
     ...["--value-size", String(valueSize), "--key-count", String(keyCount)],
-    ...["--duration", `${String(duration)}ms`, "--warmup", `${String(warmup)}ms`],
+    ...["--duration", `${duration}ms`, "--warmup", `${warmup}ms`],
     ...(given.inFlight === undefined ? [] : ["--in-flight", String(inFlight)]),
     ...(given.callers === undefined ? [] : ["--callers", String(callers)]),
     ...(given.rate === undefined ? [] : ["--rate", String(rate)]),

@@ -59,7 +59,7 @@ export async function makeNodeFiles(hosts: readonly string[], options: NodeOptio
   if (hosts.length > 0) throw usage("hosts cannot be combined with --servers");
   if (name !== undefined && servers.length > 1) throw usage("the nodes of --servers cannot share one name");
   const plans = servers.map(({ id, replicate, service }) => ({
-    name: name ?? `node-${String(id)}`,
+    name: name ?? `node-${id}`,
     hosts: [replicate.host, service.host],
   }));
   return issue(plans, "node", options, context);

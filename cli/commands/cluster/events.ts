@@ -31,9 +31,7 @@ export async function events(request: EventsRequest, context: Context): Promise<
   const { output } = context;
   const kinds = request.kinds?.flatMap(kindsOrError);
   const nodes = request.nodes && (await adminOf(context).idsOf(request.nodes));
-  const cluster = new ClusterEvents(context, (text) => {
-    output.note(text);
-  });
+  const cluster = new ClusterEvents(context, (text) => output.note(text));
   const from = request.since === undefined ? -Infinity : Date.now() - request.since;
   const isWanted = (event: ReceivedEvent): boolean => {
     const { kind, node } = event.json;

@@ -52,23 +52,23 @@ export async function add(
   const add = { id, replicate: formatHostPort(server.replicate), service: formatHostPort(server.service) };
   const current = await currentAsChange(context);
   if (current.before.learners.includes(id)) {
-    if (learner || plan) return printChange(context, current, `node ${String(id)} is a learner already`);
+    if (learner || plan) return printChange(context, current, `node ${id} is a learner already`);
   } else {
     const added = await adminOf(context).addLearner(add, { plan });
     if (plan) return showPlan(added, context);
-    if (learner) return printChange(context, added, `node ${String(id)} added as a learner`);
+    if (learner) return printChange(context, added, `node ${id} added as a learner`);
   }
   const promoted = await promoteOnce(id, false, context).catch((error: unknown) => {
     throw error instanceof ProaError && error.applied === "no" ? notPromotedError(id, error) : error;
   });
-  printChange(context, promoted, `node ${String(id)} votes   ${changeText(promoted)}`);
+  printChange(context, promoted, `node ${id} votes   ${changeText(promoted)}`);
 }
 
 /** The error for a node that was added as a learner but not promoted. */
 function notPromotedError(id: number, { code, message, tried }: ProaError): ProaError {
   const reason = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
-  return new ProaError(code, `Cannot promote learner ${String(id)} yet: ${reason}`, {
-    hint: `start it with proa node start --id ${String(id)} --join ENDPOINTS --data DIR, then: proa cluster promote ${String(id)} --timeout 1m`,
+  return new ProaError(code, `Cannot promote learner ${id} yet: ${reason}`, {
+    hint: `start it with proa node start --id ${id} --join ENDPOINTS --data DIR, then: proa cluster promote ${id} --timeout 1m`,
     applied: "yes",
     tried,
   });
@@ -78,14 +78,14 @@ export async function promote(member: MemberReference, { plan }: PlanOption, con
   const id = await adminOf(context).idOf(member);
   const change = await promoteOnce(id, plan, context);
   if (plan) showPlan(change, context);
-  else printChange(context, change, `node ${String(id)} votes   ${changeText(change)}`);
+  else printChange(context, change, `node ${id} votes   ${changeText(change)}`);
 }
 
 export async function remove(member: MemberReference, { plan }: PlanOption, context: Context): Promise<void> {
   const id = await adminOf(context).idOf(member);
   const change = await adminOf(context).removeMember(id, { plan });
   if (plan) showPlan(change, context);
-  else printChange(context, change, `node ${String(id)} removed permanently   ${changeText(change)}`);
+  else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
 }
 
 export async function setVoters(ids: string, { plan }: PlanOption, context: Context): Promise<void> {
@@ -147,8 +147,7 @@ function showPlan(change: Change, context: Context): void {
 /** `voters 1,2,3 → 1,2,3,4   quorum 2/3 → 3/4   learners 4 → none`. */
 function changeText({ before, after }: Change): string {
   const ids = (list: readonly number[]): string => (list.length === 0 ? "none" : list.join(","));
-  const quorum = ({ voters }: Change["after"]): string =>
-    `${String(Math.floor(voters.length / 2) + 1)}/${String(voters.length)}`;
+  const quorum = ({ voters }: Change["after"]): string => `${Math.floor(voters.length / 2) + 1}/${voters.length}`;
   const parts = [`voters ${ids(before.voters)} → ${ids(after.voters)}`, `quorum ${quorum(before)} → ${quorum(after)}`];
   if (ids(before.learners) !== ids(after.learners))
     parts.push(`learners ${ids(before.learners)} → ${ids(after.learners)}`);

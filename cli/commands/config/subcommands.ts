@@ -22,7 +22,7 @@ export function checkConfig(path: string, { output }: Context): void {
     errors.length > 0 ? errors.map((error) => errorLine(path, error)).join("") : validText(path, missing),
   );
   if (errors.length === 0) return;
-  const count = errors.length === 1 ? "a mistake" : `${String(errors.length)} mistakes`;
+  const count = errors.length === 1 ? "a mistake" : `${errors.length} mistakes`;
   throw new ProaError("USAGE", `Cannot use ${path}: it has ${count}`, {
     hint: "proa config example prints a valid file",
   });
@@ -86,7 +86,7 @@ function validText(path: string, missing: readonly string[]): string {
 
 /** Uses the format of compilers, so that editors can jump to the line. */
 function errorLine(path: string, { line, key, message }: LocatedConfigIssue): string {
-  return `${path}:${line === null ? "" : `${String(line)}:`} ${key === "" ? "" : `${key}: `}${message}\n`;
+  return `${path}:${line === null ? "" : `${line}:`} ${key === "" ? "" : `${key}: `}${message}\n`;
 }
 
 function exampleOf(name: NodeSettingName): TomlLine {

@@ -23,7 +23,7 @@ export async function printBanner(cluster: LocalCluster, started: StartSuccess, 
     bannerLines(cluster, { ...started, dashboard }, leaderOf(states), context).join("\n"),
   );
   const faults = faultLine(readFaults(cluster.layout.faultsDirectory));
-  const paused = states.filter(({ isPaused }) => isPaused).map(({ server }) => `node ${String(server.id)} paused`);
+  const paused = states.filter(({ isPaused }) => isPaused).map(({ server }) => `node ${server.id} paused`);
   const activeFaults = [...paused, ...(faults === "" ? [] : [faults])].join("; ");
   if (activeFaults !== "") {
     context.output.note(
@@ -49,17 +49,17 @@ function bannerLines(
   const etcd = etcdPorts(file);
   const { directory } = cluster.layout;
   const client = clientCommand(cluster, file, context);
-  const count = servers.length === 1 ? "one node" : `${String(servers.length)} nodes`;
-  const leaderText = leader === null ? "" : `, node ${String(leader)} leads`;
+  const count = servers.length === 1 ? "one node" : `${servers.length} nodes`;
+  const leaderText = leader === null ? "" : `, node ${leader} leads`;
   const originText = wasRunning ? ", already running" : fresh ? "" : ", using existing data";
   return [
     `demo: ${count}${file.secure === true ? " with TLS" : ""}${leaderText}${originText}`,
     `dashboard  ${dashboard}`,
     `service    ${servers.map(({ service }) => formatHostPort(service)).join(" ")}`,
     `replicate  ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
-    ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${String(port)}`).join(" ")}`]),
-    ...(portTaken === null ? [] : [`           not the default ports, because ${String(portTaken)} is in use`]),
-    `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${String(servers.length)}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,
+    ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${port}`).join(" ")}`]),
+    ...(portTaken === null ? [] : [`           not the default ports, because ${portTaken} is in use`]),
+    `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${servers.length}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,
     `try        ${client} kv put greeting hello`,
     `           ${demoCommand(cluster, "kill leader", context)}`,
   ];

@@ -147,7 +147,7 @@ export function clusterJson(cluster: LocalCluster, file: ClusterFile, states: re
 /** The cluster as a table. */
 export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: readonly NodeState[]): string {
   const leader = leaderOf(states);
-  const title = `DEMO ${cluster.layout.directory}   ${leader === null ? "no leader" : `leader ${String(leader)}`}   ${file.mode}   ${file.transport}${file.secure === true ? " with TLS" : ""}\n`;
+  const title = `DEMO ${cluster.layout.directory}   ${leader === null ? "no leader" : `leader ${leader}`}   ${file.mode}   ${file.transport}${file.secure === true ? " with TLS" : ""}\n`;
   const rows = states.map(({ server, process, view, isPaused }) => [
     String(server.id),
     process === null ? "–" : String(process.pid),
@@ -172,8 +172,8 @@ export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: r
 
 /** The error of a failed start. The tail of the node's log goes to stderr, or into the JSON error. */
 export function startError(cluster: LocalCluster, { id, reason, log }: StartFailure, { output }: Context): ProaError {
-  for (const line of log) output.note(`n${String(id)} | ${line}`);
-  return new ProaError("LOCAL_RESOURCE", `Cannot start node ${String(id)}: it ${reason}`, {
+  for (const line of log) output.note(`n${id} | ${line}`);
+  return new ProaError("LOCAL_RESOURCE", `Cannot start node ${id}: it ${reason}`, {
     hint: `its log is ${cluster.layout.nodeLog(id)}`,
     tried: output.mode === "table" ? [] : log,
   });

@@ -10,7 +10,7 @@ const linesMax = 100_000;
 const dir = option("directory", text, "the directory for the demo's data and logs", {
   defaultText: "~/.local/state/proa/demo",
 });
-const nodes = option("number", integer(1, localNodesMax), `number of nodes, 1 to ${String(localNodesMax)}`, {
+const nodes = option("number", integer(1, localNodesMax), `number of nodes, 1 to ${localNodesMax}`, {
   defaultText: "the existing cluster's size, or 3",
 });
 

@@ -53,17 +53,15 @@ async function notifyAll({ cluster }: Demo, secret: string, context: Context): P
   for (const { node, status } of responses) {
     const isGone = cluster.process(node.id)?.pid !== node.pid; // its next process reads the file at startup
     if (status !== null || isGone || processIsPaused(node.pid)) continue;
-    const restart = demoCommand(cluster, `restart ${String(node.id)}`, context);
-    context.output.note(
-      `warning: node ${String(node.id)} did not respond and may have missed the change; if so: ${restart}`,
-    );
+    const restart = demoCommand(cluster, `restart ${node.id}`, context);
+    context.output.note(`warning: node ${node.id} did not respond and may have missed the change; if so: ${restart}`);
   }
   return responses.find(({ status }) => status !== statusOk && status !== null)?.node ?? null;
 }
 
 function faultsDisabledError({ id }: NodeFile, { cluster, file }: Demo, context: Context): ProaError {
   const restart = demoCommand(cluster, `restart ${file.servers.map((server) => server.id).join(" ")}`, context);
-  return new ProaError("UNREACHABLE", `Cannot inject faults into node ${String(id)}: fault injection is not enabled`, {
+  return new ProaError("UNREACHABLE", `Cannot inject faults into node ${id}: fault injection is not enabled`, {
     hint: `it was started by an older proa; restart all nodes with: ${restart}`,
   });
 }

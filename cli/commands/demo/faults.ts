@@ -54,13 +54,9 @@ export async function partition(
   const demo = runningDemo(dir, context);
   const sides = await sidesOf(groups, demo, context);
   if (oneWay && sides.length > 2) {
-    throw new ProaError(
-      "USAGE",
-      `Cannot cut one way between ${String(sides.length)} groups: the direction is ambiguous`,
-      {
-        hint: "give two groups, the sender first: proa demo partition --one-way 1/2,3",
-      },
-    );
+    throw new ProaError("USAGE", `Cannot cut one way between ${sides.length} groups: the direction is ambiguous`, {
+      hint: "give two groups, the sender first: proa demo partition --one-way 1/2,3",
+    });
   }
   const directions = sides.flatMap((side, at) =>
     sides.slice(at + 1).flatMap((other) => directionsBetween(side, other, oneWay)),
@@ -88,13 +84,9 @@ export async function delayLinks(
   context: Context,
 ): Promise<void> {
   if (jitter > delay) {
-    throw new ProaError(
-      "USAGE",
-      `Cannot vary a delay of ${String(delay)}ms by ${String(jitter)}ms: the delay would be negative`,
-      {
-        hint: "choose a --jitter of at most the delay",
-      },
-    );
+    throw new ProaError("USAGE", `Cannot vary a delay of ${delay}ms by ${jitter}ms: the delay would be negative`, {
+      hint: "choose a --jitter of at most the delay",
+    });
   }
   await applyLinkFault(links, { delayMs: delay, jitterMs: jitter }, context);
 }
@@ -196,7 +188,7 @@ function rejectOverlap(sides: readonly (readonly number[])[]): void {
   const seen = new Set<number>();
   for (const id of sides.flat()) {
     if (seen.has(id)) {
-      throw new ProaError("USAGE", `Cannot cut a link from node ${String(id)} to itself: it is named on both sides`, {
+      throw new ProaError("USAGE", `Cannot cut a link from node ${id} to itself: it is named on both sides`, {
         hint: "name each node on one side only, as in 1/2,3 or 1-2",
       });
     }
@@ -232,7 +224,7 @@ function confirmProcesses(done: "paused" | "resumed", processes: readonly NodeFi
 }
 
 function nodesText(processes: readonly NodeFile[]): string {
-  return processes.map(({ id, pid }) => `node ${String(id)} (pid ${String(pid)})`).join(", ");
+  return processes.map(({ id, pid }) => `node ${id} (pid ${pid})`).join(", ");
 }
 
 function confirmFaults(faults: readonly LinkFault[], { cluster }: Demo, context: Context): void {

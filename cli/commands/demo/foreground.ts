@@ -54,15 +54,9 @@ async function supervise(
     else prompt.notify(text);
   };
   const owner = new Owner(cluster, started.file, {
-    onNodeEnded: (id) => {
-      notify(`node ${String(id)} has exited`);
-    },
-    onNodeStarted: (id) => {
-      notify(`node ${String(id)} has restarted`);
-    },
-    onStartFailed: ({ id, reason }) => {
-      notify(`node ${String(id)} ${reason}`);
-    },
+    onNodeEnded: (id) => notify(`node ${id} has exited`),
+    onNodeStarted: (id) => notify(`node ${id} has restarted`),
+    onStartFailed: ({ id, reason }) => notify(`node ${id} ${reason}`),
   });
   const exits = [signalled, owner.run().then(() => 0)];
   if (prompt !== null) exits.push(prompt.run().then((exit) => (exit === "end" ? 0 : exitOfSignal.SIGINT)));

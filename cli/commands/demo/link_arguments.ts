@@ -18,7 +18,7 @@ export const nodeOrLeader: Parse<NodeName> = (value) => {
     return nodeId(value);
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
-    throw new InvalidValueError(`expected a node id from 1 to ${String(localNodesMax)}, or leader`);
+    throw new InvalidValueError(`expected a node id from 1 to ${localNodesMax}, or leader`);
   }
 };
 

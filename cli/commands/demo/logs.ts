@@ -28,7 +28,7 @@ export async function showLogs(
   const asObjects = context.output.mode === "jsonl" || (context.output.mode === "json" && follow);
   const print = (log: NodeLog, text: string): void => {
     if (asObjects) out(jsonLine({ node: log.node, line: text }));
-    else out(logs.length === 1 ? `${text}\n` : `n${String(log.node)} | ${text}\n`);
+    else out(logs.length === 1 ? `${text}\n` : `n${log.node} | ${text}\n`);
   };
   if (context.output.mode === "json" && !follow) {
     out(jsonLine({ logs: logs.map((log) => ({ node: log.node, lines: log.file.lastLines(lines) })) }));
@@ -46,7 +46,7 @@ function findLogs(dir: string | undefined, node: number | undefined, context: Co
   const { layout } = cluster;
   const nodes = layout.logIds().filter((id) => node === undefined || id === node);
   if (nodes.length > 0) return nodes.map((id) => ({ node: id, file: new LogFile(layout.nodeLog(id)) }));
-  const subject = node === undefined ? "a log" : `the log of node ${String(node)}`;
+  const subject = node === undefined ? "a log" : `the log of node ${node}`;
   throw new ProaError("NOT_FOUND", `Cannot find ${subject}: there is none in ${layout.directory}`, {
     hint: `start a cluster with: ${demoCommand(cluster, "up", context)}`,
   });

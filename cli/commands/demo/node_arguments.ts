@@ -34,21 +34,17 @@ export async function idsOf(
 export function serverOf({ cluster, file }: Demo, id: number, context: Context): ServerAddress {
   const server = file.servers.find((candidate) => candidate.id === id);
   if (server !== undefined) return server;
-  throw new ProaError(
-    "NOT_FOUND",
-    `Cannot find node ${String(id)}: the cluster has nodes 1 to ${String(file.servers.length)}`,
-    {
-      hint: `see ${demoCommand(cluster, "status", context)}`,
-    },
-  );
+  throw new ProaError("NOT_FOUND", `Cannot find node ${id}: the cluster has nodes 1 to ${file.servers.length}`, {
+    hint: `see ${demoCommand(cluster, "status", context)}`,
+  });
 }
 
 /** The process of a node. Throws NOT_FOUND when it does not run. */
 export function processOf({ cluster }: Demo, id: number, action: string, context: Context): NodeFile {
   const process = cluster.process(id);
   if (process !== null) return process;
-  throw new ProaError("NOT_FOUND", `Cannot ${action} node ${String(id)}: it is not running`, {
-    hint: `start it with: ${demoCommand(cluster, `restart ${String(id)}`, context)}`,
+  throw new ProaError("NOT_FOUND", `Cannot ${action} node ${id}: it is not running`, {
+    hint: `start it with: ${demoCommand(cluster, `restart ${id}`, context)}`,
   });
 }
 

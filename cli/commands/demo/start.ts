@@ -113,7 +113,7 @@ async function checkEtcdPortsFree(file: ClusterFile): Promise<void> {
   for (const port of etcdPorts(file)) {
     if (port <= portMax && (await portIsFree("127.0.0.1", port))) continue;
     const reason = port > portMax ? "the port number is out of range" : "the port is in use";
-    throw new ProaError("PORT_BUSY", `Cannot serve the etcd API on port ${String(port)}: ${reason}`, {
+    throw new ProaError("PORT_BUSY", `Cannot serve the etcd API on port ${port}: ${reason}`, {
       hint: "each node needs one of consecutive free ports; give the first: --etcd-port 12379",
     });
   }
@@ -162,7 +162,7 @@ export function rejectConflictingOptions(
   const { directory } = cluster.layout;
   const count = running.servers.length;
   if (nodes !== undefined && nodes !== count) {
-    throw new ProaError("USAGE", `Cannot start ${String(nodes)} nodes: ${String(count)} are running in ${directory}`, {
+    throw new ProaError("USAGE", `Cannot start ${nodes} nodes: ${count} are running in ${directory}`, {
       hint: `omit --nodes, or delete the demo first: ${demoCommand(cluster, "down --wipe", context)}`,
     });
   }
@@ -172,10 +172,9 @@ export function rejectConflictingOptions(
     });
   }
   if (etcdPort !== undefined && etcdPort !== running.etcdPort) {
-    const currentText =
-      running.etcdPort === undefined ? "do not serve it" : `serve it on port ${String(running.etcdPort)}`;
+    const currentText = running.etcdPort === undefined ? "do not serve it" : `serve it on port ${running.etcdPort}`;
     const reason = `the nodes running in ${directory} ${currentText}`;
-    throw new ProaError("USAGE", `Cannot serve the etcd API on port ${String(etcdPort)}: ${reason}`, {
+    throw new ProaError("USAGE", `Cannot serve the etcd API on port ${etcdPort}: ${reason}`, {
       hint: `omit --etcd-port, or stop the demo first: ${demoCommand(cluster, "down", context)}`,
     });
   }

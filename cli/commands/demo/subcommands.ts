@@ -67,7 +67,7 @@ export async function killNodes(
   await cluster.kill(processes, context.deadline);
   context.output.confirmation(
     { killed: processes.map(({ id, pid }) => ({ id, pid })) },
-    processes.map(({ id, pid }) => `killed node ${String(id)} (pid ${String(pid)})`).join("\n"),
+    processes.map(({ id, pid }) => `killed node ${id} (pid ${pid})`).join("\n"),
   );
 }
 
@@ -85,7 +85,7 @@ export async function restartNodes(
   for (const server of servers) restarted.push(await restartNode(cluster, { file, server }, context));
   context.output.confirmation(
     { restarted: restarted.map(({ id, pid }) => ({ id, pid })) },
-    restarted.map(({ id, pid }) => `restarted node ${String(id)} (pid ${String(pid)})`).join("\n"),
+    restarted.map(({ id, pid }) => `restarted node ${id} (pid ${pid})`).join("\n"),
   );
 }
 

@@ -6,11 +6,9 @@ import { escapeBytes } from "../../output/escape.ts";
 import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { libraryClient } from "../../client/library.ts";
 import { lineWords } from "../../input/line_words.ts";
-import { readLines } from "../../input/line_reader.ts";
-import type { Line } from "../../input/line_reader.ts";
+import { readLines, type Line } from "../../input/line_reader.ts";
 import { jsonLine, out } from "../../output/output.ts";
-import { batchOperation, resultJson } from "../../../src/client/keys/batch_operations.ts";
-import type { BatchResult } from "../../../src/client/keys/batch_operations.ts";
+import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
 import { readJson, findDuplicateKey } from "../../../src/lib/json.ts";
@@ -127,9 +125,7 @@ function fieldsOf(bytes: Uint8Array): unknown {
   // Spreadsheets pad all lines to the same number of fields.
   while (fields.length > names.length && fields.at(-1) === "") fields.pop();
   if (fields.length !== names.length) {
-    throw invalidLineError(
-      `${op} takes ${names.join(" and ")}, ${String(names.length)} fields, not ${String(fields.length)}`,
-    );
+    throw invalidLineError(`${op} takes ${names.join(" and ")}, ${names.length} fields, not ${fields.length}`);
   }
   rejectCsvQuoting(fields);
   const record: Record<string, unknown> = { op };
@@ -170,7 +166,7 @@ function outcomeText({ line, result }: Outcome, context: Context): string {
   const { revision, deleted } = result.fields;
   const value = bytesOfJson("value", result.fields);
   if (value !== null) return `${escapeBytes(value)}\n`;
-  return `ok rev=${String(revision)}${typeof deleted === "number" ? ` deleted=${String(deleted)}` : ""}\n`;
+  return `ok rev=${String(revision)}${typeof deleted === "number" ? ` deleted=${deleted}` : ""}\n`;
 }
 
 /** Exit statuses, from the most severe to the least. */
@@ -196,7 +192,7 @@ class Tally {
   failure(rest: string): ProaError | null {
     if (this.worst === null) return null;
     const { line, error } = this.worst;
-    const text = `Cannot run ${String(this.failed)} of ${String(this.lines)} lines, ${rest}; line ${String(line)}: ${error.message}`;
+    const text = `Cannot run ${this.failed} of ${this.lines} lines, ${rest}; line ${line}: ${error.message}`;
     const { hint, tried, code } = error;
     const applied = this.failed < this.lines && error.applied === "no" ? "unknown" : error.applied;
     return new ProaError(code, text, { applied, tried, ...(hint === undefined ? {} : { hint }) });

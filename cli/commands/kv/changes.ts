@@ -1,8 +1,7 @@
 /** Prints differences between values, for `kv diff` and the dry runs of `kv revert` and `kv import`. */
 import { structuredPatch } from "diff";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
-import { jsonLine, out } from "../../output/output.ts";
-import type { Output } from "../../output/output.ts";
+import { jsonLine, out, type Output } from "../../output/output.ts";
 import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
 
 /** `before` is null for an added key, `after` for a deleted key. */

@@ -2,14 +2,11 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { deleteKey, deleteRange } from "../../../src/client/http/kv_requests.ts";
-import type { Condition, KeyRange } from "../../../src/client/http/kv_requests.ts";
+import { deleteKey, deleteRange, type Condition, type KeyRange } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { revisionCondition } from "./range.ts";
-import { rangeFromOptions } from "./range.ts";
+import { revisionCondition, rangeFromOptions } from "./range.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";

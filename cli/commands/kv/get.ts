@@ -2,8 +2,7 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";

@@ -2,12 +2,10 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
-import { keyHistory } from "../../../src/client/http/kv_requests.ts";
-import type { HistoryPage } from "../../../src/client/http/kv_requests.ts";
+import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 

@@ -238,10 +238,10 @@ function report(
   const at = revision === null ? {} : { revision };
   context.output.confirmation(
     { imported, skipped, deleted, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
-    revision === null ? text : `${text} rev=${String(revision)}`,
+    revision === null ? text : `${text} rev=${revision}`,
   );
-  if (dropped.lease > 0) context.output.note(`${String(dropped.lease)} keys had a lease, and were imported without it`);
-  if (dropped.flags > 0) context.output.note(`${String(dropped.flags)} keys had flags, which proa does not keep`);
+  if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
+  if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
 }
 
 function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["command"] {
@@ -285,7 +285,7 @@ function withProgress(error: ProaError, { imported, skipped }: Progress): ProaEr
   if (imported + skipped === 0) return error;
   const { code, message, tried, cause } = error;
   return new ProaError(code, message, {
-    hint: `${String(imported)} keys were already imported; it is safe to repeat the import`,
+    hint: `${imported} keys were already imported; it is safe to repeat the import`,
     applied: "unknown",
     tried,
     cause,

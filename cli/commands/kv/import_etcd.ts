@@ -68,7 +68,7 @@ async function importAndDelete(source: EtcdSource, request: ImportRequest, conte
     deleted += await deleteExtraKeys(client, { start, end: source.bounds.end }, new Set());
   };
   await importSource({ form: source.form, titleLines: 0, pairs }, request, context);
-  if (deleted > 0) context.output.note(`deleted ${String(deleted)} keys that ${source.address} does not have`);
+  if (deleted > 0) context.output.note(`deleted ${deleted} keys that ${source.address} does not have`);
 }
 
 /** Deletes the keys of `range` that are not among `kept`. Returns how many. */
@@ -90,7 +90,7 @@ function textOf(key: Uint8Array): string {
 }
 
 async function followChanges(source: EtcdSource, context: Context): Promise<void> {
-  context.output.note(`following ${source.address} from revision ${String(source.revision + 1)} on, until Ctrl-C`);
+  context.output.note(`following ${source.address} from revision ${source.revision + 1} on, until Ctrl-C`);
   using client = libraryClient(context);
   let isReported = false;
   const onUnavailable = ({ message }: ProaError): void => {

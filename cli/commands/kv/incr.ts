@@ -5,8 +5,7 @@
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { parseKey } from "../../input/key_encoding.ts";
-import type { KeyEncoding } from "../../input/key_encoding.ts";
+import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
@@ -130,14 +129,14 @@ function counterOf(result: Readonly<Record<string, unknown>> | undefined): Count
 function attemptRequestId(requestId: string, attempts: number): string {
   if (attempts === 1) return requestId;
   const [, timestamp = "", name = "", number = ""] = /^(\d+)-(\w+)(\..*)?$/.exec(requestId) ?? [];
-  const suffix = `_${String(attempts)}`;
+  const suffix = `_${attempts}`;
   return `${timestamp}-${name.slice(0, 64 - suffix.length)}${suffix}${number}`;
 }
 
 function contentionError(key: Uint8Array, attempts: number): ProaError {
   return new ProaError(
     "OVERLOADED",
-    `Cannot add to ${displayKey(key)}: the write conflicted with other clients ${String(attempts)} times in a row`,
+    `Cannot add to ${displayKey(key)}: the write conflicted with other clients ${attempts} times in a row`,
     { hint: "try again, perhaps with a longer --timeout" },
   );
 }

@@ -6,8 +6,7 @@ import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../src/client/keys/key_text.ts";
-import { listKeys } from "../../../src/client/http/kv_requests.ts";
-import type { KeyRange, ListPage } from "../../../src/client/http/kv_requests.ts";
+import { listKeys, type KeyRange, type ListPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { rangeFromOptions } from "./range.ts";
@@ -55,7 +54,7 @@ async function count(request: LsRequest, context: Context): Promise<void> {
     ({ revision } = page);
     count += page.kvs.length;
   }
-  context.output.result({ revision, count }, () => `${String(count)}\n`);
+  context.output.result({ revision, count }, () => `${count}\n`);
 }
 
 interface Listing extends Partial<Pick<LsRequest, "limit" | "rev">> {

@@ -63,7 +63,7 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
 /** Records that the watch starts at revision `from`: all earlier revisions are done. */
 function noteStart(from: number, cursor: Cursor | null, context: Context): void {
   cursor?.advanceTo(from - 1);
-  context.output.note(`watching from revision ${String(from)}`);
+  context.output.note(`watching from revision ${from}`);
 }
 
 async function handlerOf(

@@ -17,9 +17,7 @@ export class Cursor {
   constructor(path: string) {
     this.path = existsSync(path) ? realpathSync(path) : path; // replace a symlink's target, not the link
     this.revision = readCursor(path);
-    process.on("exit", () => {
-      this.save();
-    });
+    process.on("exit", () => this.save());
   }
 
   /** The revision at which to resume; null if none was saved. */

@@ -61,18 +61,14 @@ export class EventHandler {
     }
     timeout?.addEventListener("abort", () => {
       processes.signal("SIGTERM");
-      setTimeout(() => {
-        processes.signal("SIGKILL");
-      }, graceMs).unref();
+      setTimeout(() => processes.signal("SIGKILL"), graceMs).unref();
     });
   }
 
   /** `timeout` also stops a running command. */
   static async start(request: ExecRequest, context: Context, timeout: AbortSignal | undefined): Promise<EventHandler> {
     const directory = withFileErrors(() => mkdtempSync(join(tmpdir(), "proa-watch-")));
-    process.once("exit", () => {
-      rmSync(directory, { recursive: true, force: true });
-    });
+    process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
     const processes = await HandlerProcesses.start(directory);
     return new EventHandler(request, { context, timeout, directory, processes });
   }
@@ -101,16 +97,14 @@ export class EventHandler {
         const status = await this.runOnce({ command, env, event: files.event });
         if (status === 0) return;
         this.throwIfEnding(); // the command was interrupted, so the event is not done
-        const failure = `the command exited with ${String(status)} on revision ${String(handled.revision)}`;
+        const failure = `the command exited with ${status} on revision ${handled.revision}`;
         if (attempts > retries) {
-          const attemptsText = attempts === 1 ? "" : `, after ${String(attempts)} attempts`;
+          const attemptsText = attempts === 1 ? "" : `, after ${attempts} attempts`;
           throw new ProaError("CHECK_FAILED", `The watch stopped: ${failure}${attemptsText}`, {
             hint: `with --cursor the next run begins with this revision${retries === 0 ? "; --retries tries again" : ""}`,
           });
         }
-        this.dependencies.context.output.note(
-          `${failure}: trying again in ${String(pauseMs)} ms (${String(attempts)} of ${String(retries)})`,
-        );
+        this.dependencies.context.output.note(`${failure}: trying again in ${pauseMs} ms (${attempts} of ${retries})`);
         await this.pause(pauseMs);
       }
     } finally {
@@ -139,9 +133,7 @@ export class EventHandler {
   } {
     const path = join(this.dependencies.directory, String(++this.handled));
     const file = (name: string, content: string | Uint8Array): string => {
-      withFileErrors(() => {
-        writeFileSync(`${path}.${name}`, content, { mode: 0o600 });
-      });
+      withFileErrors(() => writeFileSync(`${path}.${name}`, content, { mode: 0o600 }));
       return `${path}.${name}`;
     };
     const files = { event: file("json", json), key: file("key", event.key) };
@@ -201,11 +193,11 @@ function variableUnfitError(part: {
   readonly revision: number;
 }): ProaError {
   const { name, bytes, event, revision } = part;
-  const reason = bytes.length > variableBytesMax ? `has ${String(bytes.length)} bytes` : "is not text";
+  const reason = bytes.length > variableBytesMax ? `has ${bytes.length} bytes` : "is not text";
   const what = name === "PROA_KEY" ? "key" : "value";
   return new ProaError(
     "CHECK_FAILED",
-    `Cannot run the command on revision ${String(revision)}: the ${what} of ${displayKey(event.key)} ${reason}, and ${name} cannot hold it`,
+    `Cannot run the command on revision ${revision}: the ${what} of ${displayKey(event.key)} ${reason}, and ${name} cannot hold it`,
     { hint: `read it from the file "$${name}_FILE", or from the JSON on stdin` },
   );
 }

@@ -18,7 +18,7 @@ const loneNode: Experiment = {
       return all.length < 3 ? null : all;
     }, "node 1 did not request pre-votes three times");
     lab.check(lab.all("elected").length === 0, "a node was elected without a majority");
-    return `node 1 requested pre-votes ${String(preVoteRequests.length)} times, and no leader was elected`;
+    return `node 1 requested pre-votes ${preVoteRequests.length} times, and no leader was elected`;
   },
 };
 
@@ -35,7 +35,7 @@ const election: Experiment = {
     const noop = await lab.event("noop-appended", (event) => event.term >= term, "the leader appended no empty entry");
     const { index } = noop.facts;
     await lab.event("committed", ({ facts }) => facts.last >= index, "the empty entry was not committed");
-    return `node ${String(node)} leads term ${String(term)} with ${String(facts.votes.length)} of 3 votes, and its empty entry ${String(index)} is committed`;
+    return `node ${node} leads term ${term} with ${facts.votes.length} of 3 votes, and its empty entry ${index} is committed`;
   },
 };
 
@@ -52,7 +52,7 @@ const join: Experiment = {
     lab.expectOneLeader();
     await lab.step("start node 3", () => lab.cluster.start([3]));
     const { facts, term } = await lab.event("leader-followed", ({ node }) => node === 3, "node 3 followed no leader");
-    return `node 3 follows node ${String(facts.leader)} in term ${String(term)}`;
+    return `node 3 follows node ${facts.leader} in term ${term}`;
   },
 };
 
@@ -65,19 +65,16 @@ const leaderDies: Experiment = {
   run: async (lab) => {
     const dead = await lab.cluster.leader();
     const before = Date.now();
-    await lab.step(`kill node ${String(dead)}, the leader`, () => lab.cluster.kill([dead]));
+    await lab.step(`kill node ${dead}, the leader`, () => lab.cluster.kill([dead]));
     const killedAt = Date.now();
     const { node, term, time } = await lab.event(
       "elected",
       (event) => event.node !== dead,
       "no other node was elected",
     );
-    if (time < before) throw new InconclusiveError(`node ${String(node)} had already taken over`);
+    if (time < before) throw new InconclusiveError(`node ${node} had already taken over`);
     const leaderlessMs = Math.max(0, Math.round(time - killedAt));
-    return (
-      `node ${String(node)} leads term ${String(term)}, ${String(leaderlessMs)} ms after node ${String(dead)} ` +
-      "was killed"
-    );
+    return `node ${node} leads term ${term}, ${leaderlessMs} ms after node ${dead} ` + "was killed";
   },
 };
 
@@ -95,9 +92,9 @@ const oldLeader: Experiment = {
   run: async (lab) => {
     const [old = 0] = lab.cluster.stopped();
     lab.expectOneLeader();
-    await lab.step(`start node ${String(old)}, the former leader`, () => lab.cluster.start([old]));
+    await lab.step(`start node ${old}, the former leader`, () => lab.cluster.start([old]));
     const { facts, term } = await lab.event("leader-followed", ({ node }) => node === old, "it followed no leader");
-    return `node ${String(old)} follows node ${String(facts.leader)} in term ${String(term)}`;
+    return `node ${old} follows node ${facts.leader} in term ${term}`;
   },
 };
 
@@ -114,9 +111,9 @@ const cutOffFollower: Experiment = {
   run: async (lab) => {
     const leader = await lab.cluster.leader();
     const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
-    const name = `node ${String(follower)}`;
+    const name = `node ${follower}`;
     lab.expectOneLeader();
-    await lab.step(`cut ${name} off from the others for ${String(cutOffMs / 1000)} s, 15 election timeouts`, () =>
+    await lab.step(`cut ${name} off from the others for ${cutOffMs / 1000} s, 15 election timeouts`, () =>
       lab.cluster.isolate(follower),
     );
     await sleep(cutOffMs);
@@ -127,7 +124,7 @@ const cutOffFollower: Experiment = {
     lab.check(voteRequests.length === 0, `${name} began a term of its own`);
     const preVoteRequests = lab.all("pre-votes-asked", ({ node }) => node === follower).length;
     return (
-      `${name} requested pre-votes ${String(preVoteRequests)} times without starting a term, and node ${String(leader)} ` +
+      `${name} requested pre-votes ${preVoteRequests} times without starting a term, and node ${leader} ` +
       "is still the leader"
     );
   },
@@ -156,15 +153,14 @@ const transfer: Experiment = {
     const load = new Load(lab.cluster.client);
     try {
       await load.waitForWrites(100);
-      await lab.step(
-        `transfer leadership from node ${String(leader)} to node ${String(next)}, while 16 clients write`,
-        () => lab.cluster.transfer(next),
+      await lab.step(`transfer leadership from node ${leader} to node ${next}, while 16 clients write`, () =>
+        lab.cluster.transfer(next),
       );
-      await lab.event("elected", ({ node }) => node === next, `node ${String(next)} did not take over`);
+      await lab.event("elected", ({ node }) => node === next, `node ${next} did not take over`);
       await load.waitForWrites(100);
       const { acknowledged, lost } = await load.end();
-      lab.check(lost === 0, `${String(lost)} acknowledged writes are lost`);
-      return `node ${String(next)} leads, and all ${String(acknowledged)} writes were acknowledged and stored`;
+      lab.check(lost === 0, `${lost} acknowledged writes are lost`);
+      return `node ${next} leads, and all ${acknowledged} writes were acknowledged and stored`;
     } finally {
       load.stop();
     }
@@ -208,7 +204,7 @@ class Load {
 
   private async write(writer: number): Promise<void> {
     for (let count = 0; !this.isStopped; count++) {
-      const key = `load/${String(writer)}/${String(count)}`;
+      const key = `load/${writer}/${count}`;
       await this.client.put(key, "1").catch((error: unknown) => {
         throw new CheckFailedError(`a write failed: ${error instanceof Error ? error.message : String(error)}`);
       });

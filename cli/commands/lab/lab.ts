@@ -122,7 +122,7 @@ export class Lab {
       const found = poll();
       if (found !== null) return found;
       if (performance.now() > deadline)
-        throw new CheckFailedError(`${failureMessage} within ${String(eventTimeoutMs / 1000)} s`);
+        throw new CheckFailedError(`${failureMessage} within ${eventTimeoutMs / 1000} s`);
       await sleep(pollIntervalMs);
     }
   }

@@ -86,7 +86,7 @@ export class LabCluster {
     const failures = await Promise.all(starting.map((server) => this.cluster.waitUntilServing(server, deadline)));
     const failure = failures.find((result): result is StartFailure => result !== null);
     if (failure === undefined || this.removed) return;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot start node ${String(failure.id)} of the lab: it ${failure.reason}`, {
+    throw new ProaError("LOCAL_RESOURCE", `Cannot start node ${failure.id} of the lab: it ${failure.reason}`, {
       hint: "check the node's log",
       tried: failure.log,
     });
@@ -141,7 +141,7 @@ export class LabCluster {
   /** Transfers leadership to node `to`. */
   async transfer(to: number): Promise<void> {
     const request = { method: "POST", path: "/v1/leader/transfer", body: JSON.stringify({ to }) } as const;
-    await this.http(this.ids).write({ ...request, operationName: `transfer leadership to node ${String(to)}` });
+    await this.http(this.ids).write({ ...request, operationName: `transfer leadership to node ${to}` });
   }
 
   /** Reads from node `id` alone. */
@@ -179,7 +179,7 @@ export class LabCluster {
   private serverOf(id: number): ServerAddress {
     const server = this.file.servers.find((candidate) => candidate.id === id);
     if (server !== undefined) return server;
-    throw new Error(`the lab has no node ${String(id)}`);
+    throw new Error(`the lab has no node ${id}`);
   }
 
   /** Closes this process's connections, and leaves the nodes running. */

@@ -18,7 +18,7 @@ const replicate: Experiment = {
       const nodes = new Set(lab.all("applied", ({ facts }) => facts.last >= last).map(({ node }) => node));
       return nodes.size === 3 ? nodes : null;
     }, "not all nodes applied the entry");
-    return `entry ${String(last)} was committed with ${String(storedBy.length)} of 3 nodes, and all three applied it`;
+    return `entry ${last} was committed with ${storedBy.length} of 3 nodes, and all three applied it`;
   },
 };
 
@@ -35,7 +35,7 @@ const sameAnswer: Experiment = {
       Promise.all(lab.cluster.ids.map((id) => lab.cluster.get(id, "time"))),
     );
     const mismatch = values.findIndex((result) => result !== value);
-    lab.check(mismatch === -1, `node ${String(mismatch + 1)} answered "${values[mismatch] ?? ""}"`);
+    lab.check(mismatch === -1, `node ${mismatch + 1} answered "${values[mismatch] ?? ""}"`);
     return `nodes 1, 2 and 3 answered "${value}"`;
   },
 };
@@ -51,12 +51,12 @@ const catchUp: Experiment = {
   run: async (lab) => {
     const leader = await lab.cluster.leader();
     const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
-    const name = `node ${String(follower)}`;
+    const name = `node ${follower}`;
     lab.expectOneLeader();
     await lab.step(`kill ${name}, a follower`, () => lab.cluster.kill([follower]));
     const { client } = lab.cluster;
-    await lab.step(`put ${String(missedPuts)} keys, one after another`, async () => {
-      for (let at = 1; at <= missedPuts; at++) await client.put(`missed/${String(at)}`, "1");
+    await lab.step(`put ${missedPuts} keys, one after another`, async () => {
+      for (let at = 1; at <= missedPuts; at++) await client.put(`missed/${at}`, "1");
     });
     const last = Math.max(...lab.all("committed").map(({ facts }) => facts.last));
     await lab.step(`start ${name}`, () => lab.cluster.start([follower]));
@@ -65,14 +65,14 @@ const catchUp: Experiment = {
     const all = await lab.event(
       "entries-sent",
       ({ facts }) => facts.to === follower && facts.first <= first && facts.last >= last,
-      `no message had all entries from ${String(first)} to ${String(last)}`,
+      `no message had all entries from ${first} to ${last}`,
     );
     await lab.event(
       "entries-stored",
       ({ node, facts }) => node === follower && facts.last >= last,
       `${name} did not store them`,
     );
-    return `${name} had entries up to ${String(restarted.facts.lastIndex)}, and one message brought ${String(all.facts.first)} to ${String(all.facts.last)}`;
+    return `${name} had entries up to ${restarted.facts.lastIndex}, and one message brought ${all.facts.first} to ${all.facts.last}`;
   },
 };
 
@@ -84,19 +84,19 @@ const cutOffLeader: Experiment = {
   prepare: startThreeNodes,
   run: async (lab) => {
     const old = await lab.cluster.leader();
-    const name = `node ${String(old)}`;
+    const name = `node ${old}`;
     await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.isolate(old));
     const result = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
     if (result === "refused") throw new InconclusiveError(`${name} noticed the partition before the put arrived`);
     lab.check(result === "unknown", `${name} acknowledged a write that no majority has stored`);
     const next = await lab.event("elected", ({ node }) => node !== old, "the others elected no leader");
-    await lab.step(`put shared yes, at node ${String(next.node)}`, () => lab.cluster.put(next.node, "shared", "yes"));
+    await lab.step(`put shared yes, at node ${next.node}`, () => lab.cluster.put(next.node, "shared", "yes"));
     await lab.step("heal the links", () => lab.cluster.heal());
     const cut = await lab.event("tail-cut", ({ node }) => node === old, `${name} did not drop its entry`);
     checkLeaders(lab);
     const lost = await lab.cluster.client.get("lonely");
     lab.check(lost === null, "the entry of the old leader took effect after all");
-    return `the client was told "outcome unknown", node ${String(next.node)} leads term ${String(next.term)}, and entry ${String(cut.facts.first)} of the old leader was replaced`;
+    return `the client was told "outcome unknown", node ${next.node} leads term ${next.term}, and entry ${cut.facts.first} of the old leader was replaced`;
   },
 };
 
@@ -113,7 +113,7 @@ async function outcomeOf(write: Promise<unknown>): Promise<"done" | "refused" | 
 function checkLeaders(lab: Lab): void {
   const leaders = new Map<number, number>();
   for (const { node, term } of lab.all("elected")) {
-    lab.check((leaders.get(term) ?? node) === node, `term ${String(term)} had two leaders`);
+    lab.check((leaders.get(term) ?? node) === node, `term ${term} had two leaders`);
     leaders.set(term, node);
   }
 }
@@ -128,15 +128,15 @@ const restartAll: Experiment = {
   prepare: startThreeNodes,
   run: async (lab) => {
     const { client } = lab.cluster;
-    const keys = Array.from({ length: restartKeyCount }, (_, at) => `kept/${String(at)}`);
-    await lab.step(`put ${String(restartKeyCount)} keys`, () => Promise.all(keys.map((key) => client.put(key, key))));
+    const keys = Array.from({ length: restartKeyCount }, (_, at) => `kept/${at}`);
+    await lab.step(`put ${restartKeyCount} keys`, () => Promise.all(keys.map((key) => client.put(key, key))));
     await lab.step("kill all nodes at once", () => lab.cluster.kill(lab.cluster.ids));
     await lab.step("start all nodes", () => lab.cluster.start(lab.cluster.ids));
     await lab.event("elected", () => true, "no node was elected");
     const found = await lab.step("get all keys", () => Promise.all(keys.map((key) => lab.cluster.client.get(key))));
     const missing = found.filter((result) => result === null).length;
-    lab.check(missing === 0, `${String(missing)} acknowledged keys are lost`);
-    return `all ${String(restartKeyCount)} keys are present`;
+    lab.check(missing === 0, `${missing} acknowledged keys are lost`);
+    return `all ${restartKeyCount} keys are present`;
   },
 };
 

@@ -99,7 +99,7 @@ async function runOne(experiment: Experiment, { lab, request, context }: LabSess
   const print = (text: string): void => {
     if (output.mode === "table") out(text);
   };
-  print(`${output.paint("bold", `${String(experiments.indexOf(experiment) + 1)}. ${title}`)}\n`);
+  print(`${output.paint("bold", `${experiments.indexOf(experiment) + 1}. ${title}`)}\n`);
   for (let attempts = 1; ; attempts++) {
     const startedAt = performance.now();
     const steps: string[] = [];

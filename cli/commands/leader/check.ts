@@ -20,7 +20,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
   const candidates = [...new Set([...endpointsOf(context), ...reports.flatMap(servicesOf)])];
   const replies = await queryAll(client, node === undefined ? await localEndpoints(candidates) : candidates);
   const matching = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
-  const subject = node === undefined ? "this machine" : `node ${String(node)}`;
+  const subject = node === undefined ? "this machine" : `node ${node}`;
   const leader = knownLeader(reports)?.leader ?? null;
   const isOtherLeader =
     leader !== null && leader !== node && !matching.some(({ report }) => report?.node_id === leader);
@@ -35,11 +35,11 @@ export async function checkLeader(node: number | undefined, context: Context): P
     if (report?.role !== "leader" || !(await isConfirmed(endpoint, report, context))) continue;
     const { node_id: id, term, servers } = report;
     const service = servers.find((server) => server.id === id)?.service ?? null;
-    const text = `leader ${String(id)}   term ${String(term)}   ${service ?? "–"}`;
+    const text = `leader ${id}   term ${term}   ${service ?? "–"}`;
     context.output.confirmation({ leader: id, term, service }, text);
     return;
   }
-  const reason = isOtherLeader ? `node ${String(leader)} leads` : "no leader is confirmed by a majority";
+  const reason = isOtherLeader ? `node ${leader} leads` : "no leader is confirmed by a majority";
   throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
     hint: "see all nodes: proa cluster status",
   });

@@ -20,7 +20,7 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     return (await import("./check.ts")).checkLeader(id, context);
   }
   if (node !== undefined) {
-    const hint = `see whether it leads: proa leader show --check --node ${String(node)}`;
+    const hint = `see whether it leads: proa leader show --check --node ${node}`;
     throw usageError("leader show", "--node needs --check", hint);
   }
   const { reports, silent, found } = await pollForLeader(context);
@@ -56,8 +56,8 @@ export async function transfer(request: { readonly to: MemberReference | undefin
   context.output.confirmation(
     result,
     from === to
-      ? `leader ${String(to)} already, term ${String(term)}`
-      : `leader ${String(from)} → ${String(to)}, term ${String(before)} → ${String(term)}, ${Math.round(elapsed)} ms`,
+      ? `leader ${to} already, term ${term}`
+      : `leader ${from} → ${to}, term ${before} → ${term}, ${Math.round(elapsed)} ms`,
   );
 }
 

@@ -13,9 +13,7 @@ export async function keepalive(
   context: Context,
 ): Promise<void> {
   using client = libraryClient(context);
-  const onRenewed = (lease: GrantedLease): void => {
-    report(lease, context);
-  };
+  const onRenewed = (lease: GrantedLease): void => report(lease, context);
   if (once) {
     onRenewed(await client.lease.renew(id));
     return;

@@ -48,7 +48,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
       signals.exitIfStopped();
       throw error;
     });
-  context.output.trace(`holds ${name}, token ${String(lock.token)}, key ${lock.key}`);
+  context.output.trace(`holds ${name}, token ${lock.token}, key ${lock.key}`);
   const env = {
     ...inheritedEnvironment(),
     PROA_LOCK_NAME: name,
@@ -71,12 +71,8 @@ async function supervise(
   { child, signals }: { readonly child: GuardedChild; readonly signals: SignalForwarder },
   context: Context,
 ): Promise<number> {
-  signals.forwardTo((signal) => {
-    child.signal(signal);
-  });
-  const onLost = (): void => {
-    child.end({ killAt: lock.heldUntil });
-  };
+  signals.forwardTo((signal) => child.signal(signal));
+  const onLost = (): void => child.end({ killAt: lock.heldUntil });
   if (lock.lost.aborted) onLost();
   else lock.lost.addEventListener("abort", onLost);
   const status = await child.ended;

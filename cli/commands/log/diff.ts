@@ -46,9 +46,7 @@ export function diffLogs(directories: readonly [string, string], context: Contex
     inspectDirectory({ runtime, directory: resolve(directory), scratch: tmpdir() }, inspect);
   const [left, right] = directories;
   open(left, (leftLog) => {
-    open(right, (rightLog) => {
-      compare([sideOf(left, leftLog, space), sideOf(right, rightLog, space)], context);
-    });
+    open(right, (rightLog) => compare([sideOf(left, leftLog, space), sideOf(right, rightLog, space)], context));
   });
 }
 

@@ -97,7 +97,7 @@ function printResult(
   };
   output.confirmation(
     json,
-    `recovered revision ${String(store.revision)}, ${keyCountText(survivor)} to ${data}, for node ${String(nodeId)} of the new cluster ${clusterId}\n` +
+    `recovered revision ${store.revision}, ${keyCountText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
       `the old directory is ${kept}\n` +
       `start the node with this, and the other flags that it had: ${next}`,
   );
@@ -107,7 +107,7 @@ function printResult(
 function riskText(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
   const { identity, last, leftOut } = survivor;
   return [
-    `node ${String(identity.nodeId)} of cluster "${identity.cluster}" has ${keyCountText(survivor)}, and its log ends at term ${String(last.term)}, index ${String(last.index)}`,
+    `node ${identity.nodeId} of cluster "${identity.cluster}" has ${keyCountText(survivor)}, and its log ends at term ${last.term}, index ${last.index}`,
     commitStatusText(survivor),
     ...spacesText(survivor, spaces),
     ...(leftOut.length === 0 ? [] : [`corrupt, and left out: ${leftOut.join("; ")}`]),
@@ -129,7 +129,7 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
 }
 
 function keyCountText({ store: { keyCount } }: Survivor): string {
-  return keyCount === 1 ? "1 key" : `${String(keyCount)} keys`;
+  return keyCount === 1 ? "1 key" : `${keyCount} keys`;
 }
 
 /** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */

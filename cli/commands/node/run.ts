@@ -225,9 +225,7 @@ function explainIfCorrupt(error: unknown, data: string): unknown {
 /** Resolves at the end of stdin. The input is discarded. */
 function endOfInput(): Promise<void> {
   return new Promise((resolve) => {
-    const end = (): void => {
-      resolve();
-    };
+    const end = (): void => resolve();
     process.stdin.on("end", end).on("close", end).on("error", end).resume();
   });
 }

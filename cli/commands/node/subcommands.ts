@@ -22,21 +22,14 @@ export async function stopNodeOf(
   const node = verifiedProcess(data, nodeOf(data, runtime));
   const hasExited = force ? await killNode(node, deadline) : await stopNode(node, deadline);
   if (!hasExited) {
-    throw new ProaError(
-      "LOCAL_RESOURCE",
-      `Cannot stop node ${String(node.id)}: process ${String(node.pid)} has not exited yet`,
-      {
-        hint: force
-          ? "its disk may hang; wait longer with --timeout 1m"
-          : "wait longer with --timeout 1m, or kill it with --force",
-        applied: "unknown",
-      },
-    );
+    throw new ProaError("LOCAL_RESOURCE", `Cannot stop node ${node.id}: process ${node.pid} has not exited yet`, {
+      hint: force
+        ? "its disk may hang; wait longer with --timeout 1m"
+        : "wait longer with --timeout 1m, or kill it with --force",
+      applied: "unknown",
+    });
   }
-  output.confirmation(
-    { id: node.id, pid: node.pid, forced: force },
-    `stopped node ${String(node.id)} (pid ${String(node.pid)})`,
-  );
+  output.confirmation({ id: node.id, pid: node.pid, forced: force }, `stopped node ${node.id} (pid ${node.pid})`);
 }
 
 /** The process to signal. If the node runs in a container, the recorded pid can belong to another process. */

@@ -56,7 +56,7 @@ function keysFrom(prefix: string, { self, env }: CompletionOptions): Promise<rea
     "--limit",
     String(keysMax),
     "--timeout",
-    `${String(keysTimeoutMs)}ms`,
+    `${keysTimeoutMs}ms`,
     "-q",
     "--",
     prefix,

@@ -112,9 +112,7 @@ export class Prompt {
       historySize: historyMax,
       completer: (line: string, callback: (error: null, found: [string[], string]) => void) => {
         void complete(line, { ...this.options, shorthands: this.options.directory === null ? [] : shorthands }).then(
-          (found) => {
-            callback(null, found);
-          },
+          (found) => callback(null, found),
         );
       },
     });
@@ -136,9 +134,7 @@ export class Prompt {
         take({ kind: "end" }); // Ctrl-D, or the terminal was closed
       };
       lines.on("close", end);
-      lines.on("line", (text) => {
-        take({ kind: "typed", text });
-      });
+      lines.on("line", (text) => take({ kind: "typed", text }));
       lines.on("SIGINT", () => {
         if (lines.line === "") return take({ kind: "interrupt" });
         out("^C\n");

@@ -1,6 +1,5 @@
 /** `proa sim`: runs of the simulator, each from a seed. */
-import { command, flag, InvalidValueError, option, optionOr } from "../../parser/command.ts";
-import type { Parse } from "../../parser/command.ts";
+import { command, flag, InvalidValueError, option, optionOr, type Parse } from "../../parser/command.ts";
 import { duration, integer, list, text } from "../../parser/values.ts";
 import type { SeedRange } from "./request.ts";
 

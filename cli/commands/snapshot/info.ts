@@ -100,16 +100,16 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
   const hasSpaces = missing.length > 0 || spaces.some(({ space }) => space !== defaultSpace);
   const rows: Description["rows"] = [
     ["cluster", `${info.cluster} (${info.cluster_id})`],
-    ["saved", `${info.saved_at} by node ${String(info.node_id)}, proa ${info.version}`],
+    ["saved", `${info.saved_at} by node ${info.node_id}, proa ${info.version}`],
     ["revision", String(info.revision)],
-    ["index", `${String(info.index)}, term ${String(info.term)}`],
+    ["index", `${info.index}, term ${info.term}`],
     ["keys", String(info.keys)],
     ["bytes", String(info.bytes)],
     ...(hasSpaces ? spaces : []).map((entry) => ["space", `${entry.space}: ${sizeText(entry)}`] as const),
     ...missing.map(({ space, reason }) => ["missing", `${space}: ${reason}`] as const),
     ["users", users?.join(", ") ?? "unknown: this build cannot decode the store"],
     ["roles", roles?.join(", ") ?? ""],
-    ["settings", changed.map((name) => `${name}=${String(settings[name])}`).join(" ")],
+    ["settings", changed.map((name) => `${name}=${settings[name]}`).join(" ")],
     ["digest", `${info.digest}, verified`],
   ];
   return { info, rows };

@@ -32,5 +32,5 @@ export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
 }
 
 export function sizeText({ revision, keys, bytes }: SnapshotInfo): string {
-  return `revision ${String(revision)}, ${String(keys)} keys, ${String(bytes)} bytes`;
+  return `revision ${revision}, ${keys} keys, ${bytes} bytes`;
 }

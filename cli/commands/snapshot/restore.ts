@@ -55,7 +55,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
   if (unpinned.length > 0)
     output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-  const summary = `revision ${String(revision)}, ${String(keys)} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
+  const summary = `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },
@@ -63,7 +63,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
       ...(unpinned.length > 0 && { unpinned }),
       ...notePausedBackups(store, output),
     },
-    `restored ${summary} to ${values.data}, for node ${String(id)} of the new cluster ${clusterId}`,
+    `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
   );
   noteNextStep(store, { ...values, config, isEtcdMember }, output);
 }

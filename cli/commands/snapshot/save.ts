@@ -80,7 +80,7 @@ async function saveOne(
   const text = [
     savedText(main, isStdout ? "" : ` to ${file}`),
     ...others.map((entry) => savedText(entry, ` of the space ${entry.space}`)),
-    ...(users === undefined || users === 0 ? [] : [`saved ${String(users)} users, their roles, and the settings`]),
+    ...(users === undefined || users === 0 ? [] : [`saved ${users} users, their roles, and the settings`]),
     ...backup.previous.map(
       (path) => `kept the previous file as ${path}: it has a space that is missing from the new file`,
     ),

@@ -18,7 +18,7 @@ export async function showStatus(context: Context): Promise<void> {
     state,
     to,
     schedule: intervalMs === null ? null : `every ${durationText(intervalMs)}, keeping ${String(keep)}`,
-    last: last && `${last.at}, ${bytesText(last.bytes)}, by node ${String(last.node)}`,
+    last: last && `${last.at}, ${bytesText(last.bytes)}, by node ${last.node}`,
     file: last?.address ?? null,
     error,
   };

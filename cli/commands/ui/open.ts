@@ -72,12 +72,8 @@ function openInBrowser(url: string, env: Environment): Promise<boolean> {
   const child = spawn(program, [...args, url], { stdio: "ignore", detached: true });
   child.unref();
   return new Promise((resolve) => {
-    child.once("error", () => {
-      resolve(false);
-    });
-    child.once("spawn", () => {
-      resolve(true);
-    });
+    child.once("error", () => resolve(false));
+    child.once("spawn", () => resolve(true));
   });
 }
 

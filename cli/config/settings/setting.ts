@@ -47,5 +47,5 @@ export function switchOption(description: string): OptionSpec<boolean | undefine
 }
 
 export function durationText(millis: number): string {
-  return `${String(millis)}ms`;
+  return `${millis}ms`;
 }

@@ -54,9 +54,7 @@ export async function exchange(
 ): Promise<Exchange> {
   const startedAt = performance.now();
   const controller = new AbortController();
-  const abort = (): void => {
-    controller.abort();
-  };
+  const abort = (): void => controller.abort();
   const totalTimer = setTimeout(abort, limits.totalTimeoutMs);
   const headersTimer = setTimeout(abort, limits.headersTimeoutMs);
   try {

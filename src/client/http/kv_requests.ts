@@ -4,8 +4,7 @@ import { prefixEnd } from "../../lib/key_order.ts";
 import { percentEncode, displayKey } from "../keys/key_text.ts";
 import type { Consistency } from "../operation.ts";
 import { jsonBody, malformedResponse, numberField, numberHeader } from "./response_fields.ts";
-import { idempotencyOf } from "./client.ts";
-import type { ClientRequest, HttpClient, RequestIdChoice } from "./client.ts";
+import { idempotencyOf, type ClientRequest, type HttpClient, type RequestIdChoice } from "./client.ts";
 
 /** The precondition of a write; null for an unconditional write. */
 export type Condition = { readonly kind: "absent" } | { readonly kind: "revision"; readonly revision: number } | null;

@@ -2,8 +2,7 @@
 import { isRecord } from "../../lib/json.ts";
 import { percentDecode } from "../keys/key_text.ts";
 import { jsonBody, malformedResponse, numberField } from "./response_fields.ts";
-import { idempotencyOf } from "./client.ts";
-import type { HttpClient, RequestIdChoice } from "./client.ts";
+import { idempotencyOf, type HttpClient, type RequestIdChoice } from "./client.ts";
 import type { HttpResponse } from "./exchange.ts";
 import type { DeleteResponse } from "./kv_requests.ts";
 

@@ -43,24 +43,20 @@ export function putOperation(command: PutCommand): Operation<CommandResult> {
   const operationName = `put ${displayKey(key)}`;
   check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, defaultCommandLimits));
   if (command.ttlMs !== undefined) check(validateTtl("put", command.ttlMs));
-  return write(operationName, key.length + value.length, (writer) => {
-    writePut(writer, command);
-  });
+  return write(operationName, key.length + value.length, (writer) => writePut(writer, command));
 }
 
 export function deleteOperation(command: DeleteCommand): Operation<CommandResult> {
   const { key } = command;
   check(validateKeyLength("delete", key.length));
-  return write(`delete ${displayKey(key)}`, key.length, (writer) => {
-    writeDelete(writer, command);
-  });
+  return write(`delete ${displayKey(key)}`, key.length, (writer) => writeDelete(writer, command));
 }
 
 export function deleteRangeOperation(range: KeyRange): Operation<CommandResult> {
   checkRange("delete", range);
-  return write("delete a range of keys", range.start.length + (range.end?.length ?? 0), (writer) => {
-    writeDeleteRange(writer, range);
-  });
+  return write("delete a range of keys", range.start.length + (range.end?.length ?? 0), (writer) =>
+    writeDeleteRange(writer, range),
+  );
 }
 
 /** A null `revision` reads the current value. */
@@ -74,9 +70,7 @@ export function getOperation(
     consistency,
     operationName: `get ${displayKey(key)}`,
     bytes: getBytes + key.length,
-    encode: (writer) => {
-      writeGetAt(writer, { key, revision });
-    },
+    encode: (writer) => writeGetAt(writer, { key, revision }),
     decode: (reader) => {
       const { state } = readGetResponse(reader);
       return state === null ? null : new KeyValue(key, state.value.slice(), state);
@@ -100,9 +94,7 @@ export function rangeOperation(query: RangeRequest, consistency: Consistency): O
     consistency,
     operationName: "list keys",
     bytes: rangeBytes,
-    encode: (writer) => {
-      writeRange(writer, query);
-    },
+    encode: (writer) => writeRange(writer, query),
     decode: readPage,
   };
 }
@@ -143,9 +135,7 @@ export function historyOperation(query: Omit<HistoryQuery, "kind">, consistency:
     consistency,
     operationName: `read the history of ${displayKey(key)}`,
     bytes: rangeBytes,
-    encode: (writer) => {
-      writeHistory(writer, query);
-    },
+    encode: (writer) => writeHistory(writer, query),
     decode: (reader) => {
       const { revision, compactedRevision, more, versions: states } = readHistoryResponse(reader);
       const versions = states.map((state) => ({

@@ -1,8 +1,7 @@
 /** Key ranges in calls of the client library. */
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
-import { bytesOf } from "./key_value.ts";
-import type { Bytes } from "./key_value.ts";
+import { bytesOf, type Bytes } from "./key_value.ts";
 import { checkFields } from "../arguments.ts";
 import { invalidCall } from "../outcomes.ts";
 

@@ -15,12 +15,10 @@ import {
 import type { CompareRelation, Comparison } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
 import { invalidCall, NotAppliedError } from "../outcomes.ts";
-import { bytesOf } from "./key_value.ts";
-import type { Bytes, KeyValue } from "./key_value.ts";
+import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
-import { rangeOf, rangeToDelete } from "./selection.ts";
-import type { Selection } from "./selection.ts";
+import { rangeOf, rangeToDelete, type Selection } from "./selection.ts";
 import { checkFields, onlyField, type Shape } from "../arguments.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
@@ -89,9 +87,7 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
     consistency: "linearizable",
     operationName: "run the transaction",
     bytes: command.length,
-    encode: (writer) => {
-      writer.bytes(command);
-    },
+    encode: (writer) => writer.bytes(command),
     decode: (reader) => {
       const result = readResult(reader);
       const missing = leaseError("run the transaction", result);

@@ -2,11 +2,9 @@
 import { checkFields, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import type { KeyStore } from "../keys/key_store.ts";
-import { bytesOf } from "../keys/key_value.ts";
-import type { KeyValue } from "../keys/key_value.ts";
+import { bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { mirror } from "../watch/mirror.ts";
-import { lockKeyPrefix } from "./lock.ts";
-import type { Lock, LockOptions } from "./lock.ts";
+import { lockKeyPrefix, type Lock, type LockOptions } from "./lock.ts";
 
 export interface Leader {
   /** The value that the leader campaigned with. */

@@ -1,11 +1,9 @@
 /** The client library's lease API, with automatic renewal. */
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
-import { leasesPageMax } from "../../wire/mod.ts";
-import type { GrantedLease, LeaseView } from "../../wire/mod.ts";
+import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
 import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
-import { bytesOf } from "../keys/key_value.ts";
-import type { Bytes } from "../keys/key_value.ts";
+import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { KeepAlive } from "./keep_alive.ts";
@@ -120,9 +118,7 @@ export class ClientLeases {
     const stopSignals = options.signal === undefined ? [closing] : [closing, options.signal];
     const stopSignal = AbortSignal.any(stopSignals);
     if (stopSignal.aborted) kept.stop();
-    stopSignal.addEventListener("abort", () => {
-      kept.stop();
-    });
+    stopSignal.addEventListener("abort", () => kept.stop());
     return kept;
   }
 }
@@ -155,9 +151,8 @@ export class KeptLease {
       timers: clock,
       renew: (timeoutMs) => client.run(renewOperation(id), { timeoutMs }),
       onRenewed: () => onRenewed?.(granted),
-      onLost: (reason) => {
-        this.loss.abort(new ProaError("LEASE_LOST", `Cannot keep lease ${id}: ${reason}`, { applied: "unknown" }));
-      },
+      onLost: (reason) =>
+        this.loss.abort(new ProaError("LEASE_LOST", `Cannot keep lease ${id}: ${reason}`, { applied: "unknown" })),
     });
     onRenewed?.(granted);
   }

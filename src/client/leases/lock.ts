@@ -1,10 +1,8 @@
 /** Lease-based locks. See lock_queue.ts for the queue, and docs/guides/locks.md for the guarantees. */
 import { percentEncode } from "../keys/key_text.ts";
-import { bytesOf } from "../keys/key_value.ts";
-import type { Bytes } from "../keys/key_value.ts";
+import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
-import { LockWaiter } from "./lock_queue.ts";
-import type { LockDependencies } from "./lock_queue.ts";
+import { LockWaiter, type LockDependencies } from "./lock_queue.ts";
 import { WaitLimit } from "./wait_limit.ts";
 
 export interface LockOptions {

@@ -5,10 +5,8 @@
 import { ProaError } from "../../lib/errors.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { OperationRunner, RangeOptions, WatchOptions, WatchSelection } from "../calls.ts";
-import { bytesOf } from "../keys/key_value.ts";
-import type { Bytes, KeyValue } from "../keys/key_value.ts";
-import { putOperation } from "../keys/operations.ts";
-import type { RangePage } from "../keys/operations.ts";
+import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
+import { putOperation, type RangePage } from "../keys/operations.ts";
 import type { Selection } from "../keys/selection.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
@@ -66,12 +64,8 @@ export class LockWaiter {
       validity,
       timers: clock,
       renew: (timeoutMs) => client.run(renewOperation(lease), { timeoutMs }),
-      onRenewed: () => {
-        this.onRenewed();
-      },
-      onLost: (reason) => {
-        this.loss.abort(lockLost(name, reason));
-      },
+      onRenewed: () => this.onRenewed(),
+      onLost: (reason) => this.loss.abort(lockLost(name, reason)),
     });
     closing.addEventListener("abort", this.onClosing);
     this.closing = closing;
@@ -154,9 +148,7 @@ export class LockWaiter {
     return { queue, revision: first.revision };
   }
 
-  private readonly onClosing = (): void => {
-    this.keepAlive.lose("the client was closed");
-  };
+  private readonly onClosing = (): void => this.keepAlive.lose("the client was closed");
 
   leave(): Promise<void> {
     this.keepAlive.stop();

@@ -51,9 +51,7 @@ export function leaseQueryOperation(query: Omit<LeaseQuery, "kind">): Operation<
     consistency: "linearizable",
     operationName: `show lease ${query.id}`,
     bytes: responseBytes,
-    encode: (writer) => {
-      writeLeaseQuery(writer, query);
-    },
+    encode: (writer) => writeLeaseQuery(writer, query),
     decode: (reader) => {
       const response = readLeaseResponse(reader);
       return { ...response, keys: response.keys.map((key) => key.slice()) };
@@ -68,9 +66,7 @@ export function leasesQueryOperation(query: Omit<LeasesQuery, "kind">): Operatio
     consistency: "linearizable",
     operationName: "list leases",
     bytes: responseBytes,
-    encode: (writer) => {
-      writeLeasesQuery(writer, query);
-    },
+    encode: (writer) => writeLeasesQuery(writer, query),
     decode: readLeasesResponse,
   };
 }
@@ -85,9 +81,7 @@ function leaseOperation<T>(
     consistency: "linearizable",
     operationName,
     bytes: leaseBytes,
-    encode: (writer) => {
-      writeLease(writer, command);
-    },
+    encode: (writer) => writeLease(writer, command),
     decode: (reader) => {
       const result = readResult(reader);
       const error = leaseError(operationName, result);

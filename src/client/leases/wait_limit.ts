@@ -24,9 +24,7 @@ export class WaitLimit {
     this.cancelTimer =
       timeoutMs === Infinity
         ? () => undefined
-        : clock.at(this.deadline, () => {
-            this.timeout.abort(lockTimeoutError(name, timeoutMs));
-          });
+        : clock.at(this.deadline, () => this.timeout.abort(lockTimeoutError(name, timeoutMs)));
   }
 
   /** Options for requests during the wait. They time out themselves, so that an unreachable cluster is reported. */

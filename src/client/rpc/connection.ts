@@ -3,17 +3,14 @@
  * request, and tracks whether each may have been sent, which separates "not applied" from "unknown" (rule C2).
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { Deadlines } from "../../lib/deadlines.ts";
-import type { Timers } from "../../lib/deadlines.ts";
+import { Deadlines, type Timers } from "../../lib/deadlines.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { openWebSocket } from "../../runtime/web_socket.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
-import { decodeError, decodeResponse, writeRequestHeader } from "../../wire/mod.ts";
-import type { RpcRequest, RpcResponse } from "../../wire/mod.ts";
+import { decodeError, decodeResponse, writeRequestHeader, type RpcRequest, type RpcResponse } from "../../wire/mod.ts";
 import { pathInSpace } from "../space_path.ts";
-import { processSecurity } from "../security.ts";
-import type { Security } from "../security.ts";
+import { processSecurity, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { Failure } from "../retry.ts";
 
@@ -72,9 +69,7 @@ export class RpcConnection {
 
   constructor(options: RpcConnectionOptions) {
     this.options = options;
-    this.deadlines = new Deadlines(options.timers, (call) => {
-      this.onTimeout(call);
-    });
+    this.deadlines = new Deadlines(options.timers, (call) => this.onTimeout(call));
   }
 
   get isOpen(): boolean {

@@ -2,8 +2,7 @@
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import { beginOnce, endOnce, writeOnce } from "../../wire/mod.ts";
-import type { RequestId } from "../../wire/mod.ts";
+import { beginOnce, endOnce, writeOnce, type RequestId } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
 import type { Route, RouteWaiter } from "./router.ts";
 import { Attempts, type RequestKind } from "../retry.ts";

@@ -55,9 +55,7 @@ export class Pipeline {
   constructor(options: PipelineOptions) {
     this.options = options;
     this.ids = options.repeatUnknown ? new RequestIds() : null;
-    this.deadlines = new Deadlines(options.clock, (call) => {
-      this.expire(call);
-    });
+    this.deadlines = new Deadlines(options.clock, (call) => this.expire(call));
   }
 
   /**
@@ -272,9 +270,7 @@ export class Pipeline {
     }
     if (!frame.isWaiting) return;
     const { clock } = this.options;
-    clock.at(clock.now() + backoffMs(frame.attempts.count - 1), () => {
-      this.launch(frame);
-    });
+    clock.at(clock.now() + backoffMs(frame.attempts.count - 1), () => this.launch(frame));
   }
 
   private failAll(frame: Frame, errorOf: (operation: Operation<unknown>) => ProaError): void {
@@ -329,9 +325,7 @@ export class Pipeline {
 /** Calls `abort` when `signal` is aborted. Returns a function that removes the listener. */
 function onAbort(signal: AbortSignal, abort: () => void): () => void {
   signal.addEventListener("abort", abort, { once: true });
-  return () => {
-    signal.removeEventListener("abort", abort);
-  };
+  return () => signal.removeEventListener("abort", abort);
 }
 
 /** The lost attempts of `call`, followed by `last`, for an error message. */

@@ -2,12 +2,10 @@
 import { checkFields, shapes, wrongType } from "../arguments.ts";
 import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResult } from "../calls.ts";
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
-import { bytesOf } from "../keys/key_value.ts";
-import type { KeyStamps, KeyValue } from "../keys/key_value.ts";
+import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
 import { mirror } from "../watch/mirror.ts";
-import { jsonCodec, ValidationError } from "./codec.ts";
-import type { Codec, Schema } from "./codec.ts";
+import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
 export interface Entry<T> extends KeyStamps {

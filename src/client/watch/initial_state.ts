@@ -3,8 +3,7 @@ import type { KeyRange } from "../../wire/mod.ts";
 import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { backoffMs, pause } from "../retry.ts";
-import { isTransient } from "./watch.ts";
-import type { WatchedRevision } from "./watch.ts";
+import { isTransient, type WatchedRevision } from "./watch.ts";
 
 export interface StateRequest {
   readonly range: KeyRange;

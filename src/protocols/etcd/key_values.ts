@@ -1,7 +1,6 @@
 /** Converts keys, ranges and leases between etcd's and proa's representations. */
 import { successor } from "../../lib/key_order.ts";
-import type { KeyRange, KeyState } from "../../wire/mod.ts";
-import { storedLeaseId } from "../../wire/mod.ts";
+import { type KeyRange, type KeyState, storedLeaseId } from "../../wire/mod.ts";
 import { etcdError } from "./errors.ts";
 import type { KeyValue, PutRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";

@@ -14,8 +14,7 @@ import {
 } from "../../wire/mod.ts";
 import { EtcdError, etcdError } from "./errors.ts";
 import { keyValueOf, noBytes, rangeOf } from "./key_values.ts";
-import type { KeyValue, RangeRequest, RangeResponse } from "./proto/kv_messages.ts";
-import { sortOrders, sortTargets } from "./proto/kv_messages.ts";
+import { type KeyValue, type RangeRequest, type RangeResponse, sortOrders, sortTargets } from "./proto/kv_messages.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 

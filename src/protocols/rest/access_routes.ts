@@ -12,13 +12,12 @@ import {
 } from "../../service/access/users.ts";
 import { durationMs } from "../../lib/duration.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
-import { userJson, roleJson } from "../../service/access/rules_json.ts";
+import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
 import type { RulesChange } from "../../wire/mod.ts";
 import { authorize, awaitApplied } from "../../service/call.ts";
 import { rootRole } from "../../auth/policy_state.ts";
 import { readUser } from "../../service/access/users.ts";
-import { rightOf } from "../../service/access/rules_json.ts";
 import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
 

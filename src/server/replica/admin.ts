@@ -115,9 +115,9 @@ export class ReplicaAdmin {
 
 function before<T>(deadline: number, start: (done: (outcome: T) => void) => void): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = systemClock.at(deadline, () => {
-      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: "proa cluster status" }));
-    });
+    const cancel = systemClock.at(deadline, () =>
+      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: "proa cluster status" })),
+    );
     start((outcome) => {
       cancel();
       resolve(outcome);

@@ -56,9 +56,7 @@ function nextLeader(call: Call): Promise<{ readonly leader: NodeId; readonly ter
       if (leader !== null) end({ leader, term });
     };
     const stopListening = node.onChange(checkLeader);
-    const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(call)), () => {
-      end(null);
-    });
+    const cancel = clock.at(clock.now() + nodeTimeoutMs(remainingMs(call)), () => end(null));
     const end = (found: { readonly leader: NodeId; readonly term: number } | null): void => {
       stopListening();
       cancel();

@@ -99,9 +99,7 @@ export class SnapshotStream {
     return new ReadableStream(
       {
         start: (controller) => {
-          this.abort = () => {
-            controller.error(new ProaError("STOPPING", "The snapshot transfer was interrupted"));
-          };
+          this.abort = () => controller.error(new ProaError("STOPPING", "The snapshot transfer was interrupted"));
           this.waitForReader();
         },
         pull: async (controller) => {
@@ -121,9 +119,7 @@ export class SnapshotStream {
             controller.close();
           } else this.waitForReader();
         },
-        cancel: () => {
-          this.finish();
-        },
+        cancel: () => this.finish(),
       },
       { highWaterMark: 0 },
     );
@@ -157,14 +153,10 @@ export class SnapshotStream {
 
   private waitForReader(): void {
     const { clock, limits } = this.options;
-    this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () => {
-      this.close();
-    });
+    this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () => this.close());
   }
 }
 
 function nextTurn(clock: Clock): Promise<void> {
-  return new Promise((resolve) => {
-    clock.defer(resolve);
-  });
+  return new Promise((resolve) => clock.defer(resolve));
 }

@@ -7,15 +7,11 @@ const measureTimeoutMs = 500;
 /** Returns null if `work` fails or times out. */
 export function withTimeoutOrNull<T>(work: Promise<T>, clock: Clock, msMax = measureTimeoutMs): Promise<T | null> {
   return new Promise((resolve) => {
-    const cancel = clock.at(clock.now() + msMax, () => {
-      resolve(null);
-    });
+    const cancel = clock.at(clock.now() + msMax, () => resolve(null));
     const settle = (value: T | null): void => {
       cancel();
       resolve(value);
     };
-    work.then(settle, () => {
-      settle(null);
-    });
+    work.then(settle, () => settle(null));
   });
 }

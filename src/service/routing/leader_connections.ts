@@ -1,6 +1,5 @@
 /** The connections over which requests are forwarded to leaders. Each is opened on first use. */
-import { RpcConnection } from "../../client/rpc/connection.ts";
-import type { RpcOutcome } from "../../client/rpc/connection.ts";
+import { RpcConnection, type RpcOutcome } from "../../client/rpc/connection.ts";
 import type { Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
@@ -55,9 +54,7 @@ export class LeaderConnections {
     if (server === undefined) done({ kind: "notSent", reason: "its address is not known" });
     else if (this.links === null) this.send(server.service, request, done);
     else {
-      const send = (sent: typeof request, onResponse: typeof done): void => {
-        this.send(server.service, sent, onResponse);
-      };
+      const send = (sent: typeof request, onResponse: typeof done): void => this.send(server.service, sent, onResponse);
       this.links.forward(leader, request, send, done);
     }
   }

@@ -335,9 +335,7 @@ export class Router {
     pending.phase = "forwarded";
     // The connection now enforces the deadline, because it knows whether the request was sent.
     this.deadlines.delete(pending);
-    this.send(leader, { ...request, timeoutMs: remainingMs }, (outcome) => {
-      this.onForwarded(pending, leader, outcome);
-    });
+    this.send(leader, { ...request, timeoutMs: remainingMs }, (outcome) => this.onForwarded(pending, leader, outcome));
   }
 
   private onForwarded(pending: Pending, leader: NodeId, outcome: RpcOutcome): void {

@@ -51,9 +51,7 @@ export class Watches {
   constructor(options: WatchesOptions) {
     const { node, clock, group } = options;
     this.options = options;
-    this.deadlines = new Deadlines(clock, (waiting) => {
-      this.read(waiting, true);
-    });
+    this.deadlines = new Deadlines(clock, (waiting) => this.read(waiting, true));
     this.feed = new ChangeFeed(clock, {
       hasChangesAfter: (revision) => node.hosts(group) && node.view(group).revision > revision && this.mayRead(),
       read: (query, done) =>

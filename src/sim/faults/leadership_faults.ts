@@ -34,9 +34,8 @@ export const leadershipFaults = {
     repeat(meanIntervalMs(context), () => {
       const { leader } = cluster;
       if (leader === null) return;
-      const cut = (isCut: (link: Link) => boolean, durationMs: Millis): void => {
+      const cut = (isCut: (link: Link) => boolean, durationMs: Millis): void =>
         undoAfter(durationMs, cluster.network.cuts.add(linksWhere(cluster.ids, isCut)));
-      };
       const pauseMs = between(random, 0.2, 1) * timeoutMs;
       leader.sleep();
       undoAfter(pauseMs, () => leader.wakeUp());

@@ -16,21 +16,12 @@ interface NetworkedCluster {
 }
 
 export const networkFaults = {
-  loss: ({ cluster, strength }) => {
-    changeNetwork(cluster, { loss: 0.3 * strength });
-  },
-  duplicates: ({ cluster, strength }) => {
-    changeNetwork(cluster, { duplicates: 0.5 * strength });
-  },
-  delays: ({ cluster, strength, timeoutMs }) => {
-    changeNetwork(cluster, { spreadMs: 0.3 * strength * strength * timeoutMs });
-  },
-  replays: ({ cluster, strength }) => {
-    changeNetwork(cluster, { replays: 0.15 * strength });
-  },
-  stragglers: ({ cluster, strength }) => {
-    changeNetwork(cluster, { stragglers: 0.2 * strength });
-  },
+  loss: ({ cluster, strength }) => changeNetwork(cluster, { loss: 0.3 * strength }),
+  duplicates: ({ cluster, strength }) => changeNetwork(cluster, { duplicates: 0.5 * strength }),
+  delays: ({ cluster, strength, timeoutMs }) =>
+    changeNetwork(cluster, { spreadMs: 0.3 * strength * strength * timeoutMs }),
+  replays: ({ cluster, strength }) => changeNetwork(cluster, { replays: 0.15 * strength }),
+  stragglers: ({ cluster, strength }) => changeNetwork(cluster, { stragglers: 0.2 * strength }),
   // The messages from the leader to one peer are repeatedly reordered for a while.
   shuffles: (context) => {
     const { cluster, random, timeoutMs, repeat, undoAfter } = context;
@@ -44,9 +35,7 @@ export const networkFaults = {
       undoAfter(between(random, 0, 4 * timeoutMs), cluster.network.shuffles.add([{ from: leader.id, to }]));
     });
   },
-  corruption: ({ cluster, strength }) => {
-    changeNetwork(cluster, { corruption: 0.1 * strength });
-  },
+  corruption: ({ cluster, strength }) => changeNetwork(cluster, { corruption: 0.1 * strength }),
   partitions: (context) => {
     repeatCut(context, ({ random, cluster }) => {
       const left = sample(random, cluster.ids, random.integer(1, Math.max(1, Math.floor(cluster.ids.length / 2))));

@@ -116,9 +116,8 @@ const crashes: Fault<World> = (context) => {
   });
 };
 
-const transfers: Fault<World> = (context) => {
+const transfers: Fault<World> = (context) =>
   context.repeat(meanIntervalMs(context), () => context.cluster.leader?.node?.transferLeader(null, () => undefined));
-};
 
 function randomOf(seed: number, name: string): SimulationRandom {
   const random = streamOf(seed, name);

@@ -4,8 +4,7 @@
  */
 import type { NodeEvent } from "../../events/mod.ts";
 import type { Millis } from "../../raft/mod.ts";
-import { startClients } from "../workload/clients.ts";
-import type { RequestCounters } from "../workload/clients.ts";
+import { startClients, type RequestCounters } from "../workload/clients.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
 import { clusterViewOf } from "../workload/cluster_view.ts";
 import { Cluster } from "../world/cluster.ts";

@@ -195,9 +195,7 @@ export class Cluster {
     this.crashes++;
     const { electionTimeoutMs } = this.plan.limits;
     const quick = happens(this.restarts, 0.5);
-    this.timeline.after(between(this.restarts, 0, electionTimeoutMs * (quick ? 0.2 : 4)), () => {
-      this.restart(host);
-    });
+    this.timeline.after(between(this.restarts, 0, electionTimeoutMs * (quick ? 0.2 : 4)), () => this.restart(host));
   }
 }
 

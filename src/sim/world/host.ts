@@ -237,9 +237,9 @@ export class Host {
     const connection = { group, onLost };
     this.connections.add(connection);
     this.deliver("input", () => {
-      send(this.running.node, () => {
-        check(this.connections.delete(connection), "C2", () => `n${this.id} answered a request twice (C2)`);
-      });
+      send(this.running.node, () =>
+        check(this.connections.delete(connection), "C2", () => `n${this.id} answered a request twice (C2)`),
+      );
     });
     return true;
   }

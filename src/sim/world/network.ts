@@ -185,9 +185,8 @@ export class SimNetwork {
   }
 
   private shuffle(link: Link, packet: Packet): void {
-    const deliverOnce = (): void => {
+    const deliverOnce = (): void =>
       this.deliver(link, packet, this.options.timeline.now + between(this.reordering, 0, shuffleMsMax));
-    };
     deliverOnce();
     if (happens(this.reordering, 0.5)) deliverOnce();
   }

@@ -268,8 +268,7 @@ export class HostedGroups {
 function loggerOf(nameOf: () => string, logger: Logger): Logger {
   return {
     ...(logger.wantsDebug !== undefined && { wantsDebug: logger.wantsDebug }),
-    log: (level, event, fields) => {
-      logger.log(level === "info" ? "debug" : level, event, { space: nameOf(), ...fields });
-    },
+    log: (level, event, fields) =>
+      logger.log(level === "info" ? "debug" : level, event, { space: nameOf(), ...fields }),
   };
 }

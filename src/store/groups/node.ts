@@ -109,9 +109,7 @@ export class Node implements NodeService {
       hosted.onPersisted(seq);
       this.turns.wake(hosted);
     };
-    storage.onSynced = (elapsedMs) => {
-      this.syncs.record(elapsedMs);
-    };
+    storage.onSynced = (elapsedMs) => this.syncs.record(elapsedMs);
     this.heartbeats = new NodeHeartbeats({
       ...{ self: this.id, boot: this.boot, directory: options.directoryNumber, clock },
       intervalMs: options.limits.electionTimeoutMs / 4,

@@ -121,9 +121,9 @@ export class NodeRemover {
     if (blockers.length > 0) return done({ kind: "blocked", blockers, leaving });
     if (plan) return done(planned);
     if (!mustDemote) return this.ports.change(request, false, done);
-    this.ports.change({ kind: "set", voters: after.voters, demote: true }, false, (outcome) => {
-      done(outcome.kind === "changed" ? { ...planned, kind: "demoted", leaving } : outcome);
-    });
+    this.ports.change({ kind: "set", voters: after.voters, demote: true }, false, (outcome) =>
+      done(outcome.kind === "changed" ? { ...planned, kind: "demoted", leaving } : outcome),
+    );
   }
 }
 

@@ -178,9 +178,7 @@ function leasesOf({ keys }: StoreState): Section {
 }
 
 function levelSectionOf({ level }: StoreState): Section {
-  return listSection(levelSection, [level], (writer, item) => {
-    writer.u53(item);
-  });
+  return listSection(levelSection, [level], (writer, item) => writer.u53(item));
 }
 
 function rulesOf({ rules }: StoreState): Section {

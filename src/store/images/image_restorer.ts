@@ -217,9 +217,7 @@ export class ImageRestorer {
         if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
         sorted.push(keys.restoreKey(bytes, metadata, reader.bytes(metadata.valueLength)));
       },
-      end: () => {
-        keys.restoreOrder(sorted);
-      },
+      end: () => keys.restoreOrder(sorted),
     };
   }
 
@@ -239,9 +237,7 @@ export class ImageRestorer {
         const value = reader.bytes(metadata.valueLength);
         history.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
       },
-      end: () => {
-        history.finish(compactedRevision);
-      },
+      end: () => history.finish(compactedRevision),
     };
   }
 
@@ -259,9 +255,7 @@ export class ImageRestorer {
         const session = keyText(reader.bytes(sessionLength));
         sessions.restore({ ...id, session, answer: reader.bytes(responseLength).slice() });
       },
-      end: () => {
-        sessions.restoreCounts(this.sessionCounts);
-      },
+      end: () => sessions.restoreCounts(this.sessionCounts),
     };
   }
 

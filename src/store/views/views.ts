@@ -27,12 +27,8 @@ export class Views {
     this.ports = {
       table,
       versions,
-      onVisited: (row) => {
-        this.releaseIfUnused(row);
-      },
-      onClose: (view) => {
-        this.onClose(view);
-      },
+      onVisited: (row) => this.releaseIfUnused(row),
+      onClose: (view) => this.onClose(view),
     };
   }
 

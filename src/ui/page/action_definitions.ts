@@ -17,26 +17,24 @@ export interface Action {
 /** The only action on a cluster that is not a demo, because real nodes cannot be killed remotely. */
 export function leaderActions(node: NodeView, { leader, space }: ClusterView): readonly Action[] {
   if (node.state !== "follower" || node.peer?.active !== true || leader === null) return [];
-  const effect = `Node ${String(leader)} transfers leadership. Writes pause for a few milliseconds.`;
-  return [
-    { title: "Make leader", command: `leader transfer${texts.spaceFlag(space)} --to ${String(node.id)}`, effect },
-  ];
+  const effect = `Node ${leader} transfers leadership. Writes pause for a few milliseconds.`;
+  return [{ title: "Make leader", command: `leader transfer${texts.spaceFlag(space)} --to ${node.id}`, effect }];
 }
 
 export function nodeActions(node: NodeView, cluster: ClusterView): readonly Action[] {
   const { id, state, label } = node;
   const avoidNode = id;
-  const restart = `demo restart ${String(id)}`;
+  const restart = `demo restart ${id}`;
   if (state === "paused") {
     const resume = {
       title: "Resume",
-      command: `demo resume ${String(id)}`,
+      command: `demo resume ${id}`,
       effect: "The process resumes and catches up.",
       isRepair: true,
     } as const;
     return [
       resume,
-      { title: "Kill", command: `demo kill ${String(id)}`, effect: "The process is killed with SIGKILL.", avoidNode },
+      { title: "Kill", command: `demo kill ${id}`, effect: "The process is killed with SIGKILL.", avoidNode },
     ];
   }
   if (state === "gone") {
@@ -47,10 +45,10 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
   const intactLinks = cluster.links.filter(isIntact).map(({ a, b }) => linkName(a, b));
   const loss = nodeLossEffect(node, cluster);
   return [
-    { title: "Kill", command: `demo kill ${String(id)}`, effect: loss, avoidNode },
+    { title: "Kill", command: `demo kill ${id}`, effect: loss, avoidNode },
     {
       title: "Pause",
-      command: `demo pause ${String(id)}`,
+      command: `demo pause ${id}`,
       effect: `The process is suspended, as in a long garbage collection. ${loss}`,
       avoidNode,
     },
@@ -73,7 +71,7 @@ function nodeLossEffect({ state, isVoter, peer }: NodeView, { up, quorum, leader
   if (!isActiveVoter)
     return leader === null
       ? "The cluster already has no leader."
-      : `Node ${String(leader)} remains the leader: this node is not an active voter.`;
+      : `Node ${leader} remains the leader: this node is not an active voter.`;
   const spare = up - 1 - quorum;
   if (spare < 0) return "The cluster loses its quorum: writes stop until a node is back.";
   const after = spare === 0 ? "A further failure stops writes." : `After that ${texts.count(spare)} more can fail.`;
@@ -84,7 +82,7 @@ function nodeLossEffect({ state, isVoter, peer }: NodeView, { up, quorum, leader
 
 export function linkActions(link: LinkView, cluster: ClusterView): readonly Action[] {
   const name = linkName(link.a, link.b);
-  const from = `${String(link.a)}-${String(link.b)}`;
+  const from = `${link.a}-${link.b}`;
   const stateOf = (id: number): string | undefined => cluster.nodes.find((node) => node.id === id)?.state;
   const isLeaderLink = stateOf(link.a) === "leader" || stateOf(link.b) === "leader";
   const impact = isLeaderLink ? "The leader replicates over this link" : "Followers use this link only in elections";
@@ -98,7 +96,7 @@ export function linkActions(link: LinkView, cluster: ClusterView): readonly Acti
   const oneWay: Action = {
     title: "Cut one way",
     command: `demo cut --one-way ${from}`,
-    effect: `Messages from node ${String(link.a)} to node ${String(link.b)} are dropped; the other direction works.`,
+    effect: `Messages from node ${link.a} to node ${link.b} are dropped; the other direction works.`,
   };
   return [
     ...(link.fault === "" ? [] : [heal]),
@@ -126,5 +124,5 @@ export const healAll: Action = {
 };
 
 export function linkName(a: number, b: number): string {
-  return `${String(Math.min(a, b))}-${String(Math.max(a, b))}`;
+  return `${Math.min(a, b)}-${Math.max(a, b)}`;
 }

@@ -85,7 +85,7 @@ function LinkButtons({ node, cluster }: { readonly node: NodeView; readonly clus
       {links.length > 0 && <span class="dim">Links</span>}
       {links.map(({ a, b, fault }) => (
         <button
-          key={`${String(a)}-${String(b)}`}
+          key={`${a}-${b}`}
           type="button"
           class={fault === "" ? "chip" : "chip fault"}
           onClick={() => {

@@ -64,7 +64,7 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     // The API defines this shape.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
-    const { code = "", message = `The request failed: HTTP ${String(response.status)}`, hint = "" } = value.error ?? {};
+    const { code = "", message = `The request failed: HTTP ${response.status}`, hint = "" } = value.error ?? {};
     return { ok: false, status: response.status, code, message, hint };
   } catch {
     return { ok: false, status: 0, code: "UNREACHABLE", message: "The node did not respond", hint: "" };
@@ -220,9 +220,7 @@ export function listKeys(range: {
 }): Promise<ApiResponse<Page>> {
   const end = range.end === null ? "" : `&end=${percentEncoded(range.end)}`;
   return request(
-    pathInSpace(
-      `kv?start=${percentEncoded(range.start)}${end}&limit=${String(range.limit)}&keys_only=true&consistency=stale`,
-    ),
+    pathInSpace(`kv?start=${percentEncoded(range.start)}${end}&limit=${range.limit}&keys_only=true&consistency=stale`),
     { reads: 1 },
   );
 }
@@ -237,8 +235,8 @@ export interface History {
 
 /** The versions of a key, newest first. With `below`, only versions older than that revision. */
 export function getHistory(key: Bytes, limit: number, below: number | null = null): Promise<ApiResponse<History>> {
-  const older = below === null ? "" : `&below=${String(below)}`;
-  return request(pathInSpace(`history?key=${percentEncoded(key)}&limit=${String(limit)}${older}&consistency=stale`), {
+  const older = below === null ? "" : `&below=${below}`;
+  return request(pathInSpace(`history?key=${percentEncoded(key)}&limit=${limit}${older}&consistency=stale`), {
     reads: 1,
   });
 }
@@ -263,7 +261,7 @@ export type ExpectedRevision = number | null | undefined;
 
 function condition(expected: ExpectedRevision): Readonly<Record<string, string>> {
   if (expected === undefined) return {};
-  return expected === null ? { "if-none-match": "*" } : { "if-match": `"${String(expected)}"` };
+  return expected === null ? { "if-none-match": "*" } : { "if-match": `"${expected}"` };
 }
 
 /** The lease of a put: a TTL such as `30s`, an existing lease, or none. */
@@ -279,7 +277,7 @@ export function putKey(
       ? ""
       : "ttl" in leaseChoice
         ? `&ttl=${encodeURIComponent(leaseChoice.ttl)}`
-        : `&lease=${String(leaseChoice.lease)}`;
+        : `&lease=${leaseChoice.lease}`;
   return request(pathInSpace(`kv?key=${percentEncoded(key)}${leaseQuery}`), {
     method: "PUT",
     headers: condition(expected),

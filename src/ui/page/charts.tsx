@@ -91,15 +91,11 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
     if (box === null) return undefined;
     const newChart = newPlot(box, { lines: series.length, format, topMin });
     plot.current = newChart;
-    const observer = new ResizeObserver(() => {
-      newChart.setSize({ width: box.clientWidth, height: box.clientHeight });
-    });
+    const observer = new ResizeObserver(() => newChart.setSize({ width: box.clientWidth, height: box.clientHeight }));
     observer.observe(box);
     // The canvas keeps its colours, so it is redrawn when the colour scheme changes.
     const dark = matchMedia("(prefers-color-scheme: dark)");
-    const redraw = (): void => {
-      newChart.redraw(false, false);
-    };
+    const redraw = (): void => newChart.redraw(false, false);
     dark.addEventListener("change", redraw);
     return () => {
       dark.removeEventListener("change", redraw);
@@ -120,7 +116,7 @@ function Chart({ title, value, unit, series, format, topMin }: ChartProps): JSX.
         {value} <span class="small dim">{unit}</span>
       </p>
       <div class="plot" ref={container} aria-hidden="true">
-        {at !== null && <u style={{ left: `${String(((at - start) / (end - start)) * 100)}%` }} />}
+        {at !== null && <u style={{ left: `${((at - start) / (end - start)) * 100}%` }} />}
       </div>
     </section>
   );

@@ -123,8 +123,8 @@ export function staleReason({ nodes, asked }: Sample): string | null {
   if (leader === null || verdict === "no_quorum") return "no leader is reachable";
   const peer = leader.peers.find(({ id }) => id === asked);
   if (peer === undefined) return null; // the leader itself, or a node that forwards requests for this space
-  if (peer.state === "snapshot") return `node ${String(asked)} is catching up`;
-  return replicatingNodes(leader).includes(asked) ? null : `node ${String(asked)} does not replicate from the leader`;
+  if (peer.state === "snapshot") return `node ${asked} is catching up`;
+  return replicatingNodes(leader).includes(asked) ? null : `node ${asked} does not replicate from the leader`;
 }
 
 function withAlarms(node: NodeView, alarms: readonly Alarm[]): NodeView {
@@ -174,11 +174,11 @@ function nodeOf(reply: NodeReply, { sample, leaderStatus, voters, silentSince }:
     return { ...shared, state: "removed", label: "removed", note: "Removed from the cluster. Stop the process." };
   if (status.role === "leader") return leaderOf(status, leaderStatus, shared);
   if (status.role === "candidate" || status.role === "preCandidate") {
-    const leaderNote = leaderStatus === null ? "" : ` Leader ${String(leaderStatus.node_id)} cannot reach it.`;
+    const leaderNote = leaderStatus === null ? "" : ` Leader ${leaderStatus.node_id} cannot reach it.`;
     const note =
       status.role === "candidate"
-        ? `Requesting votes for term ${String(status.term)}.${leaderNote}`
-        : `Requesting pre-votes for term ${String(status.term + 1)}.${leaderNote}`;
+        ? `Requesting votes for term ${status.term}.${leaderNote}`
+        : `Requesting pre-votes for term ${status.term + 1}.${leaderNote}`;
     return { ...shared, state: "candidate", label: status.role === "candidate" ? "candidate" : "pre-candidate", note };
   }
   if (status.role === "none")
@@ -196,7 +196,7 @@ function leaderOf(
     return { ...shared, state: "leader", label: "leader", note: null };
   const own = status.last_index - status.commit_index;
   const uncommitted = own > 0 ? ` Uncommitted entries: ${texts.integer(own)}.` : "";
-  const note = `Still acts as leader of term ${String(status.term)}, but node ${String(leaderStatus.node_id)} has replaced it.${uncommitted}`;
+  const note = `Still acts as leader of term ${status.term}, but node ${leaderStatus.node_id} has replaced it.${uncommitted}`;
   return { ...shared, state: "stale", label: "stale leader", note };
 }
 
@@ -233,8 +233,8 @@ function directionOf(faults: readonly LinkFault[], from: number, to: number): Li
 function faultText(forward: LinkFault | null, reverse: LinkFault | null, [a, b]: readonly [number, number]): string {
   const [one, other] = [impairmentText(forward), impairmentText(reverse)];
   if (one === other) return one;
-  if (other === "") return `${String(a)}→${String(b)} ${one}`;
-  if (one === "") return `${String(b)}→${String(a)} ${other}`;
+  if (other === "") return `${a}→${b} ${one}`;
+  if (one === "") return `${b}→${a} ${other}`;
   return `${one} / ${other}`;
 }
 
@@ -243,7 +243,7 @@ function impairmentText(fault: LinkFault | null): string {
   if (fault.cut) return "✕ cut";
   const parts = [];
   if (fault.delay_ms > 0) parts.push(`+${texts.integer(fault.delay_ms)} ms`);
-  if (fault.drop > 0) parts.push(`drops ${String(Math.round(fault.drop * 1000) / 10)} %`);
+  if (fault.drop > 0) parts.push(`drops ${Math.round(fault.drop * 1000) / 10} %`);
   return parts.join(" ");
 }
 
@@ -277,7 +277,7 @@ function explanation(
   if (verdict === "unreachable") return ["No node that hosts this space responds."];
   const problems = nodes.flatMap((node) => problemOf(node, leader, context) ?? []);
   if (verdict === "no_quorum") {
-    const count = `Active voters: ${String(activeVoters.length)} of ${String(voters.length)}; a quorum is ${String(quorum)}.`;
+    const count = `Active voters: ${activeVoters.length} of ${voters.length}; a quorum is ${quorum}.`;
     return [count, "Writes and linearizable reads fail.", ...problems];
   }
   if (leader === null) return [electionText(context), ...problems];
@@ -288,17 +288,17 @@ function explanation(
     spare === 0
       ? "Writes stop if an active voter fails."
       : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
-  return [`Node ${String(leader.node_id)} is the leader.`, ...problems, tolerance];
+  return [`Node ${leader.node_id} is the leader.`, ...problems, tolerance];
 }
 
 function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at }: HealthContext): string | null {
   const { id, state, label, status, peer } = node;
-  const name = `Node ${String(id)}`;
+  const name = `Node ${id}`;
   if (status === null || state === "removed") {
     const since = label === "unreachable" ? silentSince(id) : null;
     return since === null ? `${name} is ${label}.` : `${name} has not responded for ${texts.duration(at - since)}.`;
   }
-  if (state === "stale") return `${name} is partitioned and still acts as leader of term ${String(status.term)}.`;
+  if (state === "stale") return `${name} is partitioned and still acts as leader of term ${status.term}.`;
   if (leader === null || peer === null) return null;
   if (!peer.active) return `${name} is partitioned from the leader.`;
   if (peer.state === "snapshot") return `${name} is catching up.`;
@@ -310,7 +310,7 @@ function electionText({ nodes, voters, quorum, links }: HealthContext): string {
   if (!hasConnectedQuorum(responding, links, quorum)) return "No majority of the voters is connected. Heal the links.";
   const candidate = responding.find(({ state }) => state === "candidate");
   if (candidate === undefined) return "The followers are waiting for the election timeout.";
-  return `Node ${String(candidate.id)} is campaigning and needs ${String(quorum)} of ${String(voters.length)} votes.`;
+  return `Node ${candidate.id} is campaigning and needs ${quorum} of ${voters.length} votes.`;
 }
 
 /** Whether some node reaches enough others to win an election. */

@@ -112,7 +112,7 @@ const followed = new Set<string>();
 /** The path and query of the event stream; null while the page is hidden. */
 const streamPath = computed(() => {
   const kinds = wantsSteps.value ? "" : `&kinds=${defaultKinds.join()}`;
-  return isHidden.value ? null : pathInSpace(`events?last=${String(backlogMax)}${kinds}`);
+  return isHidden.value ? null : pathInSpace(`events?last=${backlogMax}${kinds}`);
 });
 
 /** Subscribes to each node's events as soon as the node is known. */
@@ -169,9 +169,7 @@ async function listenTo(node: number, service: string): Promise<void> {
 function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
-    signal.addEventListener("abort", () => {
-      resolve();
-    });
+    signal.addEventListener("abort", () => resolve());
     if (ms < Infinity) setTimeout(resolve, ms);
   });
 }
@@ -181,7 +179,7 @@ function enqueueEvent({ id, time, node, term, kind, facts, text }: EventJson): v
   if (pendingEvents.length === 0) flushTimer = setTimeout(flushEvents, isBusy() ? busyBatchMs : batchMs);
   const isCommit = kind === "committed" && Array.isArray(facts["stored_by"]) && facts["stored_by"].length > 0;
   pendingEvents.push({
-    key: `${String(node)} ${id}`,
+    key: `${node} ${id}`,
     at: Date.parse(time),
     node,
     term,
@@ -200,7 +198,7 @@ export function recordUserAction(command: string): void {
   const at = Date.now();
   const term = timelineEvents.value.at(-1)?.term ?? 0;
   const shared = { kind: null, topic: "faults", isMajor: true, isLeaderEvent: false, isStep: false } as const;
-  pendingEvents.push({ key: `order ${String(at)}`, at, node: null, term, text: `You: ${command}`, ...shared });
+  pendingEvents.push({ key: `order ${at}`, at, node: null, term, text: `You: ${command}`, ...shared });
   flushEvents();
 }
 

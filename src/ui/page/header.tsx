@@ -32,13 +32,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
           <input type="checkbox" checked={shortcutsAreOn.value} onChange={toggleShortcuts} /> single-key shortcuts
         </label>
         {session.value !== null && (
-          <button
-            type="button"
-            class="chip"
-            onClick={() => {
-              setSession(null);
-            }}
-          >
+          <button type="button" class="chip" onClick={() => setSession(null)}>
             Sign {session.value.user} out
           </button>
         )}
@@ -56,7 +50,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
       <dl class="facts">
         <div>
           <dt>Leader</dt>
-          <dd>{leader === null ? "none" : `Node ${String(leader)}`}</dd>
+          <dd>{leader === null ? "none" : `Node ${leader}`}</dd>
         </div>
         <div>
           <dt>Term</dt>
@@ -88,7 +82,7 @@ function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
           <i key={id} class={`${at < up ? "on" : ""} ${at === quorum ? "first" : ""}`} />
         ))}
       </span>
-      {spare < 0 ? `${String(-spare)} missing` : `${String(spare)} spare`}
+      {spare < 0 ? `${-spare} missing` : `${spare} spare`}
     </>
   );
 }
@@ -97,5 +91,5 @@ function connectionText(): string {
   if (disconnectedSince.value !== null) return "Not connected";
   const sample = latest.value;
   if (displayedTime.value !== null) return `Paused at ${clock(displayedTime.value, { millis: false })}`;
-  return `Connected to node ${String(sample?.asked ?? "")}${base.value === "" ? "" : " after failover"}`;
+  return `Connected to node ${sample?.asked ?? ""}${base.value === "" ? "" : " after failover"}`;
 }

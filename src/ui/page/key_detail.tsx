@@ -233,7 +233,7 @@ function Value({ version }: { readonly version: Version }): JSX.Element {
 function leaseText(lease: number): string {
   if (lease === 0) return "none";
   const end = leaseExpiries.value.get(lease);
-  if (end === undefined || end <= Date.now()) return `lease ${String(lease)}`;
+  if (end === undefined || end <= Date.now()) return `lease ${lease}`;
   return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000)).replace(".0", "")} unless renewed`;
 }
 

@@ -182,7 +182,7 @@ function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
     depth,
     path,
     isOpen,
-    count: `${String(count)}${hasMore ? "+" : ""} key${count === 1 ? "" : "s"}`,
+    count: `${count}${hasMore ? "+" : ""} key${count === 1 ? "" : "s"}`,
   };
 }
 

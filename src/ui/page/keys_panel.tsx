@@ -129,15 +129,15 @@ function Tree(): JSX.Element {
         role="tree"
         tabIndex={0}
         aria-label="Keys"
-        aria-activedescendant={`key-row-${String(activeRow.value)}`}
-        style={{ maxHeight: `${String(boxHeight)}px` }}
+        aria-activedescendant={`key-row-${activeRow.value}`}
+        style={{ maxHeight: `${boxHeight}px` }}
         onScroll={({ currentTarget }) => {
           scrollOffset.value = currentTarget.scrollTop;
         }}
         onKeyDown={onKeyDown}
       >
-        <div style={{ height: `${String(rows.length * rowHeight)}px` }}>
-          <div style={{ transform: `translateY(${String(first * rowHeight)}px)` }}>
+        <div style={{ height: `${rows.length * rowHeight}px` }}>
+          <div style={{ transform: `translateY(${first * rowHeight}px)` }}>
             {visibleRows.map((row, at) => (
               <RowLine key={nameOf(row)} row={row} index={first + at} isActive={first + at === activeRow.value} />
             ))}
@@ -169,16 +169,16 @@ function RowLine({
   readonly isActive: boolean;
 }): JSX.Element {
   const shared = {
-    id: `key-row-${String(index)}`,
+    id: `key-row-${index}`,
     role: "treeitem",
     "aria-level": row.depth + 1,
-    style: { height: `${String(rowHeight)}px` },
+    style: { height: `${rowHeight}px` },
     onClick: () => {
       activeRow.value = index;
       activateRow(row);
     },
   } as const;
-  const indent = { paddingLeft: `${String(row.depth * 16)}px` };
+  const indent = { paddingLeft: `${row.depth * 16}px` };
   const at = isActive ? "active" : "";
   if (row.kind === "more") {
     return (

@@ -38,9 +38,7 @@ export function LogBar({ node, window }: { readonly node: NodeView; readonly win
   /** Where entry `index` ends on the bar. Percent. */
   const end = (index: number): number => Math.min(100, Math.max(0, ((index - window.first + 1) / count) * 100));
   const part = (kind: string, from: number, to: number): JSX.Element | null =>
-    end(to) > end(from) ? (
-      <i class={kind} style={{ left: `${String(end(from))}%`, width: `${String(end(to) - end(from))}%` }} />
-    ) : null;
+    end(to) > end(from) ? <i class={kind} style={{ left: `${end(from)}%`, width: `${end(to) - end(from)}%` }} /> : null;
   const isBehind = status !== null && status.last_index < window.first;
   const label =
     status === null
@@ -62,21 +60,15 @@ export function LogBar({ node, window }: { readonly node: NodeView; readonly win
             )}
           </>
         )}
-        {count <= cellsMax && <i class="grid" style={{ "--cell": `${String(100 / count)}%` }} />}
+        {count <= cellsMax && <i class="grid" style={{ "--cell": `${100 / count}%` }} />}
         {terms.map(({ index, term }) => (
-          <b
-            key={term}
-            style={{ left: `${String(end(index - 1))}%` }}
-            title={`Term ${String(term)} begins at ${integer(index)}`}
-          >
+          <b key={term} style={{ left: `${end(index - 1)}%` }} title={`Term ${term} begins at ${integer(index)}`}>
             t{term}
           </b>
         ))}
         {isBehind && <em>{integer(window.commit - status.last_index)} behind</em>}
-        {peer !== null && peer.match >= window.first && (
-          <i class="match" style={{ left: `${String(end(peer.match))}%` }} />
-        )}
-        <i class="commit" style={{ left: `${String(end(window.commit))}%` }} />
+        {peer !== null && peer.match >= window.first && <i class="match" style={{ left: `${end(peer.match)}%` }} />}
+        <i class="commit" style={{ left: `${end(window.commit)}%` }} />
       </div>
     </div>
   );

@@ -91,7 +91,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
                   type="button"
                   class="chip"
                   disabled={isBusy.value}
-                  onClick={() => void previewChange({ promote: id }, `promote ${String(id)}`)}
+                  onClick={() => void previewChange({ promote: id }, `promote ${id}`)}
                 >
                   Promote
                 </button>
@@ -100,7 +100,7 @@ function ClusterMembers({ cluster }: { readonly cluster: ClusterView }): JSX.Ele
                 type="button"
                 class="chip"
                 disabled={isBusy.value}
-                onClick={() => void previewChange({ remove: id }, `remove ${String(id)}`)}
+                onClick={() => void previewChange({ remove: id }, `remove ${id}`)}
               >
                 Remove
               </button>
@@ -138,7 +138,7 @@ async function applyChange({ change }: Plan): Promise<void> {
   plan.value = null;
   isAdding.value = false;
   if ("add" in change)
-    nextStep.value = `proa node start --id ${String(change.add.id)} --join ${knownServices()[0] ?? location.host} --data ./n${String(change.add.id)}`;
+    nextStep.value = `proa node start --id ${change.add.id} --join ${knownServices()[0] ?? location.host} --data ./n${change.add.id}`;
 }
 
 function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
@@ -170,7 +170,7 @@ function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
 
 function effectText({ before, after }: api.MemberOutcome): string {
   const quorum = (voters: readonly number[]): string =>
-    `${String(Math.floor(voters.length / 2) + 1)} of ${String(voters.length)} voters form a quorum`;
+    `${Math.floor(voters.length / 2) + 1} of ${voters.length} voters form a quorum`;
   if (before.voters.join() === after.voters.join())
     return `Learners will be ${list(after.learners)}. Voters stay ${list(after.voters)}.`;
   return `Voters will be ${list(after.voters)} instead of ${list(before.voters)}: ${quorum(after.voters)}.`;
@@ -188,7 +188,7 @@ function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element 
     };
     const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
     const add = { id, replicate, service: service === "" ? defaultServiceAddress(replicate) : service };
-    void previewChange({ add }, `add ${String(id)} ${replicate} --learner`);
+    void previewChange({ add }, `add ${id} ${replicate} --learner`);
   };
   return (
     <form class="form inset" onSubmit={send}>

@@ -53,7 +53,7 @@ function Row({ node, window }: { readonly node: NodeView; readonly window: LogWi
           <button
             type="button"
             aria-pressed={isSelected}
-            aria-label={`Node ${String(id)}, ${label}`}
+            aria-label={`Node ${id}, ${label}`}
             onClick={(event) => {
               event.stopPropagation();
               select();

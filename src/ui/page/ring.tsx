@@ -30,26 +30,18 @@ export function Ring({ cluster }: { readonly cluster: ClusterView }): JSX.Elemen
   const isCrowded = links.filter(({ fault }) => fault !== "").length > 6;
   const geometryOf = (link: LinkView): LinkGeometry => ({ link, from: at(link.a), to: at(link.b), discRadius });
   return (
-    <svg
-      class={isMany ? "ring many" : "ring"}
-      viewBox={`0 ${String(top)} ${String(size)} ${String(bottom - top)}`}
-      aria-hidden="true"
-    >
+    <svg class={isMany ? "ring many" : "ring"} viewBox={`0 ${top} ${size} ${bottom - top}`} aria-hidden="true">
       {links.map((link) => (
-        <Link key={`${String(link.a)}-${String(link.b)}`} {...geometryOf(link)} />
+        <Link key={`${link.a}-${link.b}`} {...geometryOf(link)} />
       ))}
       {links.map((link) =>
         link.isActive && link.fault === "" && leader !== null ? (
-          <Heartbeat
-            key={`${String(link.a)}-${String(link.b)}`}
-            from={at(leader)}
-            to={at(link.a === leader ? link.b : link.a)}
-          />
+          <Heartbeat key={`${link.a}-${link.b}`} from={at(leader)} to={at(link.a === leader ? link.b : link.a)} />
         ) : null,
       )}
       {links.map((link) => (
         <Label
-          key={`${String(link.a)}-${String(link.b)}`}
+          key={`${link.a}-${link.b}`}
           {...geometryOf(link)}
           isShown={!isCrowded || isSelected(link)}
           hasTimes={!isMany}
@@ -86,7 +78,7 @@ function Link({ link, from, to }: LinkGeometry): JSX.Element {
     selected.value = { link: [link.a, link.b] };
   };
   return (
-    <g class="link" data-link={`${String(link.a)}-${String(link.b)}`} data-kind={kind} onClick={select}>
+    <g class="link" data-link={`${link.a}-${link.b}`} data-kind={kind} onClick={select}>
       <line class={isSelected(link) ? "hit chosen" : "hit"} {...line} />
       <line class={kind} {...line} />
     </g>
@@ -181,7 +173,7 @@ function Disc({
       )}
       {state === "leader" && <circle class="halo" cx={at.x} cy={at.y} r={radius + 3} />}
       <text class="number" x={at.x} y={at.y + 5}>
-        {state === "gone" ? `✕${String(id)}` : id}
+        {state === "gone" ? `✕${id}` : id}
       </text>
       {hasLabel && (
         <text class="role" x={at.x} y={at.y + (below ? radius + 18 : -radius - 10)}>

@@ -25,13 +25,7 @@ export function SpaceSelector(): JSX.Element | null {
   return (
     <span class="space">
       <span aria-hidden="true">Space</span>
-      <select
-        aria-label="Space"
-        value={space.value}
-        onChange={(event) => {
-          enterSpace(event.currentTarget.value);
-        }}
-      >
+      <select aria-label="Space" value={space.value} onChange={(event) => enterSpace(event.currentTarget.value)}>
         {all.map((name) => (
           <option key={name} value={name}>
             {name}
@@ -95,9 +89,7 @@ export function SpacesPanel(): JSX.Element | null {
 function Row({ entry }: { readonly entry: Space }): JSX.Element {
   const { name, leader, keys, bytes: size, quota_bytes: quota } = entry;
   const isSelected = space.value === name;
-  const select = (): void => {
-    enterSpace(name);
-  };
+  const select = (): void => enterSpace(name);
   const usage = quota === null || size === null ? 0 : size / quota;
   return (
     <tr class={isSelected ? "on" : ""} onClick={select} data-space={name}>
@@ -106,12 +98,12 @@ function Row({ entry }: { readonly entry: Space }): JSX.Element {
           {name}
         </button>
       </td>
-      <Cell label="leader" value={leader === null ? "–" : `Node ${String(leader)}`} />
+      <Cell label="leader" value={leader === null ? "–" : `Node ${leader}`} />
       <Cell label="keys" value={integer(keys)} />
       <Cell label="size" value={size === null ? "–" : bytes(size)} />
       <Cell
         label="quota"
-        value={quota === null ? "none" : `${bytes(quota)}, ${String(Math.floor(usage * 100))} % used`}
+        value={quota === null ? "none" : `${bytes(quota)}, ${Math.floor(usage * 100)} % used`}
         isWarning={usage >= quotaWarningRatio}
       />
     </tr>
@@ -138,13 +130,7 @@ export function MissingSpace(): JSX.Element {
     <div class="opening missing">
       <p role="alert">{spaceError.value}</p>
       <p class="row">
-        <button
-          type="button"
-          class="main"
-          onClick={() => {
-            enterSpace(defaultSpace);
-          }}
-        >
+        <button type="button" class="main" onClick={() => enterSpace(defaultSpace)}>
           Show default
         </button>
         <SpaceSelector />

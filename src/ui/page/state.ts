@@ -81,9 +81,7 @@ export async function watchCluster(): Promise<never> {
     isHidden.value = document.hidden;
     if (!document.hidden) pollNow();
   });
-  space.subscribe(() => {
-    pollNow();
-  });
+  space.subscribe(() => pollNow());
   for (;;) {
     const startedAt = performance.now();
     await poll();

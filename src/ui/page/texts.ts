@@ -16,12 +16,12 @@ export function compact(value: number): string {
 /** `0.6 ms`, `38 ms`, `2.4 s`, `2 min 14 s`, `3 h 5 min`. */
 export function duration(ms: number): string {
   if (ms < 10) return `${ms.toFixed(1)} ms`;
-  if (ms < 1000) return `${String(Math.round(ms))} ms`;
+  if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 60_000) return `${(ms / 1000).toFixed(1)} s`;
   const seconds = Math.floor(ms / 1000);
-  if (seconds < 3600) return `${String(Math.floor(seconds / 60))} min ${String(seconds % 60)} s`;
-  if (seconds < 86_400) return `${String(Math.floor(seconds / 3600))} h ${String(Math.floor(seconds / 60) % 60)} min`;
-  return `${String(Math.floor(seconds / 86_400))} d ${String(Math.floor(seconds / 3600) % 24)} h`;
+  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
+  if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ${Math.floor(seconds / 60) % 60} min`;
+  return `${Math.floor(seconds / 86_400)} d ${Math.floor(seconds / 3600) % 24} h`;
 }
 
 /** `14:03:04.219`, by the clock of the browser. */

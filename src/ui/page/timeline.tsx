@@ -70,7 +70,7 @@ function Lanes(): JSX.Element {
   const { start, end } = range.value;
   const nodes = view.value?.nodes ?? [];
   const lanes = lanesOf(samples, { ids: nodes.map(({ id }) => id), start, end });
-  const percent = (at: number): string => `${String(((Math.max(start, at) - start) / (end - start)) * 100)}%`;
+  const percent = (at: number): string => `${((Math.max(start, at) - start) / (end - start)) * 100}%`;
   const at = displayedTime.value ?? end;
   return (
     <>
@@ -80,13 +80,11 @@ function Lanes(): JSX.Element {
             <b>{id}</b>
             {spans.map((span) => (
               <i
-                key={`${span.kind}${String(span.from)}`}
+                key={`${span.kind}${span.from}`}
                 class={span.kind}
                 style={{ left: percent(span.from), right: `calc(100% - ${percent(span.to)})` }}
               >
-                {span.kind === "leads" && span.to - span.from > (end - start) / 3
-                  ? `leads term ${String(span.term)}`
-                  : ""}
+                {span.kind === "leads" && span.to - span.from > (end - start) / 3 ? `leads term ${span.term}` : ""}
               </i>
             ))}
           </div>
@@ -99,9 +97,7 @@ function Lanes(): JSX.Element {
           value={at}
           aria-label="Displayed time"
           aria-valuetext={displayedTime.value === null ? "now" : clock(at)}
-          onInput={(event) => {
-            seekTo(Number(event.currentTarget.value));
-          }}
+          onInput={(event) => seekTo(Number(event.currentTarget.value))}
         />
       </div>
       <div class="axis">
@@ -189,7 +185,7 @@ function Entry({ event, mark }: { readonly event: TimelineEvent; readonly mark: 
       </time>
       <Badge id={node ?? "!"} state={node === null ? "you" : isLeaderEvent ? "leader" : "follower"} />
       <span>
-        <span class="sr">{node === null ? "" : `Node ${String(node)} `}</span>
+        <span class="sr">{node === null ? "" : `Node ${node} `}</span>
         {text}
       </span>
     </li>

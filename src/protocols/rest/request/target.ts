@@ -3,8 +3,7 @@
  * silently change a key.
  */
 import { percentDecode } from "../../../client/keys/key_text.ts";
-import type { ProaError } from "../../../lib/errors.ts";
-import { invalidRequest } from "../../../lib/errors.ts";
+import { type ProaError, invalidRequest } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
 
 export interface Target {

@@ -121,9 +121,7 @@ class Watch {
             controller.close();
           }
         },
-        cancel: () => {
-          this.cancelPoll();
-        },
+        cancel: () => this.cancelPoll(),
       },
       { highWaterMark: 0 },
     );
