@@ -139,7 +139,7 @@ interface RowSources {
 function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly NodeRow[] {
   const { voters, outgoing, learners } = authority.members;
   const members = new Set([...voters, ...outgoing, ...learners]);
-  const isDefaultSpace = authority.group === 0; // other spaces may be hosted by only some nodes
+  const isDefaultSpace = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
   const servers = authority.servers.filter(({ id }) => isDefaultSpace || members.has(id));
   return servers.map(({ id, service }) => {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;

@@ -44,7 +44,7 @@ export function assessHealth<Status extends ObservedStatus>(statuses: readonly S
   const active = leader === null ? responding : replicatingNodes(leader).filter((id) => !isStopped(id));
   const { voters, outgoing, learners } = authority.members;
   const members = [...voters, ...outgoing, ...learners];
-  const unavailableSpaces = authority.group === 0 ? unavailableIn(leader === null ? serving : [leader]) : [];
+  const unavailableSpaces = (authority.group ?? 0) === 0 ? unavailableIn(leader === null ? serving : [leader]) : [];
   const healthStateOf = (): HealthState => {
     if (spareVoters(authority.members, active) < 0) return "no_quorum";
     if (leader === null) return "no_leader";

@@ -3,7 +3,15 @@ import { isRecord, parseJson } from "../lib/json.ts";
 import type { Json } from "./types.ts";
 
 /** Older builds and replicas of `proa/raft` omit these fields. */
-type OptionalField = "terms" | "load" | "level" | "etcd" | "policy_revision" | "accepts_strangers" | "unreadable";
+type OptionalField =
+  | "group"
+  | "terms"
+  | "load"
+  | "level"
+  | "etcd"
+  | "policy_revision"
+  | "accepts_strangers"
+  | "unreadable";
 
 /** One node's own view, from any build. */
 export type NodeReport = Omit<Json<"status">, OptionalField> & Partial<Pick<Json<"status">, OptionalField>>;

@@ -25,9 +25,15 @@ export interface SingleRequest {
 export function fetchOnce(url: string, { tls = null, ...request }: SingleRequest): Promise<Response> {
   const headers = { ...request.headers, Connection: "close" }; // Bun would retry on a dead keep-alive connection
   if (onNode || "Deno" in globalThis) return fetchByNode(url, { ...request, headers }, tls);
-  if (tls === null) return fetch(url, { ...request, headers, redirect: "manual" });
-  const options: RequestInit & { readonly tls: object } = { ...request, headers, redirect: "manual", tls: { ...tls } };
-  return fetch(withTls(url), options);
+  // Through a forward proxy, an unsent request would look like a lost one.
+  const options = {
+    ...request,
+    headers,
+    redirect: "manual",
+    proxy: false,
+    ...(tls !== null && { tls: { ...tls } }),
+  } as const;
+  return fetch(tls === null ? url : withTls(url), options as RequestInit);
 }
 
 async function fetchByNode(
