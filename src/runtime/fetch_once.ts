@@ -33,7 +33,7 @@ export function fetchOnce(url: string, { tls = null, ...request }: SingleRequest
     proxy: false,
     ...(tls !== null && { tls: { ...tls } }),
   } as const;
-  return fetch(tls === null ? url : withTls(url), options as RequestInit);
+  return fetch(tls === null ? url : withTls(url), options);
 }
 
 async function fetchByNode(
