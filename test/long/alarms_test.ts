@@ -170,7 +170,6 @@ test.skipIf(noMount !== null)(
         await succeed(cluster, "put", "small", "v");
         await cluster.caughtUp();
         expect(await fill(cluster)).toContain("alarm NOSPACE): node 3");
-        expect(await cluster.status(1)).toMatchObject({ level: { agreed: 0 } });
         await cluster.caughtUp();
         await cluster.kill(3);
         const other = join(data, "file-of-another-program");

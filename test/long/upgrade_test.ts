@@ -6,7 +6,7 @@ import { RealCluster } from "../e2e/cluster.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
 import { Host } from "../e2e/host.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
-import { connect } from "../../src/mod.ts";
+import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import {
   obstacleToReleasedBuilds,
@@ -148,9 +148,12 @@ test.skipIf(obstacle !== null)(
           tls: { ca: join(directory, "ca") },
           credentials: { user: "root", password: "secret-word" },
           timeoutMs: 60_000,
+          repeatUnknown: false, // a request id would make a node of 0.2.0 raise the level
         });
         const load = (async () => {
-          for (; isWriting; acknowledged++) await client.put(`key/${acknowledged}`, "value");
+          const isUnknown = (error: unknown) => error instanceof UnknownOutcomeError || Promise.reject(error);
+          for (; isWriting; acknowledged++)
+            while ((await client.put(`key/${acknowledged}`, "value").catch(isUnknown)) === true);
         })();
         for (const program of [proaBinary(), old]) {
           for (const [at, host] of hosts.entries()) {
@@ -160,7 +163,10 @@ test.skipIf(obstacle !== null)(
             const seen = acknowledged;
             await Promise.race([load, until("writes continue", () => Promise.resolve(acknowledged > seen + 20))]);
           }
-          if (program !== old) expect((await operator.run("proa doctor")).stdout).toContain("proa cluster upgrade");
+          if (program !== old) {
+            await operator.ok("proa kv incr counter --request-id 1-nightly");
+            expect((await operator.run("proa doctor")).stdout).toContain("proa cluster upgrade");
+          }
           expect(await level()).toBe(before);
         }
         isWriting = false;
