@@ -7,11 +7,11 @@ export const bytes = (text: string): Uint8Array => Buffer.from(text);
 
 /** How much the states hold. Users, roles, permissions and spaces are close to their limits. */
 export const sizes = {
-  keys: 120_000,
-  leases: 25_000,
-  versions: 25_000,
+  keys: 200_000,
+  leases: 50_000,
+  versions: 50_000,
   largeValues: 8,
-  contenders: 25_000,
+  contenders: 50_000,
   users: 9_900,
   roles: 990,
   permissions: 1000,

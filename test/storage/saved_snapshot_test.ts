@@ -167,7 +167,7 @@ describe("a restored directory", () => {
     inTempDirectory(async (directory) => {
       writeFileSync(join(directory, "mine"), "text");
       const restored = restoreDirectory({ runtime, directory }, () => Promise.resolve(restoring));
-      await expect(restored).rejects.toMatchObject({ code: "DATA_FOREIGN" });
+      await expect(restored).rejects.toThrow("it is not empty");
       expect(readdirSync(directory)).toEqual(["mine"]);
     }));
 
