@@ -1,7 +1,7 @@
 /** Moves a member to another address with `member update`, over real connections. */
 import { join } from "node:path";
 import { expect, test } from "bun:test";
-import { type NodeHandle, startNode } from "../../src/mod.ts";
+import { connect, type NodeHandle, startNode } from "../../src/mod.ts";
 import { post } from "../protocols/etcd/more_calls.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -24,6 +24,11 @@ test("a running member follows a peer to its updated URL", () =>
     const nodes = [await start(1, peer2), await start(2, peer2)];
     try {
       await until("the cluster has a quorum", hasQuorum);
+      await using client = connect({ endpoints: [service1 ?? ""], timeoutMs: 30_000 });
+      await until("both names are stored", async () =>
+        (await client.admin.members()).servers.every(({ name }) => name !== undefined),
+      );
+      expect(await client.admin.idsOf(["INFRA2", "infra1"])).toEqual([1, 2]);
       const peerURLs = [`http://${moved}`];
       expect(await post(first, "cluster/member/update", { ID: 2, peerURLs })).toMatchObject({
         members: [{ name: "infra1" }, { peerURLs }],
