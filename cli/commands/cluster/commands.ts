@@ -178,7 +178,7 @@ const upgrade = command({
   options: { plan },
   examples: [
     { command: "proa cluster upgrade --plan", description: "what the level would add" },
-    { command: "proa cluster upgrade", description: "once a rollback is no longer needed" },
+    { command: "proa cluster upgrade", description: "the last step of an upgrade" },
   ],
   run: async ({ options }, context) => (await import("./upgrade.ts")).upgrade(options, context),
 });
