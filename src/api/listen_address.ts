@@ -1,6 +1,7 @@
 /** Parses bind addresses, which differ from advertised addresses in containers and behind NAT. Resolves no names. */
 import { ProaError } from "../lib/errors.ts";
 import { formatHostPort, type HostPort } from "./server_list.ts";
+import { isWildcard } from "../lib/hosts.ts";
 
 export interface ListenAddress {
   /** A name or an address; an IPv6 address without its brackets. */
@@ -46,5 +47,5 @@ export function listenAt(address: HostPort, listen: ListenAddress | undefined): 
 
 /** The address at which local programs reach a socket bound to `address`. */
 export function localAddressOf({ host, port }: HostPort): HostPort {
-  return { host: host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host, port };
+  return { host: isWildcard(host) ? "127.0.0.1" : host, port };
 }

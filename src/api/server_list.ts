@@ -114,3 +114,12 @@ function invalid(reason: string): ProaError {
 
 /** The form of a member's address: `host:port`. */
 export const addressPattern = /^(\[[0-9A-Fa-f:.]{1,253}\]|[^:[\]\s,;]{1,253}):[0-9]{1,5}$/;
+
+/** The addresses as text, which is how the log and the API hold them. */
+export function addressesOf({ id, replicate, service }: ServerAddress): {
+  readonly id: number;
+  readonly replicate: string;
+  readonly service: string;
+} {
+  return { id, replicate: formatHostPort(replicate), service: formatHostPort(service) };
+}

@@ -44,3 +44,8 @@ export function parseAllowedHost(text: string): Host {
     hint: "write each as a browser shows it, such as kv.example.org or kv.example.org:8443; there are no wildcards",
   });
 }
+
+/** Whether `name` stands for all interfaces. Such an address can be bound, but not reached. */
+export function isWildcard(name: string): boolean {
+  return name === "0.0.0.0" || name === "::";
+}

@@ -2,7 +2,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { resolve } from "node:path";
 import { randomBytes } from "node:crypto";
-import { type ServerAddress, formatHostPort } from "../api/server_list.ts";
+import { type ServerAddress, addressesOf } from "../api/server_list.ts";
 import { type Survivor, type SpaceSurvivor, readSurvivors } from "./survivor.ts";
 import { type Server, newMembership } from "../raft/mod.ts";
 import {
@@ -102,16 +102,11 @@ function addressOf(
     new ProaError("USAGE", `Cannot recover ${data}: ${reason}`, {
       hint: `set the address of node ${nodeId}: --servers '${nodeId},host:port'`,
     });
-  const serverOf = ({ replicate, service }: Omit<ServerAddress, "id">): Server => ({
-    id: nodeId,
-    replicate: formatHostPort(replicate),
-    service: formatHostPort(service),
-  });
-  if (advertise !== undefined) return serverOf(advertise);
+  if (advertise !== undefined) return addressesOf({ ...advertise, id: nodeId });
   if (servers !== undefined) {
     const own = servers.find(({ id }) => id === nodeId);
     if (own === undefined) throw addressError(`it belongs to node ${nodeId}, which the server list does not name`);
-    return serverOf(own);
+    return addressesOf(own);
   }
   const latest = readNodeFile(directory); // left by a crash; may hold an address that only flags specified
   if (latest?.id === nodeId) return { id: nodeId, replicate: latest.replicate, service: latest.service };

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { networkInterfaces } from "node:os";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
-import { formatHostPort, parseServers, type ServerAddress } from "../api/server_list.ts";
+import { formatHostPort, parseServers, type ServerAddress, addressesOf } from "../api/server_list.ts";
 import type { Server } from "../raft/mod.ts";
 import type { NodeSettings, StartOptions } from "./settings.ts";
 import type { Member } from "./member.ts";
@@ -50,10 +50,6 @@ export function parseAddress({ id, replicate, service }: Server): ServerAddress 
   const [address] = parseServers(`${id},${replicate},${service}`);
   assert(address !== undefined, "an address is one element of a server list");
   return address;
-}
-
-export function addressesOf({ id, replicate, service }: ServerAddress): Server {
-  return { id, replicate: formatHostPort(replicate), service: formatHostPort(service) };
 }
 
 /** Stores the members until a start finds this node in its own log. After that, the addresses would only go stale. */

@@ -14,6 +14,7 @@ import type { Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { writeLevel, supportedLevel } from "../wire/mod.ts";
+import { parseHost } from "../lib/hosts.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
@@ -121,8 +122,9 @@ function recordPath(directory: string, data: string): string {
 }
 
 function acceptsConnections(address: string): Promise<boolean> {
-  const { hostname, port } = URL.parse(`tcp://${address}`) ?? { hostname: "", port: "0" };
-  const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port), timeout: connectTimeoutMs });
+  const host = parseHost(address);
+  if (host === null) return Promise.resolve(false);
+  const socket = connect({ host: host.name, port: host.port ?? 0, timeout: connectTimeoutMs });
   return new Promise<boolean>((resolve) => {
     socket
       .on("connect", () => resolve(true))

@@ -14,6 +14,7 @@ import { detach } from "../net/http/failure_boundary.ts";
 import { isSameAddress, peerHeadersOf, parseAddress } from "./addresses.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
+import { isWildcard, parseHost } from "../lib/hosts.ts";
 
 const intervalMs = 1000;
 const timeoutMs = 2000;
@@ -226,7 +227,7 @@ function addressIn(servers: readonly Server[], id: NodeId): Server | undefined {
 
 /** A server list may give the node itself a wildcard address, only to bind it. */
 function isReachable({ replicate, service }: Server): boolean {
-  return ![replicate, service].some((address) => /^(?:0\.0\.0\.0|\[::\]):/.test(address));
+  return ![replicate, service].some((address) => isWildcard(parseHost(address)?.name ?? ""));
 }
 
 function hasValidAddresses(server: Server): boolean {

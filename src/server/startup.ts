@@ -29,13 +29,13 @@ import {
 import type { NodeSecurity } from "./secure_node.ts";
 import { Disposals } from "../lib/disposals.ts";
 import type { Member } from "./member.ts";
-import { type ServerAddress, formatHostPort } from "../api/server_list.ts";
+import { type ServerAddress, formatHostPort, addressesOf } from "../api/server_list.ts";
 import type { PeerApi } from "../service/routing/peer_api.ts";
 import { type Server, type Message, newMembership, noMembership, membersOf } from "../raft/mod.ts";
 import { managedMember, isManaged } from "./managed/pki_directory.ts";
 import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
 import { enforceRecordedSecurity, recordSecurity } from "./recorded_security.ts";
-import { joiningPath, addressesOf, serversOf, keepJoinedServers, selfOf } from "./addresses.ts";
+import { joiningPath, serversOf, keepJoinedServers, selfOf } from "./addresses.ts";
 import { progressLog } from "../lib/progress_log.ts";
 import { admitsFormerPeer } from "./removed_peers.ts";
 import { listenAt } from "../api/listen_address.ts";
@@ -43,6 +43,7 @@ import { PeerDiscovery } from "./peer_discovery.ts";
 import { waitForName, withLoopbackResolved, reportUnreachablePeers } from "./reachability.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
+import { isWildcard } from "../lib/hosts.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -252,7 +253,7 @@ async function warnOfCertificateHost(
   if (tls === null) return;
   const { isValidForHost } = await import("./secure_node.ts");
   for (const host of new Set([self.service.host, ...(transport === "tcp" ? [self.replicate.host] : [])])) {
-    if (["0.0.0.0", "::"].includes(host) || isValidForHost(tls, host)) continue;
+    if (isWildcard(host) || isValidForHost(tls, host)) continue;
     const hint = "issue a certificate that names this host, or correct the address";
     logger.log("warn", "the certificate is not valid for this node's address", { host, cert: tls.cert, hint });
   }

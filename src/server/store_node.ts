@@ -10,7 +10,7 @@ import { seededRandom } from "../lib/random.ts";
 import { Store } from "../store/mod.ts";
 import { monitorHealth } from "./monitor_health.ts";
 import { foundAtCurrentLevel } from "./founding.ts";
-import { etcdAddressOf, addressesOf } from "./addresses.ts";
+import { etcdAddressOf } from "./addresses.ts";
 import { rejectOpenPeerPort } from "./open_peer_port.ts";
 import { lockOutEtcd } from "../storage/mod.ts";
 import { openClientPorts } from "./client_ports.ts";
@@ -22,7 +22,7 @@ import type { Member } from "./member.ts";
 import { groupZero } from "../service/group.ts";
 import type { Logger } from "../lib/logger.ts";
 import { type NodeEvent, textOf, allKinds } from "../events/mod.ts";
-import { formatHostPort } from "../api/server_list.ts";
+import { formatHostPort, addressesOf } from "../api/server_list.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 
 /** The time limit for a stopping node to transfer leadership and finish requests in flight. Milliseconds. */

@@ -3,7 +3,7 @@ import { InvalidValueError } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { formatHostPort, parseServers } from "../../../src/api/server_list.ts";
+import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
@@ -49,7 +49,7 @@ export async function add(
 ): Promise<void> {
   const [server] = parseServers([String(id), address, ...(service === undefined ? [] : [service])].join(","));
   if (server === undefined) throw new ProaError("INTERNAL", "Expected exactly one address");
-  const add = { id, replicate: formatHostPort(server.replicate), service: formatHostPort(server.service) };
+  const add = addressesOf({ ...server, id });
   const current = await currentAsChange(context);
   if (current.before.learners.includes(id)) {
     if (learner || plan) return printChange(context, current, `node ${id} is a learner already`);

@@ -5,6 +5,7 @@ import { pathText } from "../../parser/home_path.ts";
 import { endpoint, list, timeToLive } from "../../parser/values.ts";
 import { durationText, optionalSetting, switchOption } from "./setting.ts";
 import type { Addresses } from "../../../src/server/settings.ts";
+import { isWildcard } from "../../../src/lib/hosts.ts";
 
 export const provisioningSettings = {
   init: optionalSetting({
@@ -76,7 +77,7 @@ function advertisedAddresses(value: string): Addresses {
   const [peer = "", ...rest] = value.split(",");
   const addresses = [withDefaultPort(peer, defaultPeerPort), ...rest].map(endpoint);
   const [server] = parseServers(`1,${addresses.join(",")}`);
-  if (server === undefined || [server.replicate, server.service].some(({ host }) => ["0.0.0.0", "::"].includes(host)))
+  if (server === undefined || [server.replicate, server.service].some(({ host }) => isWildcard(host)))
     throw new InvalidValueError("expected an address that other hosts can reach; to bind all interfaces, use --listen");
   return { replicate: server.replicate, service: server.service };
 }

@@ -15,9 +15,15 @@ import { parseJson } from "../../lib/json.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { sleep } from "../../lib/sleep.ts";
 import { listenAt } from "../../api/listen_address.ts";
-import { defaultPeerPort, formatHostPort, type HostPort, servicePortOffset } from "../../api/server_list.ts";
+import {
+  defaultPeerPort,
+  formatHostPort,
+  type HostPort,
+  servicePortOffset,
+  addressesOf,
+} from "../../api/server_list.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
-import { addressesOf, listenAddresses } from "../addresses.ts";
+import { listenAddresses } from "../addresses.ts";
 import { waitForName } from "../reachability.ts";
 import type { NodeSettings, ManagedOptions } from "../settings.ts";
 import { announceEmpty, bind, discover } from "./discovery.ts";

@@ -7,7 +7,7 @@ import type { Node } from "../../store/groups/mod.ts";
 import { type JoinToken, fingerprintOf } from "../../auth/join_token.ts";
 import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
 import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
-import { addressesOf, selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
+import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { assert } from "../../lib/assert.ts";
 import { authorityIn, initializedRecord } from "../../service/join/join_records.ts";
@@ -15,6 +15,7 @@ import type { Disposals } from "../../lib/disposals.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import { waitUntilLeading, initializeCluster } from "./initialize.ts";
 import { membersOf } from "../../raft/mod.ts";
+import { addressesOf } from "../../api/server_list.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}

@@ -15,6 +15,7 @@ import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
+import { isWildcard } from "../../lib/hosts.ts";
 
 const requestTimeoutMs = 5000;
 
@@ -73,7 +74,7 @@ export class PkiMaintenance {
       failure: "cannot update the administrator context",
       intervalMs: 1000,
       run: async ({ context: { node } }) => {
-        if (!["::", "0.0.0.0"].includes(host) || (await resolveHost(service.host))?.some(isOwnAddress)) return true;
+        if (!isWildcard(host) || (await resolveHost(service.host))?.some(isOwnAddress)) return true;
         this.localEndpoints = [`localhost:${port}`];
         this.announceAdministrator(node);
         return true;

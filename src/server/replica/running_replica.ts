@@ -2,7 +2,7 @@
 import type { Disposals } from "../../lib/disposals.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { sleep } from "../../lib/sleep.ts";
-import { parseServers } from "../../api/server_list.ts";
+import { parseServers, addressesOf } from "../../api/server_list.ts";
 import {
   checkOptionNames,
   type Leadership,
@@ -12,7 +12,6 @@ import {
   type ReadOptions,
 } from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
-import { addressesOf } from "../addresses.ts";
 import type { ReplicaAdmin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";
 
