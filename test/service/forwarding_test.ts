@@ -15,22 +15,30 @@ interface Scene {
   readonly put: (timeoutMs: number) => Promise<Response>;
 }
 
+const limits = { retryMs: 200 };
+/** Ends just before the third attempt. A write that is forwarded right at its deadline has an unknown outcome. */
+const twoAttemptsMs = 2 * limits.retryMs - 5;
+
 /** A cluster whose followers reach `behaviour` where they expect the leader. */
 function withStub(behaviour: Behaviour, use: (scene: Scene) => Promise<void>): Promise<void> {
-  return withCluster(3, async (cluster: ServiceCluster) => {
-    const leader = await cluster.leader();
-    const { url } = await cluster.follower();
-    const stub = await StubServer.start(behaviour);
-    const restore = cluster.redirect(leader.id, stub.endpoint);
-    const put = (timeoutMs: number): Promise<Response> =>
-      fetch(`${url}/v1/kv/k`, { method: "PUT", body: "v", headers: { "X-Proa-Timeout-Ms": String(timeoutMs) } });
-    try {
-      await use({ stub, restore, put });
-      if (stub.requests.length > 0) expect(stub.requests[0]?.hops).toBe(1);
-    } finally {
-      await stub.server.stop();
-    }
-  });
+  return withCluster(
+    3,
+    async (cluster: ServiceCluster) => {
+      const leader = await cluster.leader();
+      const { url } = await cluster.follower();
+      const stub = await StubServer.start(behaviour);
+      const restore = cluster.redirect(leader.id, stub.endpoint);
+      const put = (timeoutMs: number): Promise<Response> =>
+        fetch(`${url}/v1/kv/k`, { method: "PUT", body: "v", headers: { "X-Proa-Timeout-Ms": String(timeoutMs) } });
+      try {
+        await use({ stub, restore, put });
+        if (stub.requests.length > 0) expect(stub.requests[0]?.hops).toBe(1);
+      } finally {
+        await stub.server.stop();
+      }
+    },
+    limits,
+  );
 }
 
 function error(
@@ -108,7 +116,7 @@ test("a write to an unreachable leader is retried until its deadline, then fails
     () => undefined,
     async ({ stub, restore, put }) => {
       await stub.server.stop();
-      const refused = await put(300);
+      const refused = await put(twoAttemptsMs);
       expect(refused.status).toBe(503);
       const { code, applied, message } = await errorOf(refused);
       expect([code, applied]).toEqual(["NO_LEADER", "no"]);
@@ -139,32 +147,36 @@ test("a write that is rejected on every attempt fails as not applied", () =>
       answerWith(socket, asked, "notApplied", error("TRANSFERRING"));
     },
     async ({ put }) => {
-      const answer = await put(300);
+      const answer = await put(twoAttemptsMs);
       expect(answer.status).toBe(503);
       expectFields(await errorOf(answer), { code: "TRANSFERRING", applied: "no" });
     },
   ));
 
 test("a write in a forwarding loop is applied once after the loop is resolved", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const follower = await cluster.follower();
-    const restore = cluster.redirect(leader.id, `127.0.0.1:${follower.service.port}`); // it takes itself for the leader's address
-    const put = (timeoutMs: number): Promise<Response> =>
-      fetch(`${follower.url}/v1/kv/k`, {
-        method: "PUT",
-        body: "v",
-        headers: { "X-Proa-Timeout-Ms": String(timeoutMs) },
-      });
-    const refused = await put(300);
-    expect(refused.status).toBe(503);
-    expectFields(await errorOf(refused), { code: "NO_LEADER", applied: "no" });
-    const waiting = put(5000);
-    restore();
-    expect((await waiting).status).toBe(200);
-    const read = await fetch(`${leader.url}/v1/kv/k`);
-    expect(read.headers.get("x-proa-version")).toBe("1");
-  }));
+  withCluster(
+    3,
+    async (cluster) => {
+      const leader = await cluster.leader();
+      const follower = await cluster.follower();
+      const restore = cluster.redirect(leader.id, `127.0.0.1:${follower.service.port}`); // it takes itself for the leader's address
+      const put = (timeoutMs: number): Promise<Response> =>
+        fetch(`${follower.url}/v1/kv/k`, {
+          method: "PUT",
+          body: "v",
+          headers: { "X-Proa-Timeout-Ms": String(timeoutMs) },
+        });
+      const refused = await put(twoAttemptsMs);
+      expect(refused.status).toBe(503);
+      expectFields(await errorOf(refused), { code: "NO_LEADER", applied: "no" });
+      const waiting = put(5000);
+      restore();
+      expect((await waiting).status).toBe(200);
+      const read = await fetch(`${leader.url}/v1/kv/k`);
+      expect(read.headers.get("x-proa-version")).toBe("1");
+    },
+    limits,
+  ));
 
 test("a follower forwards a write even if connecting to the leader takes more than a second", () =>
   withCluster(3, async (cluster) => {
