@@ -8,7 +8,7 @@ import type { ConnectOptions } from "./client/calls.ts";
 import { type EnvironmentOptions, optionsFromEnvironment } from "./client/environment.ts";
 import { demoServices } from "./demo/demo_services.ts";
 import { demoDirectory, demoTlsPaths } from "./demo/paths.ts";
-import { systemClock } from "./runtime/system_clock.ts";
+import { systemPlatform } from "./runtime/platform.ts";
 
 export type {
   CallOptions,
@@ -60,7 +60,7 @@ export { ProaError, type Applied, type ErrorCode, type ErrorReason } from "./lib
  * cluster is down. Call {@link Client.close} when done, or declare the client with `using`.
  */
 export function connect(options: ConnectOptions = {}): Client {
-  return new Client(options, systemClock);
+  return new Client(options, systemPlatform);
 }
 
 /**

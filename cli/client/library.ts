@@ -2,8 +2,8 @@
 import { type Context, timeoutMsDefault } from "../context.ts";
 import { endpointsOf } from "./endpoints.ts";
 import { Client } from "../../src/client/client.ts";
-import { systemClock } from "../../src/runtime/system_clock.ts";
 import { clusterChoiceOf } from "./client.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 
 /** A client in which `--timeout` bounds each request, not the whole command. */
 export function libraryClient(context: Context): Client {
@@ -11,7 +11,7 @@ export function libraryClient(context: Context): Client {
   const { space } = context.globals;
   return new Client(
     { endpoints: endpointsOf(context), timeoutMs, ...(space !== null && { space }) },
-    systemClock,
+    systemPlatform,
     clusterChoiceOf(context),
   );
 }

@@ -10,8 +10,9 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { ProaError } from "../lib/errors.ts";
 import { GuessedNames, remember } from "./guessed_names.ts";
-import { isPassword } from "./passwords.ts";
 import type { User } from "./rules.ts";
+import type { Timers } from "../lib/deadlines.ts";
+import { scryptHasher } from "./passwords.ts";
 
 export type PasswordCheck =
   | { readonly kind: "right" }
@@ -85,12 +86,11 @@ export class PasswordChecks {
   private requests = 0;
   private isTickScheduled = false;
 
-  /** `now` is a monotonic clock in milliseconds, and `schedule` calls back after a short time. */
   constructor(
-    private readonly now: () => number,
-    private readonly schedule: (callback: () => void) => void = (callback) => void setTimeout(callback, tickMs),
+    private readonly timers: Timers,
+    private readonly hasher = scryptHasher,
   ) {
-    this.guessedNames = new GuessedNames(now);
+    this.guessedNames = new GuessedNames(() => timers.now());
   }
 
   /** `user` is undefined if the name is unknown. Rejecting an unknown name takes as long as rejecting a password. */
@@ -118,7 +118,8 @@ export class PasswordChecks {
     const at = guessedNames.reserveLookup(guesses, this.mayWait(source, credentials) ? waitMs : 0);
     if (at === null) return false;
     this.count(source, 1);
-    while (this.now() < at) await new Promise<void>((resolve) => this.schedule(resolve));
+    while (this.timers.now() < at)
+      await new Promise<void>((resolve) => this.timers.at(this.timers.now() + tickMs, resolve));
     this.count(source, -1);
     return guessedNames.lookUp(guesses, credentials.key);
   }
@@ -134,7 +135,7 @@ export class PasswordChecks {
   private queue(source: Source, credentials: Credentials): Promise<PasswordCheck> {
     const { name, key } = credentials;
     if (attemptsOfName(source, name) >= attemptsOfNameMax) return Promise.resolve(this.rejection(source));
-    const now = this.now();
+    const now = this.timers.now();
     const earlier = this.throttled.get(key);
     const firstAskedAt = earlier !== undefined && earlier.until > now ? earlier.firstRequestedAt : now;
     const attempt = source.attempts.get(key) ?? {
@@ -157,7 +158,7 @@ export class PasswordChecks {
 
   private startChecks(source: Source): void {
     while (source.attempts.size > 0) {
-      const now = this.now();
+      const now = this.timers.now();
       const isOpen = this.allowance(source) >= source.openChecks + 1;
       if (!isOpen && source.silentAt > now) return;
       const attempt = isOpen ? nextOpenAttempt(source) : nextSilentAttempt(source, now);
@@ -177,7 +178,7 @@ export class PasswordChecks {
     const kind = await this.verify(source, attempt).finally(() => source.openChecks--);
     if (kind === "wrong") remember(this.rejected, attempt.key, true);
     // "Busy" counts as a guess too: it reveals that the password is not in the cache.
-    if (kind !== "right") source.refilledAt = Math.max(source.refilledAt, this.now()) + pauseMs;
+    if (kind !== "right") source.refilledAt = Math.max(source.refilledAt, this.timers.now()) + pauseMs;
     this.respond(source, attempt, kind === "wrong" ? { kind, isSlowed: this.allowance(source) < 1 } : { kind });
     this.startChecks(source);
   }
@@ -186,7 +187,7 @@ export class PasswordChecks {
     attempt.state = "triedSilently";
     source.silentAt = Infinity;
     const kind = await this.verify(source, attempt).finally(() => (source.silentAt = -Infinity));
-    const now = this.now();
+    const now = this.timers.now();
     if (kind === "right") this.respond(source, attempt, { kind });
     else {
       source.silentAt = now + silentPauseMs.source;
@@ -201,7 +202,8 @@ export class PasswordChecks {
     { name, password, user, cacheKey }: Attempt,
   ): Promise<"right" | "wrong" | "busy"> {
     try {
-      if (!(await isPassword(password, user?.digest ?? new Uint8Array(0), { from, user: name }))) return "wrong";
+      if (!(await this.hasher.isPassword(password, user?.digest ?? new Uint8Array(0), { from, user: name })))
+        return "wrong";
     } catch (error) {
       if (error instanceof ProaError && error.code === "OVERLOADED") return "busy";
       throw error;
@@ -231,7 +233,7 @@ export class PasswordChecks {
     this.waitingSources.add(source);
     if (this.isTickScheduled) return;
     this.isTickScheduled = true;
-    this.schedule(() => {
+    this.timers.at(this.timers.now() + tickMs, () => {
       this.isTickScheduled = false;
       for (const waiting of this.waitingSources) this.tick(waiting);
     });
@@ -240,7 +242,7 @@ export class PasswordChecks {
   /** Starts the checks that have become due, and refuses the requests that have waited too long. */
   private tick(source: Source): void {
     this.startChecks(source);
-    const now = this.now();
+    const now = this.timers.now();
     for (const attempt of source.attempts.values()) {
       const expiredCount =
         attempt.state === "open" ? 0 : attempt.requests.findLastIndex(({ until }) => until <= now) + 1;
@@ -255,7 +257,7 @@ export class PasswordChecks {
 
   /** How many more wrong passwords get a verdict now. */
   private allowance({ refilledAt }: Source): number {
-    return failuresMax - Math.max(0, refilledAt - this.now()) / pauseMs;
+    return failuresMax - Math.max(0, refilledAt - this.timers.now()) / pauseMs;
   }
 
   private rejection(source: Source): PasswordCheck {
@@ -282,7 +284,7 @@ export class PasswordChecks {
 
   /** Evicts idle sources that have their full allowance, and then the oldest sources if the table is still full. */
   private forgetSources(): void {
-    const now = this.now();
+    const now = this.timers.now();
     for (const [from, { refilledAt, requests }] of this.sources)
       if (requests === 0 && refilledAt <= now) this.sources.delete(from);
     for (const from of this.sources.keys()) {

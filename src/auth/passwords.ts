@@ -29,6 +29,10 @@ const hashBytes = 32;
 /** Costs 4 to 16. etcd uses 10 by default, and each step doubles the time. */
 const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
 
+/** The expensive functions of this file, which the simulator replaces. */
+export const scryptHasher = { digestOf, isPassword };
+export type PasswordHasher = typeof scryptHasher;
+
 /** The stored form of a password. Each digest is verified at the cost with which it was created. */
 export async function digestOf(
   password: string,

@@ -53,6 +53,7 @@ import { Admin } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { closedError } from "./call_errors.ts";
 import { HttpClient } from "./http/client.ts";
+import { type Platform, randomHex } from "../runtime/platform.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -75,8 +76,9 @@ export class Client {
   private readonly updater: Updater;
   private readonly root: View<string>;
 
-  /** Use `connect`, which supplies the clock. Throws a `NotAppliedError` for a malformed endpoint. */
-  constructor(options: ConnectOptions, clock: ClientClock, choice?: ClusterChoice) {
+  /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
+  constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice) {
+    const { clock } = platform;
     checkFields(options, shapes.connect, "connect options");
     if (options.tls !== undefined) checkFields(options.tls, shapes.tls, "tls options");
     const { endpoints = defaultEndpoints, timeoutMs = timeoutMsDefault, repeatUnknown = true } = options;
@@ -89,14 +91,25 @@ export class Client {
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
     const security = securityFor(endpoints, options.tls);
     const clusters = choice ?? new ClusterChoice(addresses);
-    const target = { endpoints: addresses, security, authorization, clusters, space: checkedSpace(options.space) };
+    const target = {
+      platform,
+      endpoints: addresses,
+      security,
+      authorization,
+      clusters,
+      space: checkedSpace(options.space),
+    };
     this.router = new Router({ ...target, clock });
     this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
       if (this.closing.signal.aborted) throw outcomeError(closedError("administer the cluster"));
-      return new HttpClient({ ...target, deadline: performance.now() + checkedTimeout(limitMs) });
+      return new HttpClient({ ...target, deadline: clock.now() + checkedTimeout(limitMs) });
     });
-    this.pipeline = new Pipeline({ router: this.router, clock, repeatUnknown });
-    this.updater = new Updater(this, clock, this.timeoutMs);
+    this.pipeline = new Pipeline({
+      router: this.router,
+      clock,
+      session: repeatUnknown ? randomHex(platform, 10) : null,
+    });
+    this.updater = new Updater(this, platform, this.timeoutMs);
     this.root = new View({ store: this, updater: this.updater }, "", textCodec);
   }
 

@@ -5,6 +5,7 @@
  */
 import type { Timers } from "../lib/deadlines.ts";
 import type { ProaError } from "../lib/errors.ts";
+import type { Platform } from "../runtime/platform.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
 export type RequestKind = "read" | "write" | "identified";
@@ -77,8 +78,9 @@ export function backoffMs(failures: number): number {
 }
 
 /** The random pause after a lost compare-and-set. */
-export function conflictPauseMs(conflicts: number): number {
-  return Math.random() * Math.min(2 ** conflicts, 64);
+export function conflictPauseMs(conflicts: number, platform: Platform): number {
+  const [byte = 0] = platform.randomBytes(1);
+  return (byte / 256) * Math.min(2 ** conflicts, 64);
 }
 
 /** Resolves after `delayMs`, or earlier when `until` resolves. Rejects only with the reason of `signal`. */

@@ -32,6 +32,6 @@ export async function nodeIsReady(service: string, security?: Security): Promise
 
 async function get(service: string, path: string, security?: Security): Promise<HttpResponse | null> {
   const limits = { headersTimeoutMs: responseTimeoutMs, totalTimeoutMs: responseTimeoutMs };
-  const result = await exchange(service, { method: "GET", path }, limits, security);
+  const result = await exchange(service, { method: "GET", path }, limits, { security });
   return result.kind === "answered" ? result.response : null;
 }

@@ -78,3 +78,13 @@ export class Deadlines<T extends Waiter> {
     if (next < this.timerDeadline) this.arm(next);
   }
 }
+
+/** A signal that is aborted with a `TimeoutError` at `deadline`, unless `cancel` is called first. */
+export function abortAt(
+  timers: Timers,
+  deadline: number,
+): { readonly signal: AbortSignal; readonly cancel: () => void } {
+  const controller = new AbortController();
+  const cancel = timers.at(deadline, () => controller.abort(new DOMException("timed out", "TimeoutError")));
+  return { signal: controller.signal, cancel };
+}

@@ -64,7 +64,7 @@ export function joiningPath(data: string): string {
 }
 
 /** Lets a node without a token list the members. */
-export function peerHeadersOf({ clusterKey }: NodeSettings): Readonly<Record<string, string>> {
+export function peerHeadersOf({ clusterKey }: Pick<NodeSettings, "clusterKey">): Readonly<Record<string, string>> {
   return { "x-proa-cluster-key": clusterKey?.fingerprint ?? "none" };
 }
 

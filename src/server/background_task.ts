@@ -38,11 +38,11 @@ export function startTask(
         reported = error.code;
       }
     }
-    if (!isStopped) timer = setTimeout(() => void step(), intervalMs);
+    if (!isStopped) cancel = context.clock.at(context.clock.now() + intervalMs, () => void step());
   };
-  let timer = setTimeout(() => void step(), 0);
+  let cancel = context.clock.at(context.clock.now(), () => void step());
   return () => {
     isStopped = true;
-    clearTimeout(timer);
+    cancel();
   };
 }

@@ -10,7 +10,6 @@ import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { machineOf } from "../runtime/host_statistics.ts";
-import { systemClock } from "../runtime/system_clock.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
@@ -24,6 +23,7 @@ import type { NodeSettings, NodeEnvironment } from "./settings.ts";
 import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
 import type { Ports, NodeParts } from "./startup.ts";
+import { systemServicePlatform } from "../service/platform.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
@@ -50,7 +50,7 @@ export async function openClientPorts(
   const service = await createService({
     node: withFailureBoundary(node),
     runtime,
-    clock: systemClock,
+    platform: systemServicePlatform,
     logger,
     limits: serviceLimitsFor(settings.memoryLimitBytes),
     hostname,

@@ -8,11 +8,14 @@ import { ProaError } from "../lib/errors.ts";
 import { sleep } from "../lib/sleep.ts";
 import { requestOf } from "../api/build_request.ts";
 import { parseJson } from "../lib/json.ts";
-import { HttpClient } from "../client/http/client.ts";
+import { HttpClient, type HttpClientOptions } from "../client/http/client.ts";
 import { plainHttp } from "../client/security.ts";
 import { silentLogger } from "../lib/logger.ts";
+import { systemPlatform } from "../runtime/platform.ts";
+import { pause } from "../client/retry.ts";
 
 type Status = Json<"joinMembers">;
+type JoinCredentials = Pick<NodeSettings, "tls" | "clusterKey" | "joinAuthorization">;
 
 const timeoutMsDefault = 5000;
 const retryMs = 200;
@@ -125,7 +128,7 @@ async function findEtcdMember(
 async function statusIfRunning(settings: NodeSettings): Promise<Status | null> {
   const endpoints = serversOf(settings).flatMap(({ id, service }) => (id === settings.id ? [] : service));
   if (endpoints.length === 0) return null;
-  const client = await clientFor(settings, endpoints, performance.now() + surveyTimeoutMs);
+  const client = await clientFor(settings, { endpoints, deadline: performance.now() + surveyTimeoutMs });
   try {
     const results = await client.queryEach(endpoints, { method: "GET", path: "/livez" }, surveyTimeoutMs / 2);
     const running = results.filter(({ kind }) => kind === "answered").map(({ endpoint }) => endpoint);
@@ -137,9 +140,15 @@ async function statusIfRunning(settings: NodeSettings): Promise<Status | null> {
 }
 
 /** The status of the first node that responds. */
-async function queryCluster(settings: NodeSettings, endpoints: readonly string[], timeoutMs: number): Promise<Status> {
-  const deadline = performance.now() + timeoutMs;
-  const client = await clientFor(settings, endpoints, deadline);
+export async function queryCluster(
+  settings: JoinCredentials,
+  endpoints: readonly string[],
+  timeoutMs: number,
+  platform = systemPlatform,
+): Promise<Status> {
+  const { clock } = platform;
+  const deadline = clock.now() + timeoutMs;
+  const client = await clientFor(settings, { endpoints, deadline, platform });
   const operationName = "join the cluster";
   // Older builds have only the status route, which requires a user once users are enabled.
   const { body, endpoint } = await client
@@ -153,14 +162,14 @@ async function queryCluster(settings: NodeSettings, endpoints: readonly string[]
         throw error.with({ message: "Cannot join the cluster: it requires TLS", hint });
       }
       const request = requestOf("GET /v1/join/members", { headers: peerHeadersOf(settings) });
-      for (; ; await sleep(retryMs)) {
+      for (; ; await pause(clock, retryMs)) {
         try {
           return await client.read({ ...request, operationName });
         } catch (failure) {
           const code = failure instanceof ProaError ? failure.code : null;
           if (code === "UNAUTHORIZED" || code === "NOT_FOUND") throw error;
           // A node has just responded, so refused connections probably mean a restart. The client does not retry those.
-          if (code !== "UNREACHABLE" || performance.now() + 2 * retryMs > deadline) throw failure;
+          if (code !== "UNREACHABLE" || clock.now() + 2 * retryMs > deadline) throw failure;
         }
       }
     });
@@ -174,12 +183,8 @@ async function queryCluster(settings: NodeSettings, endpoints: readonly string[]
 }
 
 /** Connects with this node's own certificate. */
-async function clientFor(
-  { tls, joinAuthorization }: NodeSettings,
-  endpoints: readonly string[],
-  deadline: number,
-): Promise<HttpClient> {
+async function clientFor({ tls, joinAuthorization }: JoinCredentials, options: HttpClientOptions): Promise<HttpClient> {
   const security =
     tls === null ? plainHttp : (await import("./secure_node.ts")).secureNode(tls, silentLogger).service.security;
-  return new HttpClient({ endpoints, deadline, security, authorization: joinAuthorization ?? null });
+  return new HttpClient({ ...options, security, authorization: joinAuthorization ?? null });
 }

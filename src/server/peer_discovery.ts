@@ -15,6 +15,7 @@ import { isSameAddress, peerHeadersOf, parseAddress } from "./addresses.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isWildcard, parseHost } from "../lib/hosts.ts";
+import type { Clock } from "../driver/mod.ts";
 
 const intervalMs = 1000;
 const timeoutMs = 2000;
@@ -22,7 +23,8 @@ const timeoutMs = 2000;
 const roundsBeforeWarning = 15;
 
 export interface DiscoveryOptions {
-  readonly settings: NodeSettings;
+  readonly settings: Pick<NodeSettings, "cluster" | "clusterKey" | "join" | "joined" | "etcdMember">;
+  readonly clock: Clock;
   readonly clusterId: string;
   readonly member: Member;
   /** The addresses at which this node listens. */
@@ -54,14 +56,15 @@ export class PeerDiscovery {
   /** Returns the function that stops the discovery. */
   start(api: PeerApi): () => void {
     this.api = api;
+    const { clock } = this.options;
     const run = async (round: number): Promise<void> => {
       await this.runRound(round);
-      if (this.api !== null) timer = setTimeout(() => detach(run(round + 1)), intervalMs);
+      if (this.api !== null) cancel = clock.at(clock.now() + intervalMs, () => detach(run(round + 1)));
     };
-    let timer = setTimeout(() => detach(run(0)), 0);
+    let cancel = clock.at(clock.now(), () => detach(run(0)));
     return () => {
       this.api = null;
-      clearTimeout(timer);
+      cancel();
     };
   }
 

@@ -60,7 +60,7 @@ export function secureNode(
 
 async function probeTls(endpoint: string): Promise<boolean | null> {
   const limits = { headersTimeoutMs: probeTimeoutMs, totalTimeoutMs: probeTimeoutMs };
-  const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, plainHttp);
+  const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, { security: plainHttp });
   return result.kind === "failed" ? null : result.response.headers.has(tlsHeader);
 }
 

@@ -5,7 +5,7 @@ import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { ServerResponse } from "../net/http/response.ts";
 import type { ConnectionLimit, ServerRequest, Upgrade } from "../net/http/types.ts";
-import type { Clock, NodeService } from "../store/groups/mod.ts";
+import type { NodeService } from "../store/groups/mod.ts";
 import {
   type FaultControl,
   type DemoControl,
@@ -48,11 +48,12 @@ import { newConnectionLimit } from "./connection_limit.ts";
 import { containedClock } from "./node_boundary.ts";
 import type { Json } from "../api/types.ts";
 import { pathInSpaces } from "../client/space_path.ts";
+import type { ServicePlatform } from "../service/platform.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
   readonly runtime: Pick<Runtime, "serve">;
-  readonly clock: Clock;
+  readonly platform: ServicePlatform;
   readonly logger: Logger;
   readonly limits: ServiceLimits;
   readonly hostname: string;
@@ -96,19 +97,20 @@ export interface Service {
 
 /** Starts listening. Rejects with a {@link ProaError} (PORT_BUSY) if the port is in use. */
 export async function createService(options: ServiceOptions): Promise<Service> {
-  const clock = containedClock(options.clock);
-  const { node, limits, logger, faultInjection = null, tls = null } = options;
+  const clock = containedClock(options.platform.clock);
+  const { node, platform, limits, logger, faultInjection = null, tls = null } = options;
   const links = faultInjection?.links ?? null;
   const security = tls?.security ?? plainHttp;
   const { audit = null } = options;
   const access = new Access({
     node,
     clock,
+    platform,
     limits,
     audit,
     needsCertificateWithoutUsers: tls?.checkClient !== undefined,
   });
-  const router = new Router({ node, clock, limits, links, security, access });
+  const router = new Router({ node, clock, platform, logger, limits, links, security, access });
   const pipeline: Pipeline = new Pipeline({
     node,
     clock,
@@ -121,7 +123,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     new Watches({ node, clock, limits, access, space, group });
   const watches = newWatches({ name: defaultSpace, id: groupZero });
   const events = new EventStreams({ node, clock, limits });
-  const snapshots = new SnapshotStreams({ node, clock, limits });
+  const snapshots = new SnapshotStreams({ node, clock, platform, limits });
   const surveys = new NodeSurveys({ node, clock, access, router });
   const bodies = new BodyReceiver(clock, limits);
   const requests = new RequestCounts();
@@ -158,6 +160,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     snapshots,
     surveys,
     clock,
+    platform,
     limits,
     bodies,
     requests,

@@ -44,6 +44,7 @@ import { waitForName, withLoopbackResolved, reportUnreachablePeers } from "./rea
 import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { isWildcard } from "../lib/hosts.ts";
+import { systemClock } from "../runtime/system_clock.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -154,6 +155,7 @@ export async function startServer<T>(
   const own = addressesOf(self);
   const discovery = new PeerDiscovery({
     settings,
+    clock: systemClock,
     clusterId: identity.clusterId,
     member,
     self: own,

@@ -15,6 +15,7 @@ import type { Router } from "./routing/router.ts";
 import type { ServedSpaces } from "./spaces/served_spaces.ts";
 import type { Watches } from "./watch/watches.ts";
 import type { Json } from "../api/types.ts";
+import type { ServicePlatform } from "./platform.ts";
 
 /** The service as seen from one space. This node may or may not host that space. */
 export interface ServiceContext {
@@ -39,6 +40,7 @@ export interface ServiceContext {
   /** The certificates in use; empty without TLS. */
   readonly certificates: () => readonly ActiveCertificate[];
   readonly clock: Clock;
+  readonly platform: ServicePlatform;
   readonly limits: ServiceLimits;
   /** Switches to the new addresses of a member if it responds there. Resolves to whether they are in use. */
   readonly followMember: (server: Server) => Promise<boolean>;

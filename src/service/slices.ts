@@ -2,7 +2,7 @@
  * Processes long lists and large responses in slices, so that the event loop keeps serving peers and other clients.
  * Work is measured by weight: 1 for each object or list item, and 1 for each 512 bytes. All requests share one budget.
  */
-import { setImmediate } from "node:timers";
+import { eventLoop } from "../lib/event_loop.ts";
 
 /** The weight that one event-loop turn processes, in about 5 ms. */
 const turnWeightMax = 4096;
@@ -17,7 +17,7 @@ let nextTurn: Promise<void> | null = null;
 /** Counts work. Resolves in the next turn if the budget of this turn is used up. */
 export async function spend(weight: number): Promise<void> {
   nextTurn ??= new Promise((resolve) => {
-    setImmediate(() => {
+    eventLoop.defer(() => {
       [turnWeight, nextTurn] = [0, null];
       resolve();
     });

@@ -12,10 +12,13 @@ class Proxy {
   /** The verdicts that have arrived. */
   readonly verdicts: string[] = [];
   private ticks: (() => void)[] = [];
-  private readonly checks = new PasswordChecks(
-    () => this.now,
-    (tick) => this.ticks.push(tick),
-  );
+  private readonly checks = new PasswordChecks({
+    now: () => this.now,
+    at: (_, tick) => {
+      this.ticks.push(tick);
+      return () => undefined;
+    },
+  });
 
   /** The returned object gets its `kind` with the verdict. */
   ask(name: string, password: string, from = "proxy"): { kind?: string } {

@@ -56,7 +56,7 @@ async function withNode(
 async function statusAt(endpoint: string, { ca, cert, key }: TlsFiles = {}): Promise<number | string> {
   const security = new ClientFiles({ ca: ca ?? null, cert: cert ?? null, key: key ?? null });
   const limits = { headersTimeoutMs: 20_000, totalTimeoutMs: 20_000 };
-  const result = await exchange(endpoint, { method: "GET", path: "/api/status" }, limits, security);
+  const result = await exchange(endpoint, { method: "GET", path: "/api/status" }, limits, { security });
   return result.kind === "answered" ? result.response.status : (result.rejection?.message ?? result.reason);
 }
 

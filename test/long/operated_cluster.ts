@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { Client } from "../../src/client/client.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { sleep } from "../../src/lib/sleep.ts";
-import { systemClock } from "../../src/runtime/system_clock.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 
 export interface Machine {
   readonly id: number;
@@ -101,7 +101,7 @@ export class OperatedCluster {
     const tls = { ca: join(this.directory, "tls", "ca.crt"), cert: join(this.directory, "tls", "app.crt") };
     return new Client(
       { endpoints, space, tls, credentials: { user: "app", password }, timeoutMs: 30_000 },
-      systemClock,
+      systemPlatform,
     );
   }
 

@@ -29,18 +29,18 @@ test(
           [{ backup_to: directory, history_revisions: 0 }, "history_revisions"],
         ] as const)
           expect(errorIn((await set(body)).answer).message).toContain(reason);
-        expect(backupStatus(node).state).toBe("off");
+        expect(backupStatus(node, Date.now()).state).toBe("off");
 
         writeFileSync(join(directory, "file"), "");
         await set({ backup_to: join(directory, "file", "below") });
-        await until(() => backupStatus(node).state === "failing");
+        await until(() => backupStatus(node, Date.now()).state === "failing");
         expect((await send(url, "GET /v1/backup", { headers })).answer["error"]).toContain("below");
 
         const settings = { backup_to: directory, backup_interval: "1s", backup_keep: 5 };
         expect((await set(settings)).answer).toMatchObject(settings);
         expect((await send(url, "GET /v1/settings", { headers: basic("reader") })).answer["backup_to"]).toBe(undefined);
-        await until(() => backupStatus(node).state === "ok");
-        const { last } = backupStatus(node);
+        await until(() => backupStatus(node, Date.now()).state === "ok");
+        const { last } = backupStatus(node, Date.now());
         expect(statSync(last?.address ?? "").mode & 0o777).toBe(0o600);
         expect(await (await fetch(`${url}/metrics`, { headers })).text()).toMatch(/^proa_backup_age_seconds \d/m);
         expect(backupStatus(node, Date.now() + 600_000).state).toBe("overdue");
@@ -48,9 +48,9 @@ test(
         const writer = last?.node ?? 0;
         const other = cluster.at((writer % 3) + 1);
         cluster.isolate(writer);
-        await until(() => (backupStatus(other.node).last?.node ?? writer) !== writer);
+        await until(() => (backupStatus(other.node, Date.now()).last?.node ?? writer) !== writer);
         await send(other.url, "PATCH /v1/settings", { body: { backup_to: "none" }, headers });
-        await until(() => backupStatus(other.node).state === "off");
+        await until(() => backupStatus(other.node, Date.now()).state === "off");
       }),
     ),
   30_000,

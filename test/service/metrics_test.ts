@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../src/lib/logger.ts";
-import { systemClock } from "../../src/runtime/system_clock.ts";
 import { createService } from "../../src/server/service_port.ts";
 import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { acceptedFormat } from "../../src/service/metrics/scrape.ts";
@@ -12,6 +11,7 @@ import { toleratedFailures } from "../../src/service/metrics/space_metrics.ts";
 import { writeDelete } from "../../src/wire/mod.ts";
 import { until as untilTrue } from "../helpers/until.ts";
 import { type ClusterNode, serve, until, withCluster } from "./service_cluster.ts";
+import { systemServicePlatform } from "../../src/service/platform.ts";
 
 /** Every line of the answer by its name and labels. */
 async function scrape({ url }: ClusterNode): Promise<ReadonlyMap<string, number>> {
@@ -159,8 +159,8 @@ test("a hung disk omits only the disk metrics", async () => {
   };
   await withCluster(1, async (cluster) => {
     const { node } = cluster.one;
-    const clock = systemClock;
-    const options = { node, clock, machine, runtime: { serve }, logger: silentLogger, limits: defaultServiceLimits };
+    const platform = systemServicePlatform;
+    const options = { node, platform, machine, runtime: { serve }, logger: silentLogger, limits: defaultServiceLimits };
     const service = await createService({ ...options, hostname: "127.0.0.1", port: 0 });
     const found = await scrape({ ...cluster.one, url: `http://127.0.0.1:${service.port}` });
     await service.stop();

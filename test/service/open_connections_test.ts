@@ -10,6 +10,7 @@ import { keyBytes, writeGet } from "../../src/wire/mod.ts";
 import { encoded, PolicyCluster, rules } from "./policy_cluster.ts";
 import { withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, send } from "./users.ts";
+import { systemServicePlatform } from "../../src/service/platform.ts";
 
 const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
 
@@ -43,6 +44,7 @@ test("a client without a certificate loses access when users are disabled in a c
   const cluster = new PolicyCluster();
   const { clock } = cluster;
   const access = new Access({
+    platform: systemServicePlatform,
     node: cluster.node(1),
     clock,
     limits: defaultServiceLimits,
@@ -72,6 +74,7 @@ test("a password check that failed from overload is retried once per request of 
     let now = 0;
     const at = (time: number, callback: () => void) => systemClock.at(systemClock.now() + time - now, callback);
     const access = new Access({
+      platform: systemServicePlatform,
       node: cluster.one.node,
       clock: { ...systemClock, now: () => now, at },
       limits: defaultServiceLimits,

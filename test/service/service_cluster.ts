@@ -19,6 +19,7 @@ import { MemoryNetwork, type Transport } from "../../src/transport/mod.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeLevel, supportedLevel } from "../../src/wire/mod.ts";
 import { isSameAddress } from "../../src/server/addresses.ts";
+import { systemServicePlatform } from "../../src/service/platform.ts";
 
 const clusterId = "0123456789abcdef0123456789abcdef";
 
@@ -174,7 +175,7 @@ export class ServiceCluster {
     const service = await createService({
       node,
       runtime: { serve },
-      clock: systemClock,
+      platform: systemServicePlatform,
       logger: silentLogger,
       limits: this.limits,
       hostname: "127.0.0.1",

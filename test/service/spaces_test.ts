@@ -7,6 +7,7 @@ import { systemClock } from "../../src/runtime/system_clock.ts";
 import { writeRules } from "../../src/wire/mod.ts";
 import { type ClusterNode, type ServiceCluster, until, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 
 const clientOf = (node: ClusterNode, space?: string, user?: string): Client =>
   new Client(
@@ -15,7 +16,7 @@ const clientOf = (node: ClusterNode, space?: string, user?: string): Client =>
       ...(space !== undefined && { space }),
       ...(user !== undefined && { credentials: { user, password: user === "root" ? "r00t" : "www" } }),
     },
-    systemClock,
+    systemPlatform,
   );
 
 /** What a call rejects with; null where it does not. */

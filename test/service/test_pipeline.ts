@@ -5,9 +5,19 @@ import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limi
 import { Pipeline } from "../../src/service/pipeline.ts";
 import { Router } from "../../src/service/routing/router.ts";
 import type { TestCluster } from "../store/groups/cluster.ts";
+import { systemServicePlatform } from "../../src/service/platform.ts";
+import { silentLogger } from "../../src/lib/logger.ts";
 
 export function pipelineOf(cluster: TestCluster, id: number, limits: Partial<ServiceLimits> = {}) {
-  const base = { node: cluster.node(id), clock: cluster.clock, limits: { ...defaultServiceLimits, ...limits } };
+  const { clock } = cluster;
+  const platform = { ...systemServicePlatform, clock };
+  const base = {
+    node: cluster.node(id),
+    clock,
+    platform,
+    logger: silentLogger,
+    limits: { ...defaultServiceLimits, ...limits },
+  };
   const access = new Access(base);
   const router = new Router({ ...base, access, links: null, security: plainHttp });
   const raiseLevel = () => Promise.reject(new Error("this test must not need a higher feature level"));

@@ -4,6 +4,12 @@ import { lineOf, walk, type Source, type Violation } from "./project.ts";
 
 /** Deterministic folders: the simulator runs them with a clock and with chance of its own. */
 const pure = /^src\/(raft|store|wire|driver|raft_app)\//;
+/** The layers that the simulator runs with promises. They get time, randomness and connections from a `Platform`. */
+const injected =
+  /^src\/(service|client|protocols)\/|^src\/server\/(service_port|peer_discovery|background_task|health\/)/;
+/** The implementations of the platform, and uses that cannot change a run: durations in metrics and a tree's shape. */
+const notInjected = /\/(platform|host_lookup|directory_target|s3_target|call_metrics|range_index)\.ts$/;
+const ambientNames = ["setTimeout", "setInterval", "setImmediate", "sleep", "systemClock", "fetchOnce", "randomBytes"];
 const product = /^(src|cli)\//;
 const runtimeFiles = /^(src\/runtime\/|cli\/(bun|deno)\.ts$)/;
 
@@ -47,7 +53,8 @@ function problemOf(path: string, node: ts.Node): string | null {
   return (
     problemOfTypes(node) ??
     (runtimeFiles.test(path) ? null : runtimeName(node)) ??
-    (pure.test(path) ? impurity(node) : null)
+    (pure.test(path) ? impurity(node) : null) ??
+    (injected.test(path) && !notInjected.test(path) ? ambientUse(node) : null)
   );
 }
 
@@ -63,6 +70,14 @@ function runtimeName(node: ts.Node): string | null {
   if (isGlobal(node, "Bun") || isGlobal(node, "Deno")) return `only src/runtime may name ${node.getText()}`;
   const isMeta = ts.isPropertyAccessExpression(node) && ts.isMetaProperty(node.expression);
   return isMeta && runtimeMeta.has(node.name.text) ? `only src/runtime may use ${node.getText()}` : null;
+}
+
+function ambientUse(node: ts.Node): string | null {
+  const isAmbient =
+    (ts.isPropertyAccessExpression(node) && [...impureCalls, "AbortSignal.timeout"].includes(node.getText())) ||
+    (ts.isNewExpression(node) && node.getText() === "new Date()") ||
+    ambientNames.some((name) => isGlobal(node, name));
+  return isAmbient ? `use the clock or the platform instead of ${node.getText()}` : null;
 }
 
 function impurity(node: ts.Node): string | null {

@@ -87,18 +87,8 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   { from: /^src\/ui\/page\//, to: /^src\/client\/space_path\.ts$/, because: "the paths of spaces" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
-  { from: /^src\/client\/http\/client\.ts$/, to: /^src\/runtime\/system_clock\.ts$/, because: "pauses between rounds" },
+  { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
-  {
-    from: /^src\/client\/rpc\/connection\.ts$/,
-    to: /^src\/runtime\/web_socket\.ts$/,
-    because: "a socket that no proxy sees is opened differently on Deno",
-  },
-  {
-    from: /^src\/(client\/http\/exchange|service\/routing\/peer_api)\.ts$/,
-    to: /^src\/runtime\/fetch_once\.ts$/,
-    because: "Deno's fetch sends a request twice",
-  },
   {
     from: /^src\/net\/tls\//,
     to: /^src\/runtime\/(system_trust|on_node)\.ts$/,

@@ -77,7 +77,7 @@ async function notifyNode(
     service,
     request,
     { headersTimeoutMs: remainingMs, totalTimeoutMs: remainingMs },
-    security,
+    { security },
   );
   return result.kind === "answered" ? result.response.status : null;
 }

@@ -13,6 +13,7 @@ import { getKey, runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { counterValue } from "../../../src/client/keys/update.ts";
 import { conflictPauseMs } from "../../../src/client/retry.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 export interface IncrRequest {
   readonly key: string;
@@ -56,7 +57,7 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
     }
     counter = found;
     if (performance.now() > context.deadline) throw contentionError(key, attempts);
-    await sleep(conflictPauseMs(attempts));
+    await sleep(conflictPauseMs(attempts, systemPlatform));
   }
 }
 

@@ -17,7 +17,7 @@ import { nodeIsReady } from "../../../src/demo/node_view.ts";
 import { freePorts } from "../../../src/demo/ports.ts";
 import { formatHostPort, type ServerAddress } from "../../../src/api/server_list.ts";
 import { waitFor } from "../../../src/host/wait.ts";
-import { systemClock } from "../../../src/runtime/system_clock.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 /** How many milliseconds nodes may take to start, stop or agree on a busy machine. */
 const clusterTimeoutMs = 30_000;
@@ -168,7 +168,7 @@ export class LabCluster {
   /** A client of the whole cluster, which finds the leader. */
   get client(): Client {
     const endpoints = this.servers.map(({ service }) => service);
-    this.openClient ??= new Client({ endpoints, timeoutMs: clusterTimeoutMs }, systemClock);
+    this.openClient ??= new Client({ endpoints, timeoutMs: clusterTimeoutMs }, systemPlatform);
     return this.openClient;
   }
 

@@ -56,7 +56,7 @@ async function firstResponding(
 ): Promise<string | null> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
   const results = await Promise.all(
-    endpoints.map((at) => exchange(at, { method: "GET", path: "/livez" }, limits, security)),
+    endpoints.map((at) => exchange(at, { method: "GET", path: "/livez" }, limits, { security })),
   );
   return endpoints.find((_, at) => results[at]?.kind === "answered") ?? null;
 }

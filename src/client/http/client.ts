@@ -4,7 +4,6 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import { systemClock } from "../../runtime/system_clock.ts";
 import { Discovery, type EndpointFailure } from "../discovery.ts";
 import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind, pause } from "../retry.ts";
 import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type HttpRequest } from "./exchange.ts";
@@ -16,13 +15,16 @@ import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
+import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
 
 const noTimeLeft: EndpointFailure = { reason: "no time left to send the request" };
 
 export interface HttpClientOptions {
   /** At least one `host:port`. Endpoints are tried in this order. */
   readonly endpoints: readonly string[];
-  /** When to give up, on the clock of `performance.now()`. */
+  /** Default: the system's. */
+  readonly platform?: Platform;
+  /** When to give up, on the clock of the platform. */
   readonly deadline: number;
   /** The space that space-scoped requests address. Null or omitted: `default`. */
   readonly space?: string | null;
@@ -89,12 +91,14 @@ const storeResultCodes: ReadonlySet<string> = new Set([
 
 export class HttpClient {
   private readonly options: HttpClientOptions;
+  private readonly platform: Platform;
   /** Holds the latency across requests. Each request records its setbacks separately. */
   private readonly network: Discovery;
 
   constructor(options: HttpClientOptions) {
     this.options = options;
-    this.network = new Discovery(options.endpoints, systemClock);
+    this.platform = options.platform ?? systemPlatform;
+    this.network = new Discovery(options.endpoints, this.platform.clock);
   }
 
   get clusters(): ClusterChoice | undefined {
@@ -165,17 +169,18 @@ export class HttpClient {
         },
       }),
     };
-    const startedAt = performance.now();
+    const startedAt = this.platform.clock.now();
     const totalTimeoutMs = this.remainingMs();
     const limits = {
       headersTimeoutMs: Math.min(Math.max(headersTimeoutMs, this.network.travelMs), totalTimeoutMs),
       totalTimeoutMs,
     };
-    const result = await exchange(endpoint, request, limits, this.options.security, this.options.authorization);
+    const result = await exchange(endpoint, request, limits, this.options);
     if (result.kind === "answered") this.recordCluster(endpoint, result.response.headers);
-    if (result.kind === "answered" && result.response.status < 500) this.network.measure(performance.now() - startedAt);
+    if (result.kind === "answered" && result.response.status < 500)
+      this.network.measure(this.platform.clock.now() - startedAt);
     const outcomeText = result.kind === "answered" ? String(result.response.status) : result.reason;
-    const elapsedMs = (performance.now() - startedAt).toFixed(1);
+    const elapsedMs = (this.platform.clock.now() - startedAt).toFixed(1);
     this.options.trace?.(`${endpoint} ${request.method} ${request.path}: ${outcomeText}, ${elapsedMs} ms`);
     return result;
   }
@@ -201,7 +206,7 @@ export class HttpClient {
   }
 
   private remainingMs(): number {
-    return Math.max(0, this.options.deadline - performance.now());
+    return Math.max(0, this.options.deadline - this.platform.clock.now());
   }
 
   private async send(request: ClientRequest, kind: RequestKind): Promise<HttpResponse> {
@@ -213,7 +218,7 @@ export class HttpClient {
       rejectionMs: null,
     };
     await this.identifyClusters();
-    const discovery = new Discovery(this.options.endpoints, systemClock);
+    const discovery = new Discovery(this.options.endpoints, this.platform.clock);
     const response = await discovery.search({
       attemptMs: kind === "read" ? readAttemptMs : probeAttemptMs,
       round: (attemptMs) => this.tryEndpoints(state, discovery, attemptMs),
@@ -234,7 +239,7 @@ export class HttpClient {
       await this.ask(endpoint, { method: "GET", path: "/livez" }, probeAttemptMs);
       if (clusters.hasMajority) resolve();
     });
-    await pause(systemClock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
+    await pause(this.platform.clock, limitMs, { until: Promise.race([isSettled, Promise.allSettled(probes)]) });
     clusters.hasSurveyed = true;
   }
 
@@ -294,7 +299,7 @@ export class HttpClient {
       return rejectionFailure(parseServerError(response.body, response.status) ?? notReady(state.request, response));
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
-    if (state.kind === "identified") state.id ??= newRequestId(response);
+    if (state.kind === "identified") state.id ??= newRequestId(response, this.platform);
     return null;
   }
 
@@ -309,7 +314,7 @@ export class HttpClient {
       attemptMs,
       travelMs: this.network.travelMs,
     });
-    const sentAt = performance.now();
+    const sentAt = this.platform.clock.now();
     // Attempts get shorter near the deadline. Missing a slightly late rejection would turn "not applied" into "unknown".
     const graceMs = kind === "identified" && state.rejectionMs !== null ? probeAttemptMs : 0;
     const result = await this.ask(endpoint, withTimeout(withId(state), timeoutMs), timeoutMs + graceMs);
@@ -329,7 +334,7 @@ export class HttpClient {
     if (!isTransient && storeResultCodes.has(error.code)) throw error;
     requireRetry(state, endpoint, { kind: "refused", error, isTransient });
     // A node that waited for a leader used up the time that it was given, which says nothing about its speed.
-    const tookMs = leaderWaitCodes.has(error.code) ? 0 : performance.now() - sentAt;
+    const tookMs = leaderWaitCodes.has(error.code) ? 0 : this.platform.clock.now() - sentAt;
     if (isTransient) state.rejectionMs = Math.max(state.rejectionMs ?? 0, tookMs);
     return rejectionFailure(error);
   }
@@ -348,9 +353,8 @@ export function idempotencyOf(requestId: RequestIdChoice): Pick<ClientRequest, "
 }
 
 /** Generates a request id that begins with the applied index reported by `response`. */
-function newRequestId(response: HttpResponse): string {
-  const name = Array.from(crypto.getRandomValues(new Uint8Array(10)), (byte) => byte.toString(16).padStart(2, "0"));
-  return `${response.headers.get("X-Proa-Applied") ?? "0"}-${name.join("")}`;
+function newRequestId(response: HttpResponse, platform: Platform): string {
+  return `${response.headers.get("X-Proa-Applied") ?? "0"}-${randomHex(platform, 10)}`;
 }
 
 function withId({ request, id }: RequestState): ClientRequest {

@@ -2,35 +2,28 @@
 import { ProaError } from "../../lib/errors.ts";
 import { upgradeFailed } from "../call_errors.ts";
 import type { EndpointFailure } from "../discovery.ts";
-import type { Security } from "../security.ts";
-import { authorizationHeaders, processAuthorization } from "../credentials.ts";
-import { exchange, endpointFailureOf } from "./exchange.ts";
+import { exchange, endpointFailureOf, type Sender } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
 import { parseServerError } from "./server_error.ts";
 
 /** The client's TLS settings, credentials and space. */
-interface DiagnoseOptions {
-  readonly security: Security;
-  /** Default: the process-wide `Authorization` header. */
-  readonly authorization?: string | null | undefined;
+interface DiagnoseOptions extends Sender {
   readonly space?: string | null | undefined;
 }
 
 /** Why the WebSocket to `endpoint` failed. */
 export async function diagnose(
   endpoint: string,
-  { security, authorization = processAuthorization(), space = null }: DiagnoseOptions,
+  { space = null, ...sender }: DiagnoseOptions,
   timeoutMs: number,
 ): Promise<EndpointFailure> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-  const headers = authorizationHeaders(authorization);
+
   const path = pathInSpace("/api/status", space);
-  const result = await exchange(endpoint, { method: "GET", path, headers }, limits, security).catch(
-    (error: unknown) => {
-      if (!(error instanceof ProaError)) throw error;
-      return { kind: "failed", sent: "no", reason: error.message, rejection: error } as const; // unreadable certificate files
-    },
-  );
+  const result = await exchange(endpoint, { method: "GET", path }, limits, sender).catch((error: unknown) => {
+    if (!(error instanceof ProaError)) throw error;
+    return { kind: "failed", sent: "no", reason: error.message, rejection: error } as const; // unreadable certificate files
+  });
   if (result.kind === "failed") return endpointFailureOf(result);
   const { status, body } = result.response;
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;

@@ -1,10 +1,10 @@
 /** Sends one HTTP request to one endpoint and returns the outcome as a value. Never retries. */
 import { ProaError } from "../../lib/errors.ts";
-import { fetchOnce } from "../../runtime/fetch_once.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "./fetch_failure.ts";
 import type { EndpointFailure } from "../discovery.ts";
+import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
@@ -41,6 +41,14 @@ export interface ExchangeLimits {
   readonly totalTimeoutMs: number;
 }
 
+/** The defaults are those of the process. */
+export interface Sender {
+  readonly security?: Security | undefined;
+  /** The `Authorization` header; null sends none. */
+  readonly authorization?: string | null | undefined;
+  readonly platform?: Platform;
+}
+
 /** The time allowed for diagnosing a TLS failure on a fast network. */
 const diagnosisMsMin = 1500;
 
@@ -49,27 +57,27 @@ export async function exchange(
   endpoint: string,
   request: HttpRequest,
   limits: ExchangeLimits,
-  security: Security = processSecurity(),
-  authorization: string | null = processAuthorization(),
+  { security = processSecurity(), authorization = processAuthorization(), platform = systemPlatform }: Sender = {},
 ): Promise<Exchange> {
-  const startedAt = performance.now();
+  const { clock } = platform;
+  const startedAt = clock.now();
   const controller = new AbortController();
   const abort = (): void => controller.abort();
-  const totalTimer = setTimeout(abort, limits.totalTimeoutMs);
-  const headersTimer = setTimeout(abort, limits.headersTimeoutMs);
+  const cancelTotalTimer = clock.at(startedAt + limits.totalTimeoutMs, abort);
+  const cancelHeadersTimer = clock.at(startedAt + limits.headersTimeoutMs, abort);
   try {
     const material = security.materialFor(endpoint);
-    const response = await fetchOnce(`http://${endpoint}${request.path}`, {
+    const response = await platform.fetch(`http://${endpoint}${request.path}`, {
       tls: material instanceof Promise ? await material : material,
       method: request.method,
       headers: { ...authorizationHeaders(authorization), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
       signal: controller.signal,
     });
-    clearTimeout(headersTimer);
+    cancelHeadersTimer();
     const consumeBody = response.ok && response.headers.has("X-Proa-Node") ? request.take : undefined;
     if (consumeBody !== undefined && response.body !== null) {
-      clearTimeout(totalTimer);
+      cancelTotalTimer();
       await consumeBody(response.body, endpoint, response.headers);
     }
     const body = new Uint8Array(consumeBody === undefined ? await response.arrayBuffer() : []);
@@ -88,12 +96,12 @@ export async function exchange(
     if (error instanceof ProaError) throw error;
     const failure = classifyFetchFailure(error);
     // The diagnosis repeats the handshake, so it may take as long as the failed attempt.
-    const diagnosisMs = diagnosisMsMin + 2 * (performance.now() - startedAt);
+    const diagnosisMs = diagnosisMsMin + 2 * (clock.now() - startedAt);
     const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
     return { kind: "failed", ...failure, ...(rejection === null ? {} : { rejection }) };
   } finally {
-    clearTimeout(headersTimer);
-    clearTimeout(totalTimer);
+    cancelHeadersTimer();
+    cancelTotalTimer();
   }
 }
 

@@ -1,6 +1,5 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
 import { assert } from "../../lib/assert.ts";
-import type { Timers } from "../../lib/deadlines.ts";
 import { checkFields, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
@@ -8,6 +7,7 @@ import { conflictPauseMs, pause } from "../retry.ts";
 import type { KeyStore } from "./key_store.ts";
 import { percentEncode, displayKey, utf8Text } from "./key_text.ts";
 import type { KeyValue } from "./key_value.ts";
+import type { Platform } from "../../runtime/platform.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;
@@ -33,7 +33,7 @@ export class Updater {
 
   constructor(
     private readonly store: KeyStore,
-    private readonly clock: Timers,
+    private readonly platform: Platform,
     private readonly timeoutMs: number,
   ) {}
 
@@ -41,10 +41,10 @@ export class Updater {
   async update<T>(key: Uint8Array, change: Change<T>, options: CallOptions): Promise<T> {
     checkFields(options, shapes.call, "update options");
     const { timeoutMs = this.timeoutMs, signal } = options;
-    const deadline = this.clock.now() + timeoutMs;
+    const deadline = this.platform.clock.now() + timeoutMs;
     const name = percentEncode(key);
     const previous = this.queues.get(name) ?? Promise.resolve();
-    const done = pause(this.clock, timeoutMs, { signal, until: previous }).then(() =>
+    const done = pause(this.platform.clock, timeoutMs, { signal, until: previous }).then(() =>
       this.run(key, change, deadline, signal),
     );
     const settled = done.catch(() => undefined);
@@ -81,7 +81,7 @@ export class Updater {
 
   private async run<T>(key: Uint8Array, change: Change<T>, deadline: number, signal?: AbortSignal): Promise<T> {
     const limits = (): CallOptions => {
-      const timeoutMs = deadline - this.clock.now();
+      const timeoutMs = deadline - this.platform.clock.now();
       if (timeoutMs > 0) return { timeoutMs, signal };
       throw new NotAppliedError(
         "OVERLOADED",
@@ -92,7 +92,7 @@ export class Updater {
       const found = await this.store.get(key, limits());
       const { text, value } = await change(found);
       if (text === null || (await replace(this.store, { key, found, value: text }, limits())) !== null) return value;
-      await pause(this.clock, conflictPauseMs(conflicts), { signal });
+      await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal });
     }
   }
 }

@@ -5,7 +5,6 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines, type Timers } from "../../lib/deadlines.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
-import { openWebSocket } from "../../runtime/web_socket.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { decodeError, decodeResponse, writeRequestHeader, type RpcRequest, type RpcResponse } from "../../wire/mod.ts";
@@ -13,6 +12,7 @@ import { pathInSpace } from "../space_path.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { Failure } from "../retry.ts";
+import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/platform.ts";
 
 /** The `readyState` of a WebSocket that can send: Node.js 20 has no `WebSocket.OPEN`. */
 const openState = 1;
@@ -32,6 +32,8 @@ export interface RpcConnectionOptions {
   /** `host:port` of a service port. */
   readonly endpoint: string;
   readonly timers: Timers;
+  /** Default: the system's. */
+  readonly platform?: Platform;
   /** The connect timeout in milliseconds. When it expires, waiting requests count as not sent. */
   readonly connectTimeoutMs: number;
   /** Default: the process-wide TLS settings. */
@@ -59,7 +61,7 @@ export class RpcConnection {
   private readonly writer = new ByteWriter(64 * 1024);
   /** The requests that await a response, oldest first. */
   private readonly calls = new Map<number, Call>();
-  private socket: WebSocket | null = null;
+  private socket: ClientSocket | null = null;
   /** Whether the TLS settings for the node are still being determined. There is no socket until then. */
   private isResolvingTls = false;
   private cancelConnectTimer: (() => void) | null = null;
@@ -146,7 +148,8 @@ export class RpcConnection {
 
   private open(tls: ClientMaterial | null): void {
     const { endpoint, timers, connectTimeoutMs, space = null, authorization = processAuthorization() } = this.options;
-    const socket = openWebSocket(endpoint, pathInSpace("/rpc", space), {
+    const { platform = systemPlatform } = this.options;
+    const socket = platform.openWebSocket(endpoint, pathInSpace("/rpc", space), {
       tls,
       headers: { ...authorizationHeaders(authorization), ...this.options.headers?.() },
     });
@@ -158,7 +161,7 @@ export class RpcConnection {
     socket.onopen = () => {
       if (this.socket === socket) this.onOpen(socket);
     };
-    socket.onmessage = (event: MessageEvent<unknown>) => {
+    socket.onmessage = (event) => {
       if (this.socket === socket) this.onMessage(event.data);
     };
     socket.onclose = (event) => {
@@ -166,7 +169,7 @@ export class RpcConnection {
     };
   }
 
-  private onOpen(socket: WebSocket): void {
+  private onOpen(socket: ClientSocket): void {
     this.cancelConnectTimer?.();
     this.cancelConnectTimer = null;
     for (const call of this.calls.values()) {
@@ -243,7 +246,7 @@ function decode(data: unknown): Extract<RpcOutcome, { response: RpcResponse }> |
   }
 }
 
-function closeReason({ reason }: CloseEvent, wasOpen: boolean): string {
+function closeReason({ reason }: { readonly reason: string }, wasOpen: boolean): string {
   if (!wasOpen) return "no connection";
   return reason === "" ? "the connection broke" : `the connection was closed: ${reason}`;
 }

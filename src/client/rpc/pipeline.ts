@@ -28,8 +28,8 @@ export interface CallLimits {
 export interface PipelineOptions {
   readonly router: Router;
   readonly clock: ClientClock;
-  /** Whether writes get ids, so that they can be sent again when their outcome is unknown. */
-  readonly repeatUnknown: boolean;
+  /** The unique name in the ids of writes. Null: writes get no ids, and are not sent again if their outcome is unknown. */
+  readonly session: string | null;
 }
 
 /** The bytes in flight above which calls are queued. It exceeds the bandwidth-delay product of any network. */
@@ -54,7 +54,7 @@ export class Pipeline {
 
   constructor(options: PipelineOptions) {
     this.options = options;
-    this.ids = options.repeatUnknown ? new RequestIds() : null;
+    this.ids = options.session === null ? null : new RequestIds(options.session);
     this.deadlines = new Deadlines(options.clock, (call) => this.expire(call));
   }
 
@@ -338,14 +338,10 @@ const sessionEntriesMax = 1000;
 
 /** Generates the request ids of one client's writes (rule C1): a unique session name and an increasing number. */
 class RequestIds {
-  private readonly session: string;
   private born = -Infinity;
   private lastSeq = 0;
 
-  constructor() {
-    const name = crypto.getRandomValues(new Uint8Array(10));
-    this.session = Array.from(name, (byte) => byte.toString(16).padStart(2, "0")).join("");
-  }
+  constructor(private readonly session: string) {}
 
   /** A new request id. `appliedIndex` is the latest applied index that a node reported. */
   next(appliedIndex: number): RequestId {

@@ -13,6 +13,7 @@ import type { Security } from "../security.ts";
 import { RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown } from "../call_errors.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
+import type { Platform } from "../../runtime/platform.ts";
 
 /** The timers that a client needs. */
 export interface ClientClock extends Timers {
@@ -24,6 +25,7 @@ export interface RouterOptions {
   /** At least one, as `host:port`. */
   readonly endpoints: readonly string[];
   readonly clock: ClientClock;
+  readonly platform: Platform;
   readonly security: Security;
   readonly clusters: ClusterChoice;
   /** As in {@link RpcConnectionOptions}. */
@@ -229,11 +231,12 @@ export class Router {
 
   /** Uses a new connection: a late status must not end the requests in flight on another one. */
   private async probe(endpoint: string): Promise<void> {
-    const { clock, security, authorization, space, endpoints } = this.options;
+    const { clock, platform, security, authorization, space, endpoints } = this.options;
     const { failures } = this.discovery;
     const connection = new RpcConnection({
       endpoint,
       timers: clock,
+      platform,
       connectTimeoutMs: nodeTimeoutMsMax,
       security,
       space,

@@ -2,6 +2,7 @@
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { ClientConnection } from "./client_connection.ts";
 import { catchInternalErrors } from "./failure_boundary.ts";
+import { eventLoop } from "../../lib/event_loop.ts";
 
 /** After this much of an event-loop turn, each connection may work only for {@link connectionMsMin}. */
 const turnMsMax = 10;
@@ -32,7 +33,7 @@ export class TimeSlice {
   isSpent(): boolean {
     if (turn === null && ++untimedCalls < untimedCallsMax) return false;
     const current = timeTurn();
-    const now = performance.now();
+    const now = eventLoop.now();
     if (this.turn !== current) {
       this.turn = current;
       this.startedAt = now;
@@ -54,7 +55,7 @@ export class TimeSlice {
   private schedule(): void {
     if (this.isScheduled || this.deferred.length === 0) return;
     this.isScheduled = true;
-    setImmediate(() => {
+    eventLoop.defer(() => {
       timeTurn();
       for (let left = this.deferred.length; left > 0 && !this.isSpent(); left--) run(this.deferred.shift());
       this.isScheduled = false;
@@ -68,6 +69,6 @@ const run = catchInternalErrors((work: (() => void) | undefined) => work?.());
 function timeTurn(): NonNullable<typeof turn> {
   if (turn !== null) return turn;
   untimedCalls = 0;
-  setImmediate(() => (turn = null));
-  return (turn = { startedAt: performance.now() });
+  eventLoop.defer(() => (turn = null));
+  return (turn = { startedAt: eventLoop.now() });
 }

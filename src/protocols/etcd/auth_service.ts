@@ -16,7 +16,7 @@ import {
 import { awaitApplied } from "../../service/call.ts";
 import type { KeyRange, Right, RulesChange } from "../../wire/mod.ts";
 import { tryToCatchUp } from "./catch_up.ts";
-import { clusterCallOf, type EtcdContext, headerOf } from "./context.ts";
+import { clusterCallOf, type EtcdContext, headerOf, callOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
 import { ensureRoot } from "./permission.ts";
@@ -116,7 +116,7 @@ function users(): readonly Rpc[] {
       const { name, password, hashedPassword, options } = request;
       if (name === "") throw etcdError("userEmpty");
       if (hashedPassword !== "") throw unsupportedHashError;
-      const secret = await digestOfPassword(options?.no_password === true ? null : password, context.user);
+      const secret = await digestOfPassword(options?.no_password === true ? null : password, callOf(context));
       return change(
         context,
         { ALREADY_EXISTS: "userExists" },
@@ -144,7 +144,7 @@ function users(): readonly Rpc[] {
         return change(context, missing, {
           kind: "setPassword",
           name,
-          secret: await digestOfPassword(password, context.user),
+          secret: await digestOfPassword(password, callOf(context)),
         });
       },
     ),

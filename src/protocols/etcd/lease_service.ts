@@ -33,6 +33,7 @@ import {
 import type { Id } from "./proto/schema.ts";
 import { type Rpc, streaming, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
+import type { Platform } from "../../runtime/platform.ts";
 
 /** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
@@ -102,7 +103,7 @@ export async function grant(
   if (TTL > ttlRejectedAbove) throw etcdError("leaseTtlTooLarge");
   const ttlMs = Math.min(ttlMax, Math.max(ttlMin, TTL)) * 1000;
   for (;;) {
-    const etcdId = ID === 0 ? randomId() : ID;
+    const etcdId = ID === 0 ? randomId(context.service.platform) : ID;
     const { id, alias } = storedLeaseId(etcdId);
     // Below level 4, the lease is an ordinary one. Only an ID that needs an alias raises the level.
     const command = { kind: "grant", id, ttlMs, ...((level.isAgreed || alias !== 0n) && { etcd: { alias } }) } as const;
@@ -113,8 +114,8 @@ export async function grant(
 }
 
 /** From 2^40 to 2^51: above the IDs that the store counts, and below those of aliased leases. */
-function randomId(): number {
-  const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
+function randomId(platform: Platform): number {
+  const [high = 0, low = 0] = new Uint32Array(platform.randomBytes(8).buffer);
   return ((high % 2047) + 1) * 2 ** 40 + (low % 2 ** 20) * 2 ** 20 + (high >>> 12);
 }
 

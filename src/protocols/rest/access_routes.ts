@@ -131,7 +131,7 @@ async function hashPassword(
 ): Promise<{ readonly secret: Uint8Array; readonly resumed: Exchange }> {
   const { clock } = exchange.context;
   const leftMs = exchange.deadline - clock.now();
-  const secret = await digestOfPassword(password, exchange.caller);
+  const secret = await digestOfPassword(password, exchange);
   return { secret, resumed: { ...exchange, deadline: clock.now() + leftMs } };
 }
 

@@ -138,8 +138,7 @@ async function requestAdmission(
     leader,
     { method: "POST", path: "/v1/join", headers, body: JSON.stringify(request) },
     { headersTimeoutMs: withinMs, totalTimeoutMs: withinMs },
-    { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) },
-    null,
+    { security: { materialFor: () => ({ ca }), explain: () => Promise.resolve(null) }, authorization: null },
   );
   if (result.kind === "failed") return `${leader}: ${result.reason}`;
   const { body, status } = result.response;

@@ -78,7 +78,12 @@ export class ReplicaAdmin {
     const ms = Math.max(1, Math.min(attemptMsMax, Math.floor(deadline - systemClock.now())));
     const headers = { [forwardedHeader]: "1", "x-proa-timeout-ms": String(ms) };
     const request = { method: "POST", path, headers, body: new Uint8Array(body) } as const;
-    const result = await exchange(endpoint, request, { headersTimeoutMs: ms, totalTimeoutMs: ms }, this.security, null);
+    const result = await exchange(
+      endpoint,
+      request,
+      { headersTimeoutMs: ms, totalTimeoutMs: ms },
+      { security: this.security, authorization: null },
+    );
     if (result.kind === "failed") {
       const code = result.sent === "no" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
       throw result.rejection ?? new ProaError(code, `The leader at ${endpoint} did not respond: ${result.reason}`);

@@ -20,6 +20,7 @@ import { ReplicaAdmin } from "./admin.ts";
 import { PeerApi } from "../../service/routing/peer_api.ts";
 import { startOptionsOf } from "../library_options.ts";
 import { readEndpoint } from "../../client/endpoints.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
 
 const optionNames = [
   "id",
@@ -126,7 +127,7 @@ function attachMachine(
         return replica;
       };
       return {
-        peers: new PeerApi({ security, links: null, access: { headersFor: () => ({}) } }),
+        peers: new PeerApi({ platform: systemPlatform, security, links: null, access: { headersFor: () => ({}) } }),
         onServing: () => handle,
       };
     },

@@ -45,6 +45,7 @@ import { Freshness, type FreshnessOptions } from "./freshness.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
 import { noCertificate } from "./tls.ts";
 import type { AccessRequirement } from "../../api/route_definition.ts";
+import type { ServicePlatform } from "../platform.ts";
 
 /** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
@@ -55,6 +56,7 @@ const delegationTtlMs = 10 * 60_000;
 const leaseKeysMax = 30_000;
 
 export interface AccessOptions extends FreshnessOptions {
+  readonly platform: Pick<ServicePlatform, "wallTime" | "passwords">;
   readonly audit?: AuditLog | null;
   /** Whether clients need a certificate while authentication is disabled. */
   readonly needsCertificateWithoutUsers?: boolean;
@@ -65,6 +67,7 @@ export class Access {
   readonly freshness: Freshness;
   private readonly node: NodeService;
   private readonly clock: Clock;
+  private readonly platform: AccessOptions["platform"];
   private readonly needsCertificateWithoutUsers: boolean;
   private readonly passwords: PasswordChecks;
   private readonly delegationTokens = new WeakMap<
@@ -75,13 +78,14 @@ export class Access {
   private readonly slidingTokens = new SlidingTokens();
   private clusterId: string | null = null;
 
-  constructor({ node, clock, limits, audit = null, needsCertificateWithoutUsers = false }: AccessOptions) {
+  constructor({ node, clock, platform, limits, audit = null, needsCertificateWithoutUsers = false }: AccessOptions) {
     this.freshness = new Freshness({ node, clock, limits });
     this.needsCertificateWithoutUsers = needsCertificateWithoutUsers;
     this.audit = audit;
     this.node = node;
     this.clock = clock;
-    this.passwords = new PasswordChecks(() => clock.now());
+    this.platform = platform;
+    this.passwords = new PasswordChecks(clock, platform.passwords);
   }
 
   get rules(): Rules {
@@ -98,7 +102,7 @@ export class Access {
     if (cachedRights?.rules !== rules && isOfOtherSecret(identity, rules)) return badToken();
     if (identity.kind === "node") return Rights.all;
     const { lifetime } = identity;
-    const now = Date.now();
+    const now = this.platform.wallTime();
     if (lifetime !== undefined && lifetime.expiresAt > now) lifetime.expiresAt = now + lifetime.idleMs;
     else if (identity.expiresAt <= now) return identity.isForwarded === true ? expiredInStream() : expiredToken();
     if (cachedRights?.rules === rules && cachedRights.space === space) return cachedRights.rights;
@@ -266,7 +270,7 @@ export class Access {
     const claims = readToken(token, this.signingKey);
     if (claims === null) return { kind: "nobody", error: badToken() };
     const lifetime = this.slidingTokens.lifetimeOf(claims);
-    if ((lifetime ?? claims).expiresAt <= Date.now())
+    if ((lifetime ?? claims).expiresAt <= this.platform.wallTime())
       return { kind: "nobody", error: claims.kind === "user" ? expiredToken() : expiredDelegationToken() };
     const { secret } = this.rules;
     return claims.kind === "node"
@@ -293,7 +297,7 @@ export class Access {
   /** Issues a token for `user` that is valid for `ttlMs`. */
   tokenOf({ name, since }: User, ttlMs: number, { isSliding = false } = {}): string {
     return writeToken(
-      { kind: "user", name, since, expiresAt: Date.now() + ttlMs, ...(isSliding && { idleMs: ttlMs }) },
+      { kind: "user", name, since, expiresAt: this.platform.wallTime() + ttlMs, ...(isSliding && { idleMs: ttlMs }) },
       this.signingKey,
     );
   }
@@ -305,7 +309,7 @@ export class Access {
   delegationTokenOf(caller: Caller): string | null {
     const { rules } = this;
     if (!rules.enabled) return null;
-    const now = Date.now();
+    const now = this.platform.wallTime();
     const known = this.delegationTokens.get(caller);
     if (known?.rules === rules && known.until > now) return known.token;
     const claims = this.claimsOf(caller, now + delegationTtlMs);
@@ -324,7 +328,7 @@ export class Access {
   /** The response may be a stream, so this token expires with the client's token, or otherwise when it is idle. */
   private streamTokenOf(caller: Caller): string | null {
     const { identity } = caller;
-    const claims = this.rules.enabled ? this.claimsOf(caller, Date.now() + delegationTtlMs) : null;
+    const claims = this.rules.enabled ? this.claimsOf(caller, this.platform.wallTime() + delegationTtlMs) : null;
     if (claims === null || identity.kind !== "user") return null;
     const expires = identity.expiresAt !== Infinity && identity.lifetime === undefined;
     return writeToken(

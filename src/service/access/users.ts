@@ -1,6 +1,5 @@
 /** The operations on users, roles and authentication. Passwords leave this module only as digests. */
-import { randomBytes } from "node:crypto";
-import { digestOf, passwordLengthMax } from "../../auth/passwords.ts";
+import { passwordLengthMax, scryptHasher } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
@@ -95,7 +94,7 @@ async function newestRules(call: Call): Promise<Rules> {
 /** Enables authentication. Fails if that would protect nothing, or would lock out all clients. */
 export async function enableUsers(call: Call): Promise<void> {
   const { users } = await readPolicy(call);
-  const changes: RulesChange[] = [{ kind: "enable", secret: new Uint8Array(randomBytes(32)) }];
+  const changes: RulesChange[] = [{ kind: "enable", secret: call.context.platform.randomBytes(32) }];
   if (!users.values().some(({ roles }) => roles.includes(rootRole))) {
     if (!users.has(rootRole)) throw noRootError();
     changes.unshift({ kind: "giveRole", name: rootRole, role: rootRole });
@@ -112,13 +111,13 @@ export async function disableUsers(call: Call): Promise<void> {
  * The digest of a password. Empty for null, when the user has only a certificate. Throws INVALID_REQUEST for an invalid
  * password.
  */
-export async function digestOfPassword(password: string | null, caller?: Caller): Promise<Uint8Array> {
+export async function digestOfPassword(password: string | null, call?: Omit<Call, "deadline">): Promise<Uint8Array> {
   if (password === null) return new Uint8Array(0);
   if (password === "")
     throw invalidRequest("set the password", "it is empty", "for a user with a certificate send null");
   if (password.length > passwordLengthMax)
     throw invalidRequest("set the password", `it has more than ${passwordLengthMax} characters`);
-  return digestOf(password, undefined, caller);
+  return (call?.context.platform.passwords ?? scryptHasher).digestOf(password, undefined, call?.caller);
 }
 
 /** Authentication protects nothing while a node accepts unauthenticated peers on its replicate port. */

@@ -48,7 +48,7 @@ export function resultIn(records: Records): RunResult | null {
 }
 
 /** As this node has applied it. Needs no quorum. */
-export function backupStatus(node: NodeService, now = Date.now()): BackupStatus {
+export function backupStatus(node: NodeService, now: number): BackupStatus {
   const schedule = scheduleIn(node.records);
   if (schedule === null)
     return { state: "off", to: null, interval_ms: null, keep: null, age_ms: null, last: null, error: null };

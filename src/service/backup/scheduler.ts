@@ -1,6 +1,5 @@
 /** Runs scheduled backups on the leader of `default`. A new leader continues the schedule from the replicated result. */
 import { detach } from "../../net/http/failure_boundary.ts";
-import process from "node:process";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { ownCaller } from "../access/access.ts";
@@ -9,7 +8,6 @@ import { changeRecords } from "../cluster/records.ts";
 import type { ServiceContext } from "../context.ts";
 import { groupZero } from "../group.ts";
 import { openBackup } from "./backup_stream.ts";
-import { openTarget } from "./open_target.ts";
 import { resultIn, resultRecord, type RunResult, type Schedule, scheduleIn } from "./schedule.ts";
 import { applyRetention, storeBackup } from "./store_backup.ts";
 import { backupName } from "./target.ts";
@@ -43,10 +41,11 @@ export class BackupScheduler {
   }
 
   private async tick(): Promise<void> {
-    const { node } = this.context;
+    const { node, platform } = this.context;
     const { role, ready } = node.view(groupZero);
     const schedule = role === "leader" && ready ? scheduleIn(node.records) : null;
-    if (schedule === null || !isDue(schedule, resultIn(node.records)) || !isDue(schedule, this.own)) return;
+    if (schedule === null) return;
+    if (![resultIn(node.records), this.own].every((last) => isDue(schedule, last, platform.wallTime()))) return;
     if (schedule.clusterId !== node.clusterId) return;
     const result = await this.run(schedule);
     if (this.stopped.signal.aborted) return;
@@ -64,12 +63,12 @@ export class BackupScheduler {
 
   /** Never rejects: no failure of a backup may stop the node. */
   private async run({ to, keep, since, clusterId }: Schedule): Promise<RunResult> {
-    const { node, limits } = this.context;
-    const startedAt = Date.now();
+    const { node, limits, platform } = this.context;
+    const startedAt = platform.wallTime();
     const result: RunResult = { since, startedAt, wrote: false, error: null, last: null };
     try {
       const { signal } = this.stopped;
-      const target = await openTarget(to, { env: process.env, timeoutMs: limits.snapshotPauseMsMax, signal });
+      const target = await platform.openBackupTarget(to, { timeoutMs: limits.snapshotPauseMsMax, signal });
       const backup = await openBackup(this.newCall(), "linearizable");
       const missing = backup.missing.map(({ space }) => space);
       const name = backupName(new Date(startedAt), clusterId, missing.length === 0);
@@ -92,7 +91,7 @@ export class BackupScheduler {
 }
 
 /** The distance is absolute, so that a result from a clock far ahead does not suspend the schedule. */
-function isDue({ since, intervalMs }: Schedule, previous: RunResult | null): boolean {
+function isDue({ since, intervalMs }: Schedule, previous: RunResult | null, now: number): boolean {
   if (previous?.since !== since) return true;
-  return Math.abs(Date.now() - previous.startedAt) >= (previous.wrote ? intervalMs : Math.min(intervalMs, retryMs));
+  return Math.abs(now - previous.startedAt) >= (previous.wrote ? intervalMs : Math.min(intervalMs, retryMs));
 }

@@ -10,6 +10,7 @@ import { operation } from "../operation.ts";
 import { isS3Address, parseS3Address } from "./s3_address.ts";
 import { resultRecord, type Schedule, scheduleIn, scheduleRecord } from "./schedule.ts";
 import { backupSettings } from "../../api/schema_parts.ts";
+import type { ServiceContext } from "../context.ts";
 
 export type BackupSettings = z.infer<typeof backupSettings>;
 
@@ -49,7 +50,7 @@ export const changeBackupSettings = operation<BackupSettings>({
   need: "root",
   audit: (settings) => ({ event: "settings", settings }),
   async run(call, settings) {
-    const { node, group } = call.context;
+    const { group } = call.context;
     if (group !== groupZero)
       throw invalidRequest(
         action,
@@ -58,7 +59,7 @@ export const changeBackupSettings = operation<BackupSettings>({
       );
     for (;;) {
       const records = await newestRecords(call);
-      const next = scheduleAfter(scheduleIn(records), settings, node.clusterId);
+      const next = scheduleAfter(scheduleIn(records), settings, call.context);
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
       if (next === null && ifRevision === 0) return;
       const change = { name: scheduleRecord, value: next && JSON.stringify(next), ifRevision };
@@ -67,10 +68,15 @@ export const changeBackupSettings = operation<BackupSettings>({
   },
 });
 
-function scheduleAfter(current: Schedule | null, settings: BackupSettings, clusterId: string): Schedule | null {
+function scheduleAfter(
+  current: Schedule | null,
+  settings: BackupSettings,
+  { node, platform }: ServiceContext,
+): Schedule | null {
   const { backup_to: to, backup_interval: interval, backup_keep: keep } = settings;
   if (to === "none" && interval === undefined && keep === undefined) return null;
-  const base = to === undefined ? current : { ...defaults, ...current, to, since: Date.now(), clusterId };
+  const base =
+    to === undefined ? current : { ...defaults, ...current, to, since: platform.wallTime(), clusterId: node.clusterId };
   if (base === null || to === "none") throw invalid("backup_interval and backup_keep need a target in backup_to");
   return { ...base, intervalMs: durationMs(interval ?? "") ?? base.intervalMs, keep: keep ?? base.keep };
 }

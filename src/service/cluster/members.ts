@@ -1,6 +1,5 @@
 /** Changes the members of the cluster. */
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
-import { sleep } from "../../lib/sleep.ts";
 import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
@@ -13,6 +12,7 @@ import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/sp
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
 import { awaitFailureDetection } from "./recent_failures.ts";
 import type { Json } from "../../api/types.ts";
+import { pause } from "../../client/retry.ts";
 
 export interface MemberChange {
   readonly request: MembershipRequest;
@@ -71,7 +71,7 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
         if (!(cause instanceof ProaError)) throw cause;
         if (cause.exit !== 3 || clock.now() >= deadline || router.isStopping)
           throw new ProaError("OUTCOME_UNKNOWN", `The removal is not finished. ${cause.message}`, { hint, cause });
-        await sleep(surveyPauseMs);
+        await pause(call.context.clock, surveyPauseMs);
       }
     }
   }
@@ -158,7 +158,7 @@ async function changeWithRetries(call: Call, desired: MemberChange): Promise<Gua
     const isMoving = outcome.kind === "blocked" && outcome.blockers.every(({ reason }) => reason !== "pinned");
     const retryWindowMs = isMoving ? 0.8 * timeoutMs : unresponsiveTimeoutMs(timeoutMs);
     if (!(isQuorumLost || isMoving) || timeoutMs - remainingMs(call) > retryWindowMs) return outcome;
-    await sleep(surveyPauseMs);
+    await pause(call.context.clock, surveyPauseMs);
   }
 }
 

@@ -7,10 +7,12 @@ import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
 import { rejectionError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
+import type { Platform } from "../../runtime/platform.ts";
 
 export interface SnapshotStreamsOptions {
   readonly node: NodeService;
   readonly clock: Clock;
+  readonly platform: Platform;
   readonly limits: ServiceLimits;
 }
 
@@ -86,7 +88,7 @@ export class SnapshotStream {
       otherSpaces: group === groupZero ? node.spaces.list.length : 0,
       users: node.rules(group).users.size,
     };
-    const savedAt = new Date().toISOString();
+    const savedAt = new Date(options.platform.wallTime()).toISOString();
     this.encoder = new SavedSnapshotEncoder(
       { clusterId, cluster, nodeId, revision, keys, savedAt, version, ...contents },
       meta,

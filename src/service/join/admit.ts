@@ -12,7 +12,7 @@ import { changeMembers } from "../cluster/members.ts";
 import { newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { requireLeader } from "../operation.ts";
-import { isOwnAddress, resolveHost } from "./host_lookup.ts";
+import { isOwnAddress } from "./host_lookup.ts";
 import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_records.ts";
 import { removeFormerMember } from "./replacement.ts";
 import { checkToken } from "./tokens.ts";
@@ -32,7 +32,12 @@ export async function offerJoin(call: Call, tokenId: string): Promise<Json<"join
   const token = tokensIn(records, clusterId).find(({ id }) => id === tokenId);
   const address = servers.find(({ id }) => id === leader)?.service;
   if (address === undefined) throw noLeader();
-  return { ca, proof: token === undefined ? null : proofOf(token, ca), leader: address, time_ms: Date.now() };
+  return {
+    ca,
+    proof: token === undefined ? null : proofOf(token, ca),
+    leader: address,
+    time_ms: call.context.platform.wallTime(),
+  };
 }
 
 /**
@@ -116,7 +121,7 @@ async function checkAdvertised(call: Call, host: string): Promise<void> {
       "other hosts cannot reach a loopback address",
       "correct or omit --advertise",
     );
-  if ((await resolveHost(host))?.length !== 0) return;
+  if ((await call.context.platform.resolveHost(host))?.length !== 0) return;
   const reason = `the leader cannot resolve ${host}. Check DNS and --advertise`;
   throw new ProaError("MEMBERSHIP_REFUSED", `Cannot ${action} yet: ${reason}`);
 }
@@ -137,7 +142,7 @@ async function hostOfCaller(call: Call, hostname: string): Promise<string> {
     ...known.map((address) => address.replace(/^\[|\]?:\d+$/g, "")),
     ...(/^[\w.-]+$/.test(hostname) ? [hostname] : []),
   ];
-  const found = await Promise.all(names.map(resolveHost));
+  const found = await Promise.all(names.map(call.context.platform.resolveHost));
   return names.find((_, index) => found[index]?.includes(source)) ?? source;
 }
 

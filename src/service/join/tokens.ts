@@ -17,7 +17,7 @@ export async function createToken(
   { ttlMs, preShared }: { readonly ttlMs: number; readonly preShared: JoinToken | null },
 ): Promise<JoinToken & StoredToken> {
   const { cert } = requireAuthority(await newestRecords(call));
-  const expiresAt = ttlMs === 0 ? null : Date.now() + ttlMs;
+  const expiresAt = ttlMs === 0 ? null : call.context.platform.wallTime() + ttlMs;
   const token = { ...(preShared ?? newJoinToken(cert)), expiresAt, clusterId: clusterIdOf(call) };
   await storeToken(call, token);
   return token;
@@ -29,7 +29,7 @@ const storeToken = operation<StoredToken>({
   audit: ({ id }) => ({ event: "join_token", change: "create", token_id: id }),
   async run(call, token) {
     const old = (await newestTokens(call)).filter(
-      ({ expiresAt }) => (expiresAt ?? Infinity) < Date.now() - retentionMs,
+      ({ expiresAt }) => (expiresAt ?? Infinity) < call.context.platform.wallTime() - retentionMs,
     );
     await changeRecords(call, [
       ...old.map(({ id }) => ({ name: tokenRecordPrefix + id, value: null })),
@@ -56,7 +56,7 @@ export async function checkToken(call: Call, token: JoinToken): Promise<void> {
   const reject = (message: string): ProaError =>
     deny(call, new ProaError("UNAUTHORIZED", message, { hint: "create a new token on a member: proa token create" }));
   if (stored === undefined) throw reject("The cluster does not know this join token: it is wrong or was revoked");
-  if (stored.expiresAt !== null && stored.expiresAt <= Date.now())
+  if (stored.expiresAt !== null && stored.expiresAt <= call.context.platform.wallTime())
     throw reject(`The join token expired at ${new Date(stored.expiresAt).toISOString()}`);
 }
 

@@ -29,7 +29,7 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
         status: node.status(groupZero),
         node: node.metrics(groupZero),
         requests,
-        backup: backupStatus(node),
+        backup: backupStatus(node, call.context.platform.wallTime()),
         watchers: watches.count,
         others: node.spaces.list
           .filter(({ id }) => node.hosts(id))

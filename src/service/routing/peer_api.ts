@@ -13,9 +13,12 @@ import { pathInSpace } from "../../client/space_path.ts";
 import { parseJson, isRecord } from "../../lib/json.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
-import { type SingleRequest, fetchOnce } from "../../runtime/fetch_once.ts";
+import type { SingleRequest } from "../../runtime/fetch_once.ts";
+import type { Platform, FetchResponse } from "../../runtime/platform.ts";
+import { abortAt } from "../../lib/deadlines.ts";
 
 export interface PeerApiOptions {
+  readonly platform: Platform;
   readonly links: PeerLinks | null;
   readonly security: Security;
   /** Authenticates a request on behalf of `caller`, or else of this node. */
@@ -59,7 +62,8 @@ export class PeerApi {
   ): Promise<PeerResult<ResponseBody<R>>> {
     const { path, ...request } = requestOf(route, input);
     const headers = { ...request.headers, ...this.peerOptions.access.headersFor(caller) };
-    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+    const { clock } = this.peerOptions.platform;
+    const { signal, cancel } = abortAt(clock, clock.now() + timeoutMs);
     try {
       const target = ignoresFaults ? { ...peer, id: 0 } : peer;
       const response = await this.fetch(target, pathInSpace(path, space), { ...request, headers, signal });
@@ -74,14 +78,16 @@ export class PeerApi {
       };
     } catch (cause) {
       return { value: null, failure: classifyFetchFailure(cause).reason, error: null };
+    } finally {
+      cancel();
     }
   }
 
   /** Resolves when the response begins. Rejects as `fetchOnce` does. */
-  protected fetch({ id, service }: Peer, path: string, request: Omit<SingleRequest, "tls">): Promise<Response> {
-    const { links, security } = this.peerOptions;
-    const send = async (): Promise<Response> =>
-      fetchOnce(`http://${service}${path}`, { ...request, tls: await security.materialFor(service) });
+  protected fetch({ id, service }: Peer, path: string, request: Omit<SingleRequest, "tls">): Promise<FetchResponse> {
+    const { links, security, platform } = this.peerOptions;
+    const send = async (): Promise<FetchResponse> =>
+      platform.fetch(`http://${service}${path}`, { ...request, tls: await security.materialFor(service) });
     return links === null || id === 0 ? send() : links.ask(id, send);
   }
 }

@@ -9,6 +9,8 @@ import type { Caller } from "../access/caller.ts";
 import { spaceOf } from "../group.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { type PeerApiOptions, PeerApi } from "./peer_api.ts";
+import { abortAt } from "../../lib/deadlines.ts";
+import type { FetchResponse } from "../../runtime/platform.ts";
 
 /** A host of a space may forward a request once more, to its leader. A leader may not. */
 export type ForwardTarget = "host" | "leader";
@@ -72,14 +74,10 @@ export class PeerHttp extends PeerApi {
       "x-proa-timeout-ms": String(Math.max(1, Math.ceil(deadline - clock.now()))),
       ...access.headersFor(request.caller),
     };
-    const abort = new AbortController();
-    const cancel = clock.at(deadline, () => abort.abort(new DOMException("timed out", "TimeoutError")));
+    const { signal, cancel } = abortAt(clock, deadline);
     try {
       const path = pathInSpace(request.path, spaceOf({ node, group }));
-      return await receive(
-        await this.fetch(server, path, { method, headers, ...(body && { body }), signal: abort.signal }),
-        action,
-      );
+      return await receive(await this.fetch(server, path, { method, headers, ...(body && { body }), signal }), action);
     } catch (cause) {
       const { sent, reason } = classifyFetchFailure(cause);
       const code = sent === "no" || method === "GET" || method === "HEAD" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
@@ -93,7 +91,7 @@ export class PeerHttp extends PeerApi {
   }
 }
 
-async function receive(response: Response, action: string): Promise<PeerResponse> {
+async function receive(response: FetchResponse, action: string): Promise<PeerResponse> {
   const { status } = response;
   const headers = Object.fromEntries([...response.headers].filter(([name]) => !connectionHeaders.has(name)));
   if (response.ok && response.body !== null && !response.headers.has("content-length"))
@@ -103,7 +101,7 @@ async function receive(response: Response, action: string): Promise<PeerResponse
 }
 
 /** Restores the error of the other node, with its exit code and its advice to retry. */
-function errorOf({ status, headers }: Response, body: Uint8Array, action: string): ProaError {
+function errorOf({ status, headers }: FetchResponse, body: Uint8Array, action: string): ProaError {
   return (
     parseServerError(body, status)?.with({ passing: headers.has("retry-after"), cause: undefined }) ??
     new ProaError("OUTCOME_UNKNOWN", `Cannot ${action}: another node responded with status ${status}`)

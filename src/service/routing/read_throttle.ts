@@ -1,6 +1,5 @@
 /** Slows down large reads while the process is close to its memory limit, so that earlier responses can be freed. */
-import process from "node:process";
-import type { Clock } from "../../store/groups/mod.ts";
+import type { ServicePlatform } from "../platform.ts";
 
 /** Results up to this size, which includes any value of the default maximum size, are never delayed. */
 const smallBytesMax = 2 * 1024 * 1024;
@@ -19,17 +18,18 @@ export class ReadThrottle {
   private reservedBytes = 0;
 
   constructor(
-    private readonly clock: Clock,
+    private readonly platform: ServicePlatform,
     private readonly memoryLimitBytes: number,
   ) {}
 
   admits(resultBytes: number): boolean {
     if (resultBytes <= smallBytesMax) return true;
-    const now = this.clock.now();
+    const { clock } = this.platform;
+    const now = clock.now();
     const neededBytes = this.reservedBytes + copiesMax * resultBytes;
-    const fits = process.memoryUsage.rss() + neededBytes + marginBytes <= this.memoryLimitBytes;
+    const fits = this.platform.residentBytes() + neededBytes + marginBytes <= this.memoryLimitBytes;
     if (!fits && now - this.admittedAt < intervalMs) return false;
-    if (this.reservedBytes === 0) this.clock.defer(() => (this.reservedBytes = 0));
+    if (this.reservedBytes === 0) clock.defer(() => (this.reservedBytes = 0));
     this.reservedBytes += escapedCopiesMax * resultBytes;
     this.admittedAt = now;
     return true;

@@ -49,10 +49,14 @@ import { type ForwardedRequest, type ForwardTarget, misdirected, PeerHttp, type 
 import type { PeerLinks } from "./peer_links.ts";
 import { ReadThrottle } from "./read_throttle.ts";
 import { hasAllResults, mayWait, retryReason, tooManyHops } from "./retries.ts";
+import type { ServicePlatform } from "../platform.ts";
+import type { Logger } from "../../lib/logger.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
   readonly clock: Clock;
+  readonly platform: ServicePlatform;
+  readonly logger: Logger;
   readonly limits: ServiceLimits;
   readonly access: Access;
   /** Injects faults into requests between nodes; null in production. */
@@ -117,7 +121,7 @@ export class Router {
     this.connections = new LeaderConnections(options);
     this.proposer = new Proposer(options);
     this.pages = new PageReports(options, this.connections);
-    this.throttle = new ReadThrottle(options.clock, options.limits.memoryLimitBytes);
+    this.throttle = new ReadThrottle(options.platform, options.limits.memoryLimitBytes);
     this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
     this.stopListening = options.node.onChange((group) => {
       this.pages.follow(group);

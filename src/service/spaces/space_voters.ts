@@ -1,6 +1,5 @@
 /** Finds out the committed voters of every space from its leader, and waits for spaces to follow a change. */
 import { detach } from "../../net/http/failure_boundary.ts";
-import { sleep } from "../../lib/sleep.ts";
 import type { NodeService, SpaceVoters } from "../../store/groups/mod.ts";
 import type { GroupId, NodeId, Server } from "../../raft/mod.ts";
 import type { Space } from "../../wire/mod.ts";
@@ -8,6 +7,7 @@ import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { lastHop } from "../routing/peer_http.ts";
+import { pause } from "../../client/retry.ts";
 
 /** The pause between two surveys. */
 export const surveyPauseMs = 50;
@@ -48,7 +48,7 @@ export async function awaitSpaceVoters(call: Call, isSelected: (space: Space) =>
     const { voters } = node.status(groupZero).members;
     for (const space of pending())
       if (confirmed.get(space.id)?.join() === (space.voters ?? voters).join()) settled.add(space.id);
-    if (pending().length > 0) await sleep(surveyPauseMs);
+    if (pending().length > 0) await pause(call.context.clock, surveyPauseMs);
   }
   return pending().map(({ name }) => name);
 }

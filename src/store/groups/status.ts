@@ -21,7 +21,7 @@ export function nodeStatus(
     ...replicaStatus(node),
     key_count: store.keyCount,
     state_hash: store.stateHash(),
-    level: { known: supportedLevel, agreed: store.level },
+    level: { known: options.knownLevel ?? supportedLevel, agreed: store.level },
     etcd: options.etcd ?? null,
   };
 }

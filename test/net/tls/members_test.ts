@@ -82,7 +82,7 @@ class Site {
     const body = json && { method: "POST" as const, body: new TextEncoder().encode(JSON.stringify(json)) };
     const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
     const request = { method: "GET", path, ...body } as const;
-    const result = await exchange(this.server(1).service, request, limits, new ClientFiles(files));
+    const result = await exchange(this.server(1).service, request, limits, { security: new ClientFiles(files) });
     return result.kind === "answered" ? result.response.status : 0;
   }
 

@@ -37,7 +37,7 @@ export const clusterHandlers = jsonHandlers({
     await agreeOnLevel(exchange, level);
     return { agreed: Math.max(level, exchange.context.node.view(groupZero).level) };
   },
-  "GET /v1/backup": ({ context }) => backupStatus(context.node),
+  "GET /v1/backup": ({ context }) => backupStatus(context.node, context.platform.wallTime()),
 });
 
 export function memberChangeOf({ plan = false, ...body }: Json<"memberChange">): MemberChange {

@@ -24,11 +24,13 @@ export const joinHandlers = jsonHandlers({
     const { voters, outgoing, retired } = members;
     return { cluster, cluster_id, servers, removed, members: { voters, outgoing, retired } };
   },
-  "GET /v1/join/tokens": async (exchange) => ({ tokens: (await listTokens(exchange)).map(tokenJson) }),
+  "GET /v1/join/tokens": async (exchange) => ({
+    tokens: (await listTokens(exchange)).map((token) => tokenJson(token, exchange)),
+  }),
   async "POST /v1/join/tokens"(exchange, { body }) {
     const preShared = body.token === undefined ? null : parseJoinToken(body.token);
     const token = await createToken(exchange, { ttlMs: body.ttl_ms ?? joinTokenTtlMsDefault, preShared });
-    return { token: token.text, ...tokenJson(token) };
+    return { token: token.text, ...tokenJson(token, exchange) };
   },
   async "DELETE /v1/join/tokens/{name}"(exchange, { name: id }) {
     // Keeps a whole token, sent by mistake, out of the audit log.
@@ -56,7 +58,7 @@ function isPeer({ context, request }: Exchange, keyFingerprint: string | null): 
   return context.certificates().length === 0 && isLoopbackName(request.client.address.replace(/^::ffff:/, ""));
 }
 
-function tokenJson({ id, expiresAt }: StoredToken): Json<"joinTokens">["tokens"][number] {
+function tokenJson({ id, expiresAt }: StoredToken, { context }: Exchange): Json<"joinTokens">["tokens"][number] {
   if (expiresAt === null) return { id, expires_at: null, expired: false };
-  return { id, expires_at: new Date(expiresAt).toISOString(), expired: expiresAt <= Date.now() };
+  return { id, expires_at: new Date(expiresAt).toISOString(), expired: expiresAt <= context.platform.wallTime() };
 }

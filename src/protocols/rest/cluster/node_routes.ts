@@ -77,7 +77,7 @@ async function describeMachine({ context, caller }: Exchange, query: Query): Pro
   const syncMs = measuresSync && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
   return {
     node_id: node.id,
-    time: new Date().toISOString(),
+    time: new Date(context.platform.wallTime()).toISOString(),
     machine: machine?.id ?? null,
     host: machine?.host ?? null,
     runtime: process?.runtime ?? null,

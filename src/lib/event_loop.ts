@@ -1,0 +1,10 @@
+/**
+ * The event loop as seen by the budgets that divide a turn among requests. They belong to the process and not to a node,
+ * so the simulator replaces these functions during a run instead of injecting them.
+ */
+
+export const eventLoop = {
+  now: (): number => performance.now(),
+  /** Calls `callback` in the next turn. */
+  defer: (callback: () => void): void => void setImmediate(callback),
+};
