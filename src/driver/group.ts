@@ -126,7 +126,7 @@ export class Group<M extends Machine = Machine> {
       wake,
     });
     this.transfers = new Transfers(this.raft);
-    this.changes = new MembershipChanges(this.raft);
+    this.changes = new MembershipChanges(this.raft, (time) => this.submitAll(time));
     this.applier = new Applier({
       machine,
       resultsFor: (entry) => this.writes.resultsFor(entry),
@@ -189,7 +189,7 @@ export class Group<M extends Machine = Machine> {
   changeMembership(change: MembershipChangeOptions, now: Millis, done: (outcome: MembershipOutcome) => void): void {
     const rejection = this.rejection();
     if (rejection !== null) return done(rejection);
-    this.submitAll(now); // propose earlier requests before the change
+
     this.changes.start(change, now, done);
   }
 
@@ -224,7 +224,7 @@ export class Group<M extends Machine = Machine> {
     if (lateMs > 0) this.raft.reportLateness(lateMs, now);
     if (now >= this.raft.deadline) this.raft.tick(now);
     this.writes.tick(now);
-    if (now >= this.changes.deadline) this.changes.fail("leadershipLost");
+    this.changes.tick(now);
     this.transfers.failExpired(now, this.raft.view.leader);
     this.machine.tick?.(now);
   }
@@ -344,7 +344,7 @@ export class Group<M extends Machine = Machine> {
     this.stopping = true;
     this.writes.stop();
     this.reads.stop();
-    this.changes.fail("stopping");
+    this.changes.stop();
     this.transfers.rejectAll();
     this.snapshotter.close();
   }

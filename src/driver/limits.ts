@@ -107,7 +107,7 @@ export interface ReplicaLimits {
   readonly snapshotSizeBytes: number;
   /**
    * Above this snapshot size, {@link snapshotEntries} grows in proportion, so that small writes do not rewrite a large
-   * store every few minutes. A leader then also retains more of its log to avoid a snapshot transfer. Bytes.
+   * store every few minutes. Bytes.
    */
   readonly largeSnapshotBytes: number;
   /**

@@ -8,9 +8,11 @@ import {
   type NodeId,
   type Raft,
   type Server,
+  sameIds,
 } from "../raft/mod.ts";
 import { type MembershipOutcome, type MembershipRequest, targetOf } from "./membership.ts";
-import { rejectAsNonLeader } from "./rejections.ts";
+import { rejectAsNonLeader, reject } from "./rejections.ts";
+import { VoterCheck } from "./voter_check.ts";
 
 export interface MembershipChangeOptions {
   readonly request: MembershipRequest;
@@ -18,6 +20,8 @@ export interface MembershipChangeOptions {
   readonly servers: readonly Server[];
   /** Whether this is a dry run. */
   readonly plan: boolean;
+  /** Set if a dry run has just checked the voters. The change then starts before the call returns. */
+  readonly isChecked?: boolean;
 }
 
 interface PendingChange {
@@ -27,24 +31,64 @@ interface PendingChange {
   readonly done: (outcome: MembershipOutcome) => void;
 }
 
+/** A change that waits for its voters to respond. */
+interface CheckedChange {
+  readonly options: MembershipChangeOptions;
+  readonly check: VoterCheck;
+  readonly done: (outcome: MembershipOutcome) => void;
+}
+
 export class MembershipChanges {
+  private readonly checking: CheckedChange[] = [];
   private waiting: PendingChange[] = [];
   /** When waiting clients get an unknown outcome; Infinity while this node is leader. */
-  deadline: Millis = Infinity;
+  private givesUpAt: Millis = Infinity;
 
-  constructor(private readonly raft: Raft) {}
+  constructor(
+    private readonly raft: Raft,
+    /** Proposes the requests that arrived before the change. */
+    private readonly submitAll: (now: Millis) => void,
+  ) {}
 
-  start(options: MembershipChangeOptions, now: Millis, done: (outcome: MembershipOutcome) => void): void {
+  get deadline(): Millis {
+    return this.checking.reduce((first, { check }) => Math.min(first, check.deadline), this.givesUpAt);
+  }
+
+  start(options: MembershipChangeOptions, now: Millis, done: CheckedChange["done"], check?: VoterCheck): void {
     const { raft } = this;
+    this.submitAll(now);
     const before = raft.view.membership;
     const target = targetOf(before, options.request, options.servers);
     if ("reason" in target) return done({ kind: "refused", ...target });
-    const result = options.plan ? raft.planMembership(target, now) : raft.changeMembership(target, now);
+    const plan = raft.planMembership(target, now);
+    const { voters } = plan.ok ? plan.after : before;
+    if (options.isChecked !== true && !sameIds(voters, before.voters) && check?.confirms(voters) !== true) {
+      this.checking.push({ options, check: new VoterCheck(raft, voters, now), done });
+      return;
+    }
+    const result = options.plan ? plan : raft.changeMembership(target, now);
     if (!result.ok) {
       if (result.reason === "notLeader") done(rejectAsNonLeader(raft.view));
       else done({ kind: "refused", reason: result.reason, nodes: result.nodes });
     } else if ("after" in result) done({ kind: "planned", before, after: result.after });
     else this.waiting.push({ id: result.id, before, done });
+  }
+
+  /** Call in each turn, after the messages. */
+  tick(now: Millis): void {
+    if (now >= this.givesUpAt) this.fail("leadershipLost");
+    if (this.checking.length === 0) return;
+    for (const change of this.checking.splice(0)) {
+      const { options, check, done } = change;
+      if (check.hasMajority || !check.isValid) this.start(options, now, done, check);
+      else if (now >= check.deadline) done({ kind: "refused", reason: "quorumLost", nodes: check.silent });
+      else this.checking.push(change);
+    }
+  }
+
+  stop(): void {
+    for (const { done } of this.checking.splice(0)) done(reject(this.raft.view, "stopping"));
+    this.fail("stopping");
   }
 
   /** Called when `entry` is applied. `membership` returns the configuration in effect at that entry. */
@@ -61,7 +105,7 @@ export class MembershipChanges {
 
   /** This node lost leadership. The next leader completes a change in progress, so wait a little before giving up. */
   onLeadershipLost(deadline: Millis): void {
-    if (this.waiting.length > 0) this.deadline = Math.min(this.deadline, deadline);
+    if (this.waiting.length > 0) this.givesUpAt = Math.min(this.givesUpAt, deadline);
   }
 
   /**
@@ -69,12 +113,12 @@ export class MembershipChanges {
    * is unknown.
    */
   onLeadershipWon(inLog: (id: EntryId) => boolean): void {
-    this.deadline = Infinity;
+    this.givesUpAt = Infinity;
     this.end(({ id }) => (inLog(id) ? null : { kind: "unknown", reason: "leadershipLost" }));
   }
 
   fail(reason: "leadershipLost" | "stopping"): void {
-    this.deadline = Infinity;
+    this.givesUpAt = Infinity;
     this.end(() => ({ kind: "unknown", reason }));
   }
 

@@ -46,8 +46,10 @@ interface IncomingSnapshot {
   readonly progress: Progress;
 }
 
-/** For responsive followers that lag, up to this multiple of the usual trailing log is retained. */
+/** For responsive followers that lag, at least this multiple of the usual trailing log is retained. */
 const trailingFactorMax = 4;
+/** What an entry costs in a message and on disk, besides its payload. Bytes. */
+const entryOverheadBytes = 32;
 
 /**
  * A snapshot is written this many times as fast as the log grows, up to `slicesAtOnceMax` slices per loop iteration.
@@ -75,6 +77,8 @@ export class Snapshotter {
    */
   private replayEnd: Index | null = null;
   private readonly replayProgress: Progress;
+  /** The size of the log between the snapshots that were taken since it was last compacted, oldest first. */
+  private spans: readonly { readonly after: Index; readonly bytes: number }[] = [];
   /** The size of the newest snapshot. */
   private imageBytes = 0;
   /** The current jitter factor on the snapshot thresholds, from 1 to 1.5. */
@@ -198,7 +202,15 @@ export class Snapshotter {
       entries: this.sinceSnapshot.entries - covered.entries,
       bytes: this.sinceSnapshot.bytes - covered.bytes,
     };
+    const span = { after: raft.view.snapshot?.index ?? 0, bytes: covered.bytes + entryOverheadBytes * covered.entries };
+    this.spans = [...this.spans, span];
     const compacted = this.isUrgent ? index : this.compactTo(raft, index);
+    this.spans = this.spans.slice(
+      Math.max(
+        0,
+        this.spans.findLastIndex(({ after }) => after <= compacted),
+      ),
+    );
     this.isUrgent = false;
     raft.snapshotTaken({ index, term, membership, bytes }, compacted);
     this.ports.logger.log("info", "snapshot taken", { index, term, bytes, compacted });
@@ -208,13 +220,22 @@ export class Snapshotter {
    * The index up to which the log is needed neither to recover from the snapshot at `index` nor by lagging followers.
    */
   private compactTo(raft: Raft, index: Index): Index {
-    const { trailingEntries, trailingBytes, largeSnapshotBytes } = this.limits;
+    const { trailingEntries, trailingBytes } = this.limits;
     const trailing = this.logSampler.oldestWithin({ entries: trailingEntries, bytes: trailingBytes });
-    // A follower that is still receiving the previous snapshot, or the log after it, must not have to start again.
-    const previous = this.imageBytes > largeSnapshotBytes ? (raft.view.snapshot?.index ?? 0) : Infinity;
-    const oldest = raft.neededIndex >= previous ? previous : this.logSampler.oldestWithin(this.trailingSpanMax);
+    const oldest = this.isWorthSending(raft) ? 0 : this.logSampler.oldestWithin(this.trailingSpanMax);
     const target = Math.min(index, trailing, Math.max(raft.neededIndex, oldest));
     return Math.max(target, raft.view.log.compacted.index);
+  }
+
+  /**
+   * Whether the slowest responsive follower should continue from the log, which may grow to the size of a snapshot for it.
+   * A transfer therefore ends whenever the link is faster than the writes, however many snapshots are taken meanwhile.
+   */
+  private isWorthSending({ neededIndex, view }: Raft): boolean {
+    const first = this.spans.findLastIndex(({ after }) => after <= neededIndex);
+    if (first === -1 || neededIndex < view.log.compacted.index) return false;
+    const bytes = this.spans.slice(first).reduce((sum, span) => sum + span.bytes, 0);
+    return bytes <= this.imageBytes;
   }
 
   /**
@@ -329,6 +350,7 @@ export class Snapshotter {
   /** Resets the bookkeeping to the snapshot at `index`, with no knowledge of the earlier log. */
   private resetTo({ index, bytes }: { readonly index: Index; readonly bytes: number }): void {
     this.imageBytes = bytes;
+    this.spans = [];
     this.sinceSnapshot = { entries: 0, bytes: 0 };
     this.logSampler = this.newLogSampler(index);
   }

@@ -32,12 +32,16 @@ export function takeSnapshot(state: RaftState, snapshot: SnapshotInfo, compactTo
   for (const progress of state.role.progress.values()) progress.onCompacted(log.firstIndex);
 }
 
+/** Restarting a snapshot transfer is expensive, so it outlasts a silence of this many election timeouts. */
+const transferSilenceTimeouts = 10;
+
 /** The lowest index from which a responsive follower needs to continue. Later entries must stay in the log. */
 export function neededIndex({ role, now, options }: RaftState): Index {
   if (role.kind !== "leader") return Infinity;
   let needed = Infinity;
   for (const { contactAt, matchIndex, sending } of role.progress.values()) {
-    if (now - contactAt < options.electionTimeoutMs) needed = Math.min(needed, sending?.snapshot.index ?? matchIndex);
+    const silenceMs = options.electionTimeoutMs * (sending === null ? 1 : transferSilenceTimeouts);
+    if (now - contactAt < silenceMs) needed = Math.min(needed, sending?.snapshot.index ?? matchIndex);
   }
   return needed;
 }

@@ -1,7 +1,7 @@
 /** One call of a client, independent of its protocol, and how an operation reads and writes the store on its behalf. */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { ProaError } from "../lib/errors.ts";
+import { ProaError } from "../lib/errors.ts";
 import type { Consistency } from "../store/groups/mod.ts";
 import type { Index } from "../raft/mod.ts";
 import { defaultSpace, readRangeResponse, type RequestId } from "../wire/mod.ts";
@@ -88,6 +88,18 @@ export function newestRevision(call: Call, consistency: Consistency = "lineariza
 export async function catchUp(call: Call): Promise<void> {
   await awaitApplied(inDefaultSpace(call));
   await reauthorize(call);
+}
+
+/**
+ * Awaits a step that follows a committed change, such as reading its result. An error of that step must not tell the
+ * client that nothing was changed.
+ */
+export function afterChange<T>(step: Promise<T>): Promise<T> {
+  return step.catch((cause: unknown) => {
+    if (!(cause instanceof ProaError) || cause.applied !== "no") throw cause;
+    const message = `The change was applied, but the request could not be completed. ${cause.message}`;
+    throw new ProaError("OUTCOME_UNKNOWN", message, { hint: "check the current state before you repeat it", cause });
+  });
 }
 
 /** Waits until this node has applied every acknowledged change of the space. Reads nothing and authorizes nothing. */

@@ -25,7 +25,7 @@ import {
 } from "./proto/cluster_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
-import type { Call } from "../../service/call.ts";
+import { type Call, afterChange } from "../../service/call.ts";
 import { agreeOnLevel } from "../../service/cluster/level.ts";
 import { featureLevels } from "../../wire/mod.ts";
 
@@ -48,12 +48,12 @@ export function clusterService(members: Members): readonly Rpc[] {
     }
     // This node has then applied the change, unless the change removed it.
     if (request.kind !== "remove" || request.id !== context.service.node.id)
-      await newestRecords(clusterCallOf(context));
+      await afterChange(newestRecords(clusterCallOf(context)));
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
   const update = async (context: EtcdContext, id: number, fields: MemberRecord): ReturnType<typeof change> => {
     await members.update(rootCallOf(context), id, (record) => ({ ...record, ...fields }));
-    await newestRecords(clusterCallOf(context));
+    await afterChange(newestRecords(clusterCallOf(context)));
     return { header: headerOf(context, noRevision), members: await members.list() };
   };
   return [
@@ -81,7 +81,7 @@ export function clusterService(members: Members): readonly Rpc[] {
         const server = serverOf(context, peerURLs);
         const added = await change(context, { kind: "add", server });
         const response = level.isAgreed
-          ? await update(context, server.id, { peerURLs, addedAs: isLearner ? "learner" : "voter" })
+          ? await afterChange(update(context, server.id, { peerURLs, addedAs: isLearner ? "learner" : "voter" }))
           : added;
         return { ...response, member: response.members.find(({ ID }) => ID === server.id) ?? null };
       },

@@ -9,15 +9,15 @@ import {
   changeRules,
   readRole,
   digestOfPassword,
+  readUser,
 } from "../../service/access/users.ts";
 import { durationMs } from "../../lib/duration.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { userJson, roleJson, rightOf } from "../../service/access/rules_json.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
 import type { RulesChange } from "../../wire/mod.ts";
-import { authorize, awaitApplied } from "../../service/call.ts";
+import { authorize, awaitApplied, afterChange } from "../../service/call.ts";
 import { rootRole } from "../../auth/policy_state.ts";
-import { readUser } from "../../service/access/users.ts";
 import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
 
@@ -50,7 +50,7 @@ export const accessHandlers = jsonHandlers({
     const roles = (body.roles ?? []).map((role): RulesChange => ({ kind: "giveRole", name, role }));
     const { secret, resumed } = await hashPassword(exchange, body.password);
     await changeRules(resumed, [{ kind: "addUser", name, secret }, ...roles]);
-    return changedUser(resumed, name);
+    return afterChange(changedUser(resumed, name));
   },
   "GET /v1/users/{name}": (exchange, { name }) => showUser(exchange, name),
   /** Users may change their own password. Everything else needs the role root. */
@@ -64,7 +64,7 @@ export const accessHandlers = jsonHandlers({
     if (password !== undefined) changes.push({ kind: "setPassword", name, secret });
     if (changes.length === 0) return showUser(exchange, name);
     await changeRules(resumed, changes);
-    return changedUser(resumed, name);
+    return afterChange(changedUser(resumed, name));
   },
   async "DELETE /v1/users/{name}"(exchange, { name }) {
     await changeRules(exchange, [{ kind: "deleteUser", name }]);
@@ -80,7 +80,7 @@ export const accessHandlers = jsonHandlers({
     await findSpaces(exchange, rights);
     const allowed = rights.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) }));
     await changeRules(exchange, [{ kind: "addRole", name }, ...allowed]);
-    return showRole(exchange, name);
+    return afterChange(showRole(exchange, name));
   },
   "GET /v1/roles/{name}": (exchange, { name }) => showRole(exchange, name),
   async "PATCH /v1/roles/{name}"(exchange, { name, body: { grant = [], revoke = [] } }) {
@@ -93,8 +93,9 @@ export const accessHandlers = jsonHandlers({
       })),
       ...grant.map((right): RulesChange => ({ kind: "allow", name, right: rightOf(right) })),
     ];
-    if (changes.length > 0) await changeRules(exchange, changes);
-    return showRole(exchange, name);
+    if (changes.length === 0) return showRole(exchange, name);
+    await changeRules(exchange, changes);
+    return afterChange(showRole(exchange, name));
   },
   async "DELETE /v1/roles/{name}"(exchange, { name }) {
     await changeRules(exchange, [{ kind: "deleteRole", name }]);

@@ -2,7 +2,7 @@
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
-import { type GuardedOutcome, type MembershipRequest, type SpaceVoters, targetOf } from "../../store/groups/mod.ts";
+import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
 import type { Membership, NodeId, Server } from "../../raft/mod.ts";
 import { reauthorize, type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
@@ -10,7 +10,6 @@ import { nodeTimeoutMs } from "../limits.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters, surveyPauseMs, surveySpaceVoters } from "../spaces/space_voters.ts";
 import { blockedError, membershipError, spacesNamed } from "./membership_errors.ts";
-import { awaitFailureDetection } from "./recent_failures.ts";
 import type { Json } from "../../api/types.ts";
 import { pause } from "../../client/retry.ts";
 
@@ -40,7 +39,7 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
     if ("server" in request) checkServer(request.server);
     if (request.kind === "move") await checkMove(request.server, plan, call.context.followMember);
     if (request.kind === "set") checkMajorityRetained(call, request.voters);
-    await checkNewVoters(call, request);
+
     const outcome = await changeWithRetries(call, desired);
     if (outcome.kind === "blocked") throw blockedError(outcome, node);
     if (outcome.kind === "demoted") await removeDemoted(call, outcome.leaving);
@@ -96,20 +95,6 @@ function checkMajorityRetained({ context: { node } }: Call, desired: readonly No
     hint: "remove fewer than half of the voters at a time, and add the new voters first",
     final: true,
   });
-}
-
-/** On the leader, makes sure that the voters after `request` are judged by their current state. */
-async function checkNewVoters(call: Call, request: MembershipRequest): Promise<void> {
-  const { node } = call.context;
-  const { role, members, peers } = node.status(groupZero);
-  const target = targetOf(members, request, node.servers);
-  if (role !== "leader" || "reason" in target) return;
-  const { voters } = target;
-  const added = voters.filter((id) => !members.voters.includes(id));
-  const isUnchanged = added.length === 0 && voters.length === members.voters.length;
-  // The leader rejects a learner without a log anyway, and with a more useful error.
-  if (isUnchanged || peers.some(({ id, match }) => added.includes(id) && match === 0)) return;
-  await awaitFailureDetection(call, voters);
 }
 
 function operandOf(request: MembershipRequest): unknown {

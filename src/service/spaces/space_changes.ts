@@ -15,9 +15,8 @@ import {
   writeSpaceChange,
 } from "../../wire/mod.ts";
 import { spacesEvent } from "../access/audit_events.ts";
-import { awaitApplied, type Call, catchUp, submit } from "../call.ts";
+import { awaitApplied, type Call, catchUp, submit, afterChange } from "../call.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
-import { awaitFailureDetection } from "../cluster/recent_failures.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { awaitSpaceVoters } from "./space_voters.ts";
@@ -53,7 +52,7 @@ export async function changeSpace(call: Call, name: string, options: SpaceOption
   const reject = (reason: string, hint?: string): ProaError => invalidRequest(`change the space ${name}`, reason, hint);
   const { quotaBytes } = options;
   const voters = options.voters === undefined ? undefined : checkedVoters(call, options.voters, reject);
-  await awaitFailureDetection(call, voters ?? []);
+
   await change(call, name, {
     kind: "change",
     id,
@@ -119,7 +118,7 @@ function checkedVoters(
 /** Resolves once this node has applied the change. */
 async function change(call: Call, name: string, what: SpaceChange): Promise<CommandResult> {
   const result = await writeDirectory(call, { name, what });
-  await awaitApplied(call);
+  await afterChange(awaitApplied(call));
   return result;
 }
 

@@ -37,6 +37,7 @@ import { LeaderBalancer } from "./leader_balancer.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
+import type { MembershipChangeOptions } from "../../driver/membership_changes.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
@@ -129,6 +130,8 @@ export class Node implements NodeService {
       clock,
       zero: this.groups.zero,
       change: (request, plan, done) => this.changeMembership(groupZero, request, { plan }, done),
+      changeChecked: (request, done) =>
+        this.changeMembership(groupZero, request, { plan: false, isChecked: true }, done),
     });
     transport.onMessage = (message) => {
       if (message.kind === "Pulse") this.heartbeats.receive(message);
@@ -314,10 +317,10 @@ export class Node implements NodeService {
   changeMembership(
     group: GroupId,
     request: MembershipRequest,
-    { plan }: { readonly plan: boolean },
+    options: Pick<MembershipChangeOptions, "plan" | "isChecked">,
     done: (outcome: MembershipOutcome) => void,
   ): void {
-    this.groupOf(group).changeMembership({ request, servers: this.servers, plan }, this.clock.now(), done);
+    this.groupOf(group).changeMembership({ request, servers: this.servers, ...options }, this.clock.now(), done);
     this.turns.wake(this.groups.of(group));
   }
 

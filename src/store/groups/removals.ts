@@ -39,6 +39,8 @@ export interface NodeRemoverPorts {
   readonly zero: HostedGroup<StoreMachine>;
   /** Changes the members of `default` without regard to spaces. Proposes all buffered writes first. */
   readonly change: (request: MembershipRequest, plan: boolean, done: (outcome: MembershipOutcome) => void) => void;
+  /** The same after a dry run. The change starts at once, so nothing can invalidate the survey first. */
+  readonly changeChecked: (request: MembershipRequest, done: (outcome: MembershipOutcome) => void) => void;
 }
 
 /** How often a check looks whether the entries before it have been applied. */
@@ -100,7 +102,7 @@ export class NodeRemover {
       else finish(new Map());
     };
     this.activeChecks.add(finish);
-    collectVotersWhenApplied();
+    clock.defer(collectVotersWhenApplied); // a dry run may end in the middle of a turn
   }
 
   private decide(
@@ -120,8 +122,8 @@ export class NodeRemover {
     });
     if (blockers.length > 0) return done({ kind: "blocked", blockers, leaving });
     if (plan) return done(planned);
-    if (!mustDemote) return this.ports.change(request, false, done);
-    this.ports.change({ kind: "set", voters: after.voters, demote: true }, false, (outcome) =>
+    if (!mustDemote) return this.ports.changeChecked(request, done);
+    this.ports.changeChecked({ kind: "set", voters: after.voters, demote: true }, (outcome) =>
       done(outcome.kind === "changed" ? { ...planned, kind: "demoted", leaving } : outcome),
     );
   }

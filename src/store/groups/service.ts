@@ -79,6 +79,8 @@ export interface NodeService {
     options: { readonly plan: boolean },
     done: (outcome: MembershipOutcome) => void,
   ): void;
+  /** Whether the heartbeats of another node arrive. */
+  isPeerAlive(peer: NodeId): boolean;
   /** Like {@link changeMembership} for `default`, but never removes a node that a space depends on. See removals.ts. */
   changeClusterMembers(change: GuardedChange, done: (outcome: GuardedOutcome) => void): void;
   /** The committed voters of the spaces that this node leads, each confirmed by a quorum after this call. */

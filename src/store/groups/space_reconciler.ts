@@ -14,7 +14,7 @@ import {
   membersOf,
   sameIds,
 } from "../../raft/mod.ts";
-import type { Clock, HostedGroup } from "../../driver/mod.ts";
+import { type Clock, type HostedGroup, VoterCheck } from "../../driver/mod.ts";
 import type { HostedGroups } from "./hosted_groups.ts";
 import type { Space } from "../../wire/mod.ts";
 
@@ -34,6 +34,7 @@ const pauseMsMax = 500;
 export class SpaceReconciler {
   /** The groups for the next pass. Idle groups are visited only if the directory or the cluster has changed. */
   private pending = new Set<HostedGroup>();
+  private readonly checks = new WeakMap<HostedGroup, VoterCheck>();
   private directory: Spaces | null = null;
   private cluster: Membership | null = null;
   private pauseMs = pauseMsMin;
@@ -110,10 +111,22 @@ export class SpaceReconciler {
         const { raft } = hosted.group;
         const target = isCurrent && raft.view.term === term ? this.targetOf(hosted) : null;
         if (target === null) continue;
-        this.schedule(raft.changeMembership(target, clock.now()).ok);
+        this.schedule(this.areVotersUp(hosted, target) && raft.changeMembership(target, clock.now()).ok);
         wake(hosted);
       }
     });
+  }
+
+  /** One pass starts the check of new voters, and a later pass uses its result. */
+  private areVotersUp(hosted: HostedGroup, { voters }: MembershipTarget): boolean {
+    const { raft } = hosted.group;
+    const now = this.ports.clock.now();
+    const check = this.checks.get(hosted);
+    if (check?.isValid === true && !check.hasMajority && now < check.deadline) return false;
+    this.checks.delete(hosted);
+    if (sameIds(voters, raft.view.membership.voters) || check?.confirms(voters) === true) return true;
+    this.checks.set(hosted, new VoterCheck(raft, voters, now));
+    return false;
   }
 
   /** The next configuration of a space; null if there is none or this node does not lead the space. */

@@ -6,7 +6,7 @@ import { targetOf } from "../../../src/driver/membership.ts";
 import { defaultLimits, type Node } from "../../../src/store/groups/mod.ts";
 import { newMembership } from "../../../src/raft/mod.ts";
 import { serverOf, TestCluster, textOf, type WriteEnd } from "./cluster.ts";
-import { AddressBook } from "../../../src/driver/mod.ts";
+import { AddressBook, type MembershipOutcome } from "../../../src/driver/mod.ts";
 
 /** The node that leads the newest term and belongs to `ids`, once it can serve. */
 function leaderAmong(cluster: TestCluster, ids: readonly number[]): Node {
@@ -16,6 +16,13 @@ function leaderAmong(cluster: TestCluster, ids: readonly number[]): Node {
   const [leader] = leaders();
   assert(leader !== undefined, "until() came back without a leader");
   return leader;
+}
+
+/** Starts the removal at once, as if the voters had responded just before. */
+function removeUnchecked(leader: Node, id: number): { end: MembershipOutcome | null } {
+  const change: { end: MembershipOutcome | null } = { end: null };
+  leader.changeMembership(0, { kind: "remove", id }, { plan: false, isChecked: true }, (end) => (change.end = end));
+  return change;
 }
 
 /** Writes to the present leader, and remembers what was acknowledged. */
@@ -172,7 +179,7 @@ test("a change on a partitioned leader has an unknown outcome and can be retried
   const cluster = new TestCluster({ nodes: 3 });
   const old = cluster.leader();
   cluster.isolate(old.id);
-  const change = cluster.change(old, { kind: "remove", id: old.id });
+  const change = removeUnchecked(old, old.id);
   expect(change.end).toBe(null);
   const rest = [1, 2, 3].filter((id) => id !== old.id);
   const next = leaderAmong(cluster, rest);
@@ -195,7 +202,7 @@ test("a change whose entry was overwritten has an unknown outcome, even if its l
     cluster.put(old, key, "lost");
     cluster.settle();
   }
-  const change = cluster.change(old, { kind: "remove", id: old.id });
+  const change = removeUnchecked(old, old.id);
   const next = leaderAmong(
     cluster,
     [1, 2, 3].filter((id) => id !== old.id),
@@ -216,7 +223,7 @@ test("a membership change completes if the leader crashes during joint consensus
   const old = cluster.leader();
   const [gone = 0, ...rest] = [1, 2, 3, 4, 5].filter((id) => id !== old.id);
   cluster.isolate(gone); // so that its answer is not the one that decides
-  cluster.change(old, { kind: "remove", id: gone });
+  removeUnchecked(old, gone);
   for (let moves = 0; !rest.every((id) => cluster.node(id).status(0).members.outgoing.length > 0); moves++) {
     expect(moves < 1000).toBe(true);
     if (!cluster.clock.runDeferred()) cluster.network.deliverOne();
@@ -228,14 +235,27 @@ test("a membership change completes if the leader crashes during joint consensus
   expect(next.status(0).members.voters).toEqual(voters);
 });
 
+test("M8 a change right after a crash does not make the quorum depend on the crashed node", () => {
+  const cluster = new TestCluster({ nodes: 3 });
+  const leader = cluster.leader();
+  const [dead = 0, live = 0] = [1, 2, 3].filter((id) => id !== leader.id);
+  cluster.crash(dead);
+  const change = cluster.change(leader, { kind: "remove", id: live });
+  cluster.until(() => change.end !== null);
+  expect(change.end).toEqual({ kind: "refused", reason: "quorumLost", nodes: [dead] });
+  const put = cluster.put(leader, "a", "1");
+  cluster.until(() => put.end !== null);
+  expect(put.end?.kind).toBe("applied");
+});
+
 test("a membership change is rejected while another is in progress", () => {
   const cluster = new TestCluster({ nodes: 3 });
   const leader = cluster.leader();
   const [a = 0, b = 0] = [1, 2, 3].filter((id) => id !== leader.id);
-  const first = cluster.change(leader, { kind: "remove", id: a });
+  const first = removeUnchecked(leader, a);
   const second = cluster.change(leader, { kind: "remove", id: b });
+  cluster.until(() => first.end !== null && second.end !== null);
   expect(second.end).toEqual({ kind: "refused", reason: "changing", nodes: [] });
-  cluster.until(() => first.end !== null);
   expect(first.end?.kind).toBe("changed");
 });
 
@@ -283,6 +303,7 @@ test("a dry run reports the result of a membership change without applying it", 
   const leader = cluster.leader();
   const { last_index } = leader.status(0);
   const planned = cluster.change(leader, { kind: "set", voters: [1, 2] }, { plan: true });
+  cluster.until(() => planned.end !== null);
   expect(planned.end).toMatchObject({ kind: "planned", before: { voters: [1, 2, 3] }, after: { voters: [1, 2] } });
   cluster.advance(1000);
   expect(leader.status(0).last_index).toBe(last_index);

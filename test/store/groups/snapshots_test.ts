@@ -4,6 +4,8 @@ import { seededRandom } from "../../../src/lib/random.ts";
 import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
 import { snapshotName } from "../../../src/storage/snapshots.ts";
 import { TestCluster, textOf } from "./cluster.ts";
+import { ByteWriter } from "../../../src/lib/byte_writer.ts";
+import { writeDelete } from "../../../src/wire/mod.ts";
 
 /** Snapshots every few entries, in pieces of a few bytes. */
 const limits: Partial<NodeLimits> = {
@@ -73,20 +75,21 @@ describe("snapshots", () => {
     expect(leader.status(0).snapshot_index).toBeGreaterThan(first);
   });
 
-  test("a leader with a large store retains one more snapshot interval for a lagging follower", () => {
-    const cluster = new TestCluster({ nodes: 3, limits: { ...limits, largeSnapshotBytes: 10_000 } });
+  test("a leader retains the log for a lagging follower until it is larger than a snapshot", () => {
+    const cluster = new TestCluster({ nodes: 3, limits });
     const [slow, leader] = [cluster.follower(), cluster.leader()];
-    const untilSnapshot = (): void => {
-      const before = leader.status(0).snapshot_index;
-      while (leader.status(0).snapshot_index === before) fill(cluster, leader, { from: 0, count: 1 });
-    };
-    cluster.put(leader, "large", new Uint8Array(50_000));
-    untilSnapshot();
+    cluster.put(leader, "large", new Uint8Array(8000));
+    fill(cluster, leader, { from: 0, count: 30 });
     cluster.pause(slow.id); // No virtual time passes, so the follower still counts as responsive.
     const needed = slow.status(0).last_index + 1;
-    untilSnapshot();
+    fill(cluster, leader, { from: 0, count: 50 });
     expect(leader.status(0).first_index).toBeLessThanOrEqual(needed);
-    untilSnapshot();
+    const noOp = new ByteWriter();
+    writeDelete(noOp, { key: new Uint8Array(1000), ifRevision: null });
+    for (let count = 0; count < 40; count++) {
+      cluster.write(leader, noOp.peek());
+      cluster.settle();
+    }
     expect(leader.status(0).first_index).toBeGreaterThan(needed);
   });
 
@@ -95,6 +98,7 @@ describe("snapshots", () => {
     const away = cluster.follower().id;
     const leader = cluster.leader();
     cluster.crash(away);
+    cluster.advance(5000);
     fill(cluster, leader, { from: 0, count: 60 });
     expect(leader.status(0).first_index).toBeGreaterThan(30);
     cluster.start(away);
@@ -252,6 +256,7 @@ describe("snapshots", () => {
     const away = cluster.follower().id;
     const leader = cluster.leader();
     cluster.crash(away);
+    cluster.advance(5000);
     fill(cluster, leader, { from: 0, count: 60 });
     cluster.start(away);
     const sending = (): number => {
@@ -281,6 +286,7 @@ describe("snapshot corruption detected during a transfer", () => {
     const leader = cluster.leader();
     const away = cluster.follower();
     cluster.isolate(away.id);
+    cluster.advance(5000);
     fill(cluster, leader, { from: 0, count: 40 });
     for (let from = 40; !isLast(leader); from++) fill(cluster, leader, { from, count: 1 });
     const [name = ""] = cluster.snapshots(leader.id).list();
@@ -320,6 +326,7 @@ describe("snapshot corruption detected during a transfer", () => {
     const [first, second] = cluster.nodes.filter((node) => node !== leader);
     if (first === undefined || second === undefined) throw new Error("there are no followers");
     for (const { id } of [first, second]) cluster.isolate(id);
+    cluster.advance(5000);
     fill(cluster, leader, { from: 0, count: 40 });
     const snapshots = cluster.snapshots(leader.id);
     const spoil = (): void => {

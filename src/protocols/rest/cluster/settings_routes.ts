@@ -14,6 +14,7 @@ import { settingNames, type Settings, writeSet } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
+import { afterChange } from "../../../service/call.ts";
 
 const invalid = invalidRequestTo(
   "change settings",
@@ -42,9 +43,9 @@ export const patchSettings: Handler = async (exchange) => {
   const backup = parseBackupSettings(body);
   const changesStore = backup === null || Object.keys(settings).length > 0;
   if (changesStore) writeSet(new ByteWriter(), settings); // checks the bounds before either part is applied
-  if (backup !== null) await changeBackupSettings(exchange, backup);
-  if (changesStore) await changeSettings(exchange, settings);
-  return getSettings(exchange);
+  await (backup === null ? changeSettings(exchange, settings) : changeBackupSettings(exchange, backup));
+  if (backup !== null && changesStore) await afterChange(changeSettings(exchange, settings));
+  return afterChange(Promise.resolve(getSettings(exchange)));
 };
 
 function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> {

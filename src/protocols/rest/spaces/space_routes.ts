@@ -1,7 +1,7 @@
 /** `/v1/spaces`: the spaces, their hosts and their usage (docs/operating/spaces.md). */
 import { jsonHandlers } from "../request/json_handler.ts";
 import { choiceParameter } from "../request/target.ts";
-import { catchUp } from "../../../service/call.ts";
+import { catchUp, afterChange } from "../../../service/call.ts";
 import { createSpace, changeSpace, removeSpace, noSuchSpace } from "../../../service/spaces/space_changes.ts";
 import { apiRoutes } from "../../../api/routes.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
@@ -19,7 +19,7 @@ export const spaceHandlers = jsonHandlers({
   },
   async "POST /v1/spaces"(exchange, { body }) {
     await createSpace(exchange, body.name, { voters: body.voters, quotaBytes: body.quota_bytes });
-    return describeSpace(exchange, body.name);
+    return afterChange(describeSpace(exchange, body.name));
   },
   async "GET /v1/spaces/{space}"(exchange, { name }) {
     await catchUp(exchange);
@@ -30,7 +30,7 @@ export const spaceHandlers = jsonHandlers({
     if (voters === undefined && quotaBytes === undefined)
       throw invalidRequest(`change the space ${name}`, "the body has no field to change", hint);
     const isDone = await changeSpace(exchange, name, { voters, quotaBytes });
-    return { ...(await describeSpace(exchange, name)), ...(!isDone && { moving: true as const }) };
+    return { ...(await afterChange(describeSpace(exchange, name))), ...(!isDone && { moving: true as const }) };
   },
   async "DELETE /v1/spaces/{space}"(exchange, { name }) {
     await removeSpace(exchange, name);
