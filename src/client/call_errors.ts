@@ -29,7 +29,9 @@ export function unreachable(operationName: string, tried: string): ProaError {
   });
 }
 
-export function noAvailableNodeError(operationName: string, { failures, tried }: Discovery): ProaError {
+export function noAvailableNodeError(operationName: string, discovery: Discovery): ProaError {
+  const { failures, tried, rejection } = discovery;
+  if (rejection !== null && discovery.noneIsWorking) return rejection;
   if ([...failures.values()].includes(upgradeFailed)) {
     const hint = "a reverse proxy must forward the Upgrade and Connection headers: see docs/guides/contexts.md";
     return new ProaError("UNREACHABLE", `Cannot ${operationName}: no WebSocket connection`, { hint, tried });

@@ -59,10 +59,16 @@ export class Discovery {
 
   /** Whether every configured endpoint is absent or rejects this client permanently. */
   get allFailedPermanently(): boolean {
-    return this.endpoints.every((endpoint) => {
-      const failure = this.failures.get(endpoint);
-      return failure?.isDown === true || failure?.isPermanent === true;
-    });
+    return this.allFailures(({ isDown, isPermanent }) => isDown === true || isPermanent === true);
+  }
+
+  /** The same, if silent endpoints count as absent. */
+  get noneIsWorking(): boolean {
+    return this.allFailures(({ isDown, isPermanent, isTimeout }) => [isDown, isPermanent, isTimeout].includes(true));
+  }
+
+  private allFailures(holds: (failure: EndpointFailure) => boolean): boolean {
+    return this.endpoints.every((endpoint) => holds(this.failures.get(endpoint) ?? { reason: "not tried" }));
   }
 
   /** The error of the last endpoint that gave one. */

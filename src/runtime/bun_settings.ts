@@ -1,7 +1,7 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
 import type { MemoryMode } from "./runtime.ts";
 
-/** Each group saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
+/** Each group but the last saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
   // Keep freed memory for 10 s. Under load it is reused at once, and returning it doubles the page faults.
   MIMALLOC_PURGE_DELAY: "10000",
@@ -17,6 +17,8 @@ const normal: Readonly<Record<string, string>> = {
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
   BUN_JSC_ftlTierUpCounterIncrementForLoop: "15",
+  // A member may return under its name at another address. By default, Bun would use the old one for 30 s.
+  BUN_CONFIG_DNS_TIME_TO_LIVE_SECONDS: "1",
 };
 
 /** `--memory small` returns freed memory at once, collects sooner, and omits the last compiler tier. */

@@ -36,6 +36,11 @@ export interface RpcConnectionOptions {
   readonly platform?: Platform;
   /** The connect timeout in milliseconds. When it expires, waiting requests count as not sent. */
   readonly connectTimeoutMs: number;
+  /**
+   * How long the node must have been silent before a timeout drops the connection. It keeps one impatient caller from
+   * failing the requests of all others. Milliseconds. Default: 0.
+   */
+  readonly silenceMsMin?: number;
   /** Default: the process-wide TLS settings. */
   readonly security?: Security;
   /** The `Authorization` header; null sends none. Default: the process-wide header. */
@@ -52,7 +57,8 @@ interface Call {
   readonly done: (outcome: RpcOutcome) => void;
   /** The whole request while it waits for the connection to open; null once it was handed to the socket. */
   unsent: Uint8Array<ArrayBuffer> | null;
-  readonly startedAt: number;
+  /** When it was handed to the socket. */
+  sentAt: number;
 }
 
 export class RpcConnection {
@@ -67,6 +73,8 @@ export class RpcConnection {
   private cancelConnectTimer: (() => void) | null = null;
   private lastRequestId = 0;
   private lastHeardAt = -Infinity;
+  /** When the first request was sent that has timed out with nothing heard since. */
+  private silentSince = Infinity;
   private closed = false;
 
   constructor(options: RpcConnectionOptions) {
@@ -76,6 +84,11 @@ export class RpcConnection {
 
   get isOpen(): boolean {
     return this.socket?.readyState === openState;
+  }
+
+  /** When the last response arrived. */
+  get heardAt(): number {
+    return this.lastHeardAt;
   }
 
   /** The number of requests that await a response. */
@@ -98,7 +111,7 @@ export class RpcConnection {
       deadline: startedAt + request.timeoutMs + travelMs,
       done,
       unsent: null,
-      startedAt,
+      sentAt: startedAt,
     };
     const { socket } = this;
     this.writer.reset();
@@ -176,11 +189,13 @@ export class RpcConnection {
       if (call.unsent === null) continue;
       socket.send(call.unsent);
       call.unsent = null;
+      call.sentAt = this.options.timers.now();
     }
   }
 
   private onMessage(data: unknown): void {
     this.lastHeardAt = this.options.timers.now();
+    this.silentSince = Infinity;
     const outcome = decode(data);
     if (typeof outcome === "string") {
       this.disconnect(outcome);
@@ -197,13 +212,16 @@ export class RpcConnection {
     }
     this.finish(call, { kind: "lost", reason: "no response in time" });
     // A node responds within the request's timeout. If nothing has arrived since the request, the connection is dead.
-    if (this.lastHeardAt < call.startedAt) this.disconnect("no response in time");
+    if (this.lastHeardAt < call.sentAt) this.silentSince = Math.min(this.silentSince, call.sentAt);
+    const { timers, silenceMsMin = 0 } = this.options;
+    if (timers.now() - this.silentSince >= silenceMsMin) this.disconnect("no response in time");
   }
 
   /** Drops the socket and ends every request; the next one connects again. */
-  private disconnect(reason: string): void {
+  disconnect(reason: string): void {
     const { socket } = this;
     this.socket = null;
+    this.silentSince = Infinity;
     this.cancelConnectTimer?.();
     this.cancelConnectTimer = null;
     socket?.close();

@@ -11,7 +11,7 @@ import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
 import type { Security } from "../security.ts";
 import { RpcConnection, type RpcOutcome } from "./connection.ts";
-import { leaderUnknown } from "../call_errors.ts";
+import { leaderUnknown, upgradeFailed } from "../call_errors.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 
@@ -50,6 +50,8 @@ export interface RouteWaiter {
 
 /** How long a round waits for statuses, in milliseconds. A status that arrives later counts in the next round. */
 const roundTimeoutMs = { first: 500, longest: 4000 };
+/** After a round of this length, a silent endpoint counts as down. Milliseconds. */
+const patienceMs = 2000;
 /** How long to wait for other endpoints to contradict the first node that claims to be leader, in milliseconds. */
 const leaderGraceMs = 20;
 
@@ -133,8 +135,10 @@ export class Router {
   private async search(): Promise<void> {
     this.searching = true;
     const { failures } = this.discovery;
-    for (const [endpoint, { reason, isDown, isPermanent }] of failures)
-      if (isDown === true || isPermanent === true) failures.set(endpoint, { reason }); // earlier verdicts may be outdated
+    // Earlier verdicts may be outdated. Until an endpoint responds in this search, it counts as silent.
+    for (const [endpoint, failure] of failures)
+      if (failure !== leaderUnknown && failure !== upgradeFailed)
+        failures.set(endpoint, { reason: failure.reason, isTimeout: true });
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
       round: (attemptMs) =>
@@ -195,7 +199,9 @@ export class Router {
         waitMs,
       );
     }
-    return this.best() ?? (this.discovery.allFailedPermanently ? this.discovery.rejection : null);
+    // A host that is switched off never responds. It must not hide that all others reject this client.
+    const isFinal = this.discovery.allFailedPermanently || (waitMs >= patienceMs && this.discovery.noneIsWorking);
+    return this.best() ?? (isFinal ? this.discovery.rejection : null);
   }
 
   /** The configured endpoints, and the addresses that their cluster lists. A client must not bypass a reverse proxy. */
@@ -243,7 +249,7 @@ export class Router {
       ...(authorization !== undefined && { authorization }),
     });
     this.probes.add(connection);
-    if (!failures.has(endpoint)) failures.set(endpoint, { reason: "no response in time" });
+    if (!failures.has(endpoint)) failures.set(endpoint, { reason: "no response in time", isTimeout: true });
     const startedAt = clock.now();
     const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(statusRequest, resolve));
     if (!this.probes.has(connection)) return; // the search is over

@@ -5,8 +5,8 @@ import type { ServiceContext } from "../../service/context.ts";
 import { etcdAlarms } from "./alarms.ts";
 
 /** Each check returns why it fails, or null. */
-type Checks = Readonly<Record<string, (service: ServiceContext) => string | null>>;
-type Probe = (service: ServiceContext, query: URLSearchParams) => ServerResponse;
+type Checks = Readonly<Record<string, (service: ServiceContext) => Promise<string | null> | string | null>>;
+type Probe = (service: ServiceContext, query: URLSearchParams) => Promise<ServerResponse>;
 
 /** The store is in memory, so a node that responds is live. A restart would not repair a quarantined node. */
 const liveChecks: Checks = { serializable_read: () => null };
@@ -26,14 +26,15 @@ export const probes: ReadonlyMap<string, Probe> = new Map([
   ...probesOf("/readyz", readyChecks),
 ]);
 
-function health(service: ServiceContext, query: URLSearchParams): ServerResponse {
+async function health(service: ServiceContext, query: URLSearchParams): Promise<ServerResponse> {
   const { node } = service;
   // Only the corrupt member stops serving, so its alarm does not make the other members unhealthy.
   const alarm = etcdAlarms(node).find(
     ({ type, member }) => !query.getAll("exclude").includes(type) && (type === "NOSPACE" || member === node.id),
   );
-  const lacksLeader = query.get("serializable") !== "true" && unreadyReason(service) !== null;
-  const reason = alarm !== undefined ? `ALARM ${alarm.type}` : lacksLeader ? "RAFT NO LEADER" : "";
+  const failure = query.get("serializable") === "true" ? null : await unreadyReason(service);
+  const cause = node.view(0).leader === null ? "RAFT NO LEADER" : `RANGE ERROR:${failure ?? ""}`;
+  const reason = alarm !== undefined ? `ALARM ${alarm.type}` : failure === null ? "" : cause;
   return new ServerResponse(JSON.stringify({ health: String(reason === ""), reason }), {
     status: reason === "" ? 200 : 503,
     headers: { "content-type": "application/json" },
@@ -48,10 +49,9 @@ function probesOf(path: string, checks: Checks): readonly (readonly [string, Pro
 }
 
 function probeOf(checks: Checks): Probe {
-  return (service, query) => {
-    const results = Object.entries(checks)
-      .filter(([name]) => !query.getAll("exclude").includes(name))
-      .map(([name, check]) => ({ name, error: check(service) }));
+  return async (service, query) => {
+    const chosen = Object.entries(checks).filter(([name]) => !query.getAll("exclude").includes(name));
+    const results = await Promise.all(chosen.map(async ([name, check]) => ({ name, error: await check(service) })));
     const lines = results.map(({ name, error }) =>
       error === null ? `[+]${name} ok\n` : `[-]${name} failed: ${error}\n`,
     );

@@ -3,13 +3,20 @@ import type { ServiceContext } from "../context.ts";
 import { removedReason } from "../errors.ts";
 import { groupZero } from "../group.ts";
 
+type ReadinessContext = Pick<ServiceContext, "node" | "group" | "router" | "access">;
+
 /** Null if the node is ready. A disk or memory alarm does not count, because reads and deletes must still arrive. */
-export function unreadyReason({
-  node,
-  group,
-  router,
-  access,
-}: Pick<ServiceContext, "node" | "group" | "router" | "access">): string | null {
+export async function unreadyReason(context: ReadinessContext): Promise<string | null> {
+  const { node, group, router } = context;
+  const { leader } = node.view(group);
+  const reason = localReason(context);
+  if (reason !== null || leader === null || leader === node.id) return reason;
+  // Reads need only the peer port, but writes are forwarded to the leader's service port.
+  const failure = await router.monitor.failureOf(leader);
+  return localReason(context) ?? (failure && `cannot forward writes to the leader, node ${leader}: ${failure}`);
+}
+
+function localReason({ node, group, router, access }: ReadinessContext): string | null {
   const { ready, leader, removed } = node.view(group);
   const alarm = node.health.outOfService;
   if (router.isStopping) return "this node is stopping";

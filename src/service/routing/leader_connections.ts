@@ -7,6 +7,7 @@ import type { RpcRequest } from "../../wire/mod.ts";
 import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { PeerLinks } from "./peer_links.ts";
+import type { Platform } from "../../runtime/platform.ts";
 
 /**
  * How long a request waits for a connection. Well below client timeouts, so that the next leader can still be tried.
@@ -16,6 +17,9 @@ const promptConnectMs = 1000;
 /** The limit for a connection that opens in the background, where it delays no request. Milliseconds. */
 const backgroundConnectMs = 20_000;
 
+/** All clients share a connection, so it is dropped only after this silence. Less than the timeout of a ping. */
+const silenceMsMin = 900;
+
 /** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
 export const peerHeader = "x-proa-peer";
 
@@ -23,6 +27,7 @@ export interface LeaderConnectionsOptions {
   readonly access: Access;
   readonly node: NodeService;
   readonly clock: Clock;
+  readonly platform: Platform;
   /** Injects faults into requests between nodes; null in production. */
   readonly links: PeerLinks | null;
   readonly security: Security;
@@ -32,6 +37,7 @@ export class LeaderConnections {
   private readonly access: Access;
   private readonly node: NodeService;
   private readonly clock: Clock;
+  private readonly platform: Platform;
   private readonly links: PeerLinks | null;
   private readonly security: Security;
   /** Keyed by endpoint, so that a node that moved is reached at its new address. */
@@ -40,10 +46,11 @@ export class LeaderConnections {
   private readonly slowConnections = new Map<string, RpcConnection>();
   private closed = false;
 
-  constructor({ node, clock, links, security, access }: LeaderConnectionsOptions) {
+  constructor({ node, clock, platform, links, security, access }: LeaderConnectionsOptions) {
     this.access = access;
     this.node = node;
     this.clock = clock;
+    this.platform = platform;
     this.links = links;
     this.security = security;
   }
@@ -57,6 +64,26 @@ export class LeaderConnections {
       const send = (sent: typeof request, onResponse: typeof done): void => this.send(server.service, sent, onResponse);
       this.links.forward(leader, request, send, done);
     }
+  }
+
+  /** Why the node did not accept a request; null if it did. A connection that stays silent meanwhile is dropped. */
+  ping(id: NodeId, timeoutMs: number): Promise<string | null> {
+    return new Promise((resolve) => {
+      this.forward(id, this.statusRequest(timeoutMs), (outcome) =>
+        resolve(outcome.kind === "done" ? null : outcome.kind === "refused" ? outcome.error.message : outcome.reason),
+      );
+    });
+  }
+
+  /** The time since the last response of the node. */
+  silentMs(id: NodeId): number {
+    return this.clock.now() - Math.max(...this.connectionsTo(id).map(({ heardAt }) => heardAt));
+  }
+
+  /** The next request connects again, and so resolves the node's name again. */
+  closeIfIdle(id: NodeId): void {
+    for (const connection of this.connectionsTo(id))
+      if (connection.inFlight === 0) connection.disconnect("the connection was idle");
   }
 
   close(): void {
@@ -82,27 +109,36 @@ export class LeaderConnections {
   private connectInBackground(endpoint: string): void {
     const connection = this.connection(this.slowConnections, endpoint, backgroundConnectMs);
     if (connection.isOpen || connection.inFlight > 0) return;
+    connection.request(this.statusRequest(backgroundConnectMs), () => undefined);
+  }
+
+  private statusRequest(timeoutMs: number): Omit<RpcRequest, "requestId"> {
     const token = this.access.delegationTokenOf(ownCaller);
-    const status = {
-      kind: "status",
-      consistency: "stale",
-      group: groupZero,
-      count: 0,
-      body: new Uint8Array(0),
-    } as const;
-    connection.request(
-      { ...status, hops: 1, timeoutMs: backgroundConnectMs, ...(token !== null && { proof: token }) },
-      () => undefined,
-    );
+    const request = { kind: "status", consistency: "stale", group: groupZero, count: 0, hops: 1, timeoutMs } as const;
+    return { ...request, body: new Uint8Array(0), ...(token !== null && { proof: token }) };
+  }
+
+  private connectionsTo(id: NodeId): readonly RpcConnection[] {
+    const endpoint = this.node.servers.find((server) => server.id === id)?.service ?? "";
+    return [this.connections, this.slowConnections].flatMap((pool) => pool.get(endpoint) ?? []);
   }
 
   private connection(pool: Map<string, RpcConnection>, endpoint: string, connectTimeoutMs: number): RpcConnection {
     const open = pool.get(endpoint);
     if (open !== undefined) return open;
-    const { clock: timers, security } = this;
+    const { clock: timers, platform, security } = this;
     const authorization = null; // each request carries its own delegation token
     const headers = () => ({ [peerHeader]: this.access.headersFor()["authorization"] ?? "yes" });
-    const connection = new RpcConnection({ endpoint, timers, connectTimeoutMs, security, authorization, headers });
+    const connection = new RpcConnection({
+      endpoint,
+      timers,
+      platform,
+      connectTimeoutMs,
+      silenceMsMin,
+      security,
+      authorization,
+      headers,
+    });
     pool.set(endpoint, connection);
     return connection;
   }

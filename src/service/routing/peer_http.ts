@@ -64,8 +64,13 @@ export class PeerHttp extends PeerApi {
     super(options);
   }
 
-  /** Sends `request` on behalf of its caller. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond. */
-  async forward(server: Server, role: ForwardTarget, request: ForwardedRequest): Promise<PeerResponse | ProaError> {
+  /** Sends `request` on behalf of its caller. Returns NO_LEADER or OUTCOME_UNKNOWN if `server` does not respond before the deadline or `silence`. */
+  async forward(
+    server: Server,
+    role: ForwardTarget,
+    request: ForwardedRequest,
+    silence: AbortSignal,
+  ): Promise<PeerResponse | ProaError> {
     const { node, clock, access } = this.options;
     const { action, group, method, body, deadline } = request;
     const headers = {
@@ -77,7 +82,15 @@ export class PeerHttp extends PeerApi {
     const { signal, cancel } = abortAt(clock, deadline);
     try {
       const path = pathInSpace(request.path, spaceOf({ node, group }));
-      return await receive(await this.fetch(server, path, { method, headers, ...(body && { body }), signal }), action);
+      return await receive(
+        await this.fetch(server, path, {
+          method,
+          headers,
+          ...(body && { body }),
+          signal: AbortSignal.any([signal, silence]),
+        }),
+        action,
+      );
     } catch (cause) {
       const { sent, reason } = classifyFetchFailure(cause);
       const code = sent === "no" || method === "GET" || method === "HEAD" ? "NO_LEADER" : "OUTCOME_UNKNOWN";

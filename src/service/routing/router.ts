@@ -51,6 +51,7 @@ import { ReadThrottle } from "./read_throttle.ts";
 import { hasAllResults, mayWait, retryReason, tooManyHops } from "./retries.ts";
 import type { ServicePlatform } from "../platform.ts";
 import type { Logger } from "../../lib/logger.ts";
+import { ForwardMonitor } from "./forward_monitor.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
@@ -97,6 +98,7 @@ const noLeader: HeldReason = { kind: "refused", reason: "noLeader" };
 export class Router {
   /** Also carries the requests that this node sends on its own behalf. */
   readonly http: PeerHttp;
+  readonly monitor: ForwardMonitor;
   private readonly connections: LeaderConnections;
   private readonly proposer: Proposer;
   private readonly deadlines: Deadlines<Pending>;
@@ -119,11 +121,13 @@ export class Router {
   constructor(private readonly options: RouterOptions) {
     this.http = new PeerHttp(options);
     this.connections = new LeaderConnections(options);
+    this.monitor = new ForwardMonitor(options, this.connections);
     this.proposer = new Proposer(options);
     this.pages = new PageReports(options, this.connections);
     this.throttle = new ReadThrottle(options.platform, options.limits.memoryLimitBytes);
     this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
     this.stopListening = options.node.onChange((group) => {
+      this.monitor.onChange(group);
       this.pages.follow(group);
       this.deferRetry();
     });
@@ -192,9 +196,12 @@ export class Router {
     });
     for (const id of this.targets(request.group, request.forwardedTo)) {
       const server = node.servers.find((other) => other.id === id);
-      const response = server === undefined ? null : await this.http.forward(server, role, request);
+      if (server === undefined) continue;
+      const silence = new AbortController();
+      const unwatch = this.monitor.watch(id, request.group, () => silence.abort());
+      const response = await this.http.forward(server, role, request, silence.signal).finally(unwatch);
       if (response instanceof ProaError) failure = response;
-      else if (response !== null && response.status !== misdirected) return response;
+      else if (response.status !== misdirected) return response;
       if (failure.applied === "unknown") break;
     }
     throw failure;
@@ -228,6 +235,7 @@ export class Router {
     this.stopping = true;
     this.stopListening();
     this.pages.stop();
+    this.monitor.stop();
     this.cancelRetryTimer?.();
     this.connections.close();
     for (const pending of this.deadlines.clear()) {
@@ -248,10 +256,12 @@ export class Router {
   private send(to: NodeId, { caller = anonymousCaller, ...frame }: Frame, done: (outcome: RpcOutcome) => void): void {
     const { access, node } = this.options;
     const token = access.delegationTokenOf(caller);
+    const unwatch = this.monitor.watch(to, frame.group);
     this.connections.forward(
       to,
       { ...frame, hops: frame.hops + 1, ...(token !== null && { proof: token }) },
       (outcome) => {
+        unwatch();
         if ("response" in outcome && !node.hosts(frame.group)) {
           const { term, leader, revision, appliedIndex } = outcome.response;
           if (this.remoteViews.size > remoteViewsMax) this.remoteViews.clear(); // most of those groups were removed
@@ -335,7 +345,9 @@ export class Router {
     const { request } = pending;
     const remainingMs = Math.floor(pending.deadline - clock.now());
     if (request.hops >= limits.hopsMax) return this.fail(pending, tooManyHops(request.hops));
-    if (remainingMs < 1 || !this.count(pending)) return this.hold(pending, pending.heldReason);
+    // A response that came too late would turn "not applied" into "unknown".
+    const neededMs = Math.max(1, Math.min(limits.retryMs / 2, request.timeoutMs / 4));
+    if (remainingMs < neededMs || !this.count(pending)) return this.hold(pending, pending.heldReason);
     pending.phase = "forwarded";
     // The connection now enforces the deadline, because it knows whether the request was sent.
     this.deadlines.delete(pending);

@@ -20,8 +20,8 @@ const getLive: Handler = ({ context }) => {
 };
 
 /** Whether a linearizable request could be served now. */
-const getReady: Handler = ({ context }) => {
-  const reason = unreadyReason(context);
+const getReady: Handler = async ({ context }) => {
+  const reason = await unreadyReason(context);
   if (reason === null) return jsonResponse(context, { status: 200 }, { ok: true });
   const { node } = context;
   // A removed node never becomes ready again, so it lists the other nodes.

@@ -1,0 +1,125 @@
+/**
+ * Tests the path on which requests are forwarded. A node that freezes or vanishes closes no connection, so its requests
+ * would wait for their deadline although another leader is serving.
+ */
+import type { GroupId, NodeId } from "../../raft/mod.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { pause } from "../../client/retry.ts";
+import type { Clock, NodeService } from "../../store/groups/mod.ts";
+import type { LeaderConnections } from "./leader_connections.ts";
+
+/** How often the waiting requests are examined. Milliseconds, like the following. */
+const intervalMs = 250;
+/** How long a node that has lost its leadership, or whose peer port is silent, may take to respond. */
+const suspectTimeoutMs = 1000;
+/** The same for the current leader. It is generous, because a failure ends the requests on the connection. */
+const leaderTimeoutMs = 5000;
+/** A readiness probe waits less than the default timeout of Kubernetes. */
+const probeWaitMs = 800;
+/** How long a response of the leader proves that it is reachable. */
+const proofMs = 1000;
+const warningIntervalMs = 60_000;
+
+interface ForwardMonitorOptions {
+  readonly node: NodeService;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Forwarded {
+  readonly to: NodeId;
+  readonly group: GroupId;
+  readonly term: number;
+  readonly abort: (() => void) | undefined;
+}
+
+export class ForwardMonitor {
+  private readonly waiting = new Set<Forwarded>();
+  private readonly leaders = new Map<GroupId, { readonly id: NodeId | null; readonly term: number }>();
+  /** The nodes that are being pinged. */
+  private readonly suspects = new Set<NodeId>();
+  private readonly probes = new Map<NodeId, { readonly failure: Promise<string | null>; until: number }>();
+  private cancelTimer: (() => void) | null = null;
+  private warnedAt = -Infinity;
+
+  constructor(
+    private readonly options: ForwardMonitorOptions,
+    private readonly connections: LeaderConnections,
+  ) {}
+
+  /** Watches a request until the returned function is called. Frames need no `abort`: they end with their connection. */
+  watch(to: NodeId, group: GroupId, abort?: () => void): () => void {
+    const { node } = this.options;
+    const request = { to, group, abort, term: node.hosts(group) ? node.view(group).term : 0 };
+    this.waiting.add(request);
+    this.schedule();
+    return () => this.waiting.delete(request);
+  }
+
+  /** Closes the idle connection to a former leader, which may return under its name at another address. */
+  onChange(group: GroupId): void {
+    const { node } = this.options;
+    const before = this.leaders.get(group);
+    if (!node.hosts(group)) return void this.leaders.delete(group);
+    const { leader: id, term } = node.view(group);
+    this.leaders.set(group, { id, term });
+    if (before !== undefined && before.id !== null && (before.id !== id || before.term !== term))
+      this.connections.closeIfIdle(before.id);
+  }
+
+  /** Why requests cannot be forwarded to `leader`; null if they can. Concurrent and frequent calls share one ping. */
+  async failureOf(leader: NodeId): Promise<string | null> {
+    const { clock, logger } = this.options;
+    let probe = this.probes.get(leader);
+    if (probe === undefined || clock.now() >= probe.until) {
+      const started = { failure: this.connections.ping(leader, leaderTimeoutMs), until: Infinity };
+      void started.failure.then((failure) => (started.until = failure === null ? clock.now() + proofMs : 0));
+      this.probes.set(leader, (probe = started));
+    }
+    let result: string | null | undefined;
+    await pause(clock, probeWaitMs, { until: probe.failure.then((failure) => (result = failure)) });
+    // Under load, the ping waits behind other requests.
+    if (result === null || (result === undefined && this.connections.silentMs(leader) < proofMs)) return null;
+    const reason = result ?? "no response in time";
+    if (clock.now() - this.warnedAt >= warningIntervalMs) {
+      this.warnedAt = clock.now();
+      logger.log("warn", `cannot forward requests to the leader, node ${leader}`, {
+        reason,
+        hint: "every node must be able to reach the service ports of the others",
+      });
+    }
+    return reason;
+  }
+
+  stop(): void {
+    this.cancelTimer?.();
+    this.cancelTimer = () => undefined;
+  }
+
+  private schedule(): void {
+    const { clock } = this.options;
+    this.cancelTimer ??= clock.at(clock.now() + intervalMs, () => {
+      this.cancelTimer = null;
+      for (const request of this.waiting) if (this.isSuspect(request)) void this.test(request.to);
+      if (this.waiting.size > 0) this.schedule();
+    });
+  }
+
+  private isSuspect({ to, group, term }: Forwarded): boolean {
+    const { node } = this.options;
+    if (this.suspects.has(to)) return false;
+    if (!node.hosts(group)) return !node.isPeerAlive(to);
+    const view = node.view(group);
+    return view.leader !== to || view.term !== term;
+  }
+
+  /** A former leader that is alive responds to its requests, and often knows their results. */
+  private async test(id: NodeId): Promise<void> {
+    this.suspects.add(id);
+    const earlier = [...this.waiting].filter(({ to }) => to === id);
+    await this.connections.ping(id, suspectTimeoutMs);
+    this.suspects.delete(id);
+    if (this.connections.silentMs(id) >= suspectTimeoutMs)
+      for (const request of earlier) if (this.waiting.has(request)) request.abort?.();
+  }
+}
