@@ -48,12 +48,14 @@ async function main(): Promise<number> {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const begunAt = performance.now();
       const outcome = await withMutant(mutant, async (directory) => {
-        const simulated = await simulate(directory, options.seedsMax);
-        return simulated.kind === "survived" ? testRules(directory, simulated.seeds) : simulated;
+        const simulated = await simulate(directory, options.seedsMax, mutant);
+        return simulated.kind === "survived" && mutant.isWhole !== true
+          ? testRules(directory, simulated.seeds)
+          : simulated;
       });
       outcomes.push(outcome);
       const seconds = ((performance.now() - begunAt) / 1000).toFixed(1).padStart(6);
-      console.log(`${mutant.name.padEnd(48)}${seconds} s  ${describe(outcome)}`);
+      console.log(`${mutant.name.padEnd(70)}${seconds} s  ${describe(outcome)}`);
     }
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
@@ -104,8 +106,8 @@ async function testRules(directory: string, seeds: number): Promise<Outcome> {
 }
 
 /** Runs the simulator on a copy of the sources that has the bug. */
-async function simulate(directory: string, seedsMax: number): Promise<Outcome> {
-  const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json"];
+async function simulate(directory: string, seedsMax: number, { isWhole = false }: Mutant): Promise<Outcome> {
+  const args = ["cli/bun.ts", "sim", "--seeds", `1..${seedsMax}`, "--first", "--json", ...(isWhole ? ["--whole"] : [])];
   const [stdout, stderr, status] = await runBun(directory, args);
   if (status !== 0 && status !== 7) return { kind: "broken", message: stderr.trim() };
   const { seeds, failures } = JSON.parse(stdout) as {

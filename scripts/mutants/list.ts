@@ -15,6 +15,7 @@ import { slicesMutants } from "./slices.ts";
 import { snapshotsMutants } from "./snapshots.ts";
 import { transactionsMutants } from "./transactions.ts";
 import { usersMutants } from "./users.ts";
+import { wholeNodeMutants } from "./whole_nodes.ts";
 
 export const mutants: readonly Mutant[] = [
   ...electionsMutants,
@@ -32,4 +33,5 @@ export const mutants: readonly Mutant[] = [
   ...groupsMutants,
   ...historyMutants,
   ...keyLeasesMutants,
+  ...wholeNodeMutants,
 ];

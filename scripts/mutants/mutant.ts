@@ -11,6 +11,8 @@ export interface Edit {
 export interface Mutant {
   readonly name: string;
   readonly edits: readonly Edit[];
+  /** Whether it is in a layer that only whole nodes run. */
+  readonly isWhole?: boolean;
 }
 
 /** A bug of this name: all of the edits together. */

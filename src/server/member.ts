@@ -1,5 +1,7 @@
 /** What the startup sequence and peer discovery need from a running node, whatever its state machine is. */
 import type { NodeId, Server, GroupId, RaftState } from "../raft/mod.ts";
+import type { Node } from "../store/groups/mod.ts";
+import { groupZero } from "../service/group.ts";
 
 export interface Member {
   readonly id: NodeId;
@@ -13,4 +15,18 @@ export interface Member {
   onChange(listener: () => void): void;
   /** Proposes the addresses of a member, if this node leads. */
   storeAddress(server: Server): void;
+}
+
+export function memberOf(node: Node): Member {
+  return {
+    id: node.id,
+    get servers() {
+      return node.servers;
+    },
+    relocate: (server) => node.relocate(server),
+    stateOf: (group) => (node.hosts(group) ? node.inspect(group) : null),
+    onChange: (listener) => node.onChange((group) => group === groupZero && listener()),
+    storeAddress: (server) =>
+      node.changeMembership(groupZero, { kind: "move", server }, { plan: false }, () => undefined),
+  };
 }

@@ -15,18 +15,14 @@ import { rejectOpenPeerPort } from "./open_peer_port.ts";
 import { lockOutEtcd } from "../storage/mod.ts";
 import { openClientPorts } from "./client_ports.ts";
 import { removeNodeFile, writeNodeFile } from "../host/node_file.ts";
-import { sleep } from "../lib/sleep.ts";
 import { rootResetTask } from "./root_reset.ts";
 import { startTask } from "./background_task.ts";
-import type { Member } from "./member.ts";
-import { groupZero } from "../service/group.ts";
 import type { Logger } from "../lib/logger.ts";
 import { type NodeEvent, textOf, allKinds } from "../events/mod.ts";
 import { formatHostPort, addressesOf } from "../api/server_list.ts";
 import { localAddressOf } from "../api/listen_address.ts";
-
-/** The time limit for a stopping node to transfer leadership and finish requests in flight. Milliseconds. */
-export const drainMs = 3000;
+import { memberOf } from "./member.ts";
+import { drain } from "./drain.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -104,10 +100,7 @@ async function attachStore(
       const onServing = (): StoreNode => {
         publish(settings, ports, logger);
         running.defer(() => removeNodeFile(data));
-        running.defer(async () => {
-          node.emit({ kind: "stopping", facts: {} });
-          await Promise.race([Promise.all([service.drain(), transferLeaderships(node)]), sleep(drainMs)]);
-        });
+        running.defer(() => drain(node, service));
         for (const task of [rootResetTask(data, logger), ...managed.onServing(node, settings, running)])
           running.defer(startTask(task, context, logger));
         const reload = (): void => {
@@ -123,36 +116,11 @@ async function attachStore(
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
-function memberOf(node: Node): Member {
-  return {
-    id: node.id,
-    get servers() {
-      return node.servers;
-    },
-    relocate: (server) => node.relocate(server),
-    stateOf: (group) => (node.hosts(group) ? node.inspect(group) : null),
-    onChange: (listener) => node.onChange((group) => group === groupZero && listener()),
-    storeAddress: (server) =>
-      node.changeMembership(groupZero, { kind: "move", server }, { plan: false }, () => undefined),
-  };
-}
-
 /** Writes the node's events to its log. */
 function logEvents({ events }: Node, logger: Logger): void {
   const log = (event: NodeEvent): void => logger.log("debug", textOf(event), { kind: event.kind });
   for (const event of events.read({ after: 0, wanted: new Set(allKinds), max: Infinity }).events) log(event);
   events.onEvent(log);
-}
-
-/** On a graceful stop, transfers leadership of every group that the node leads, which avoids an election timeout. */
-async function transferLeaderships(node: Node): Promise<void> {
-  const groups = node.ledGroups.filter((group) => node.status(group).peers.some((peer) => peer.active));
-  const transfers = groups.map(async (group) => {
-    const { promise, resolve } = Promise.withResolvers<undefined>();
-    node.transferLeader(group, null, () => resolve(undefined));
-    await promise; // the outcome is ignored: after a failure, an election chooses the leader
-  });
-  await Promise.all(transfers);
 }
 
 /** Announces that the node serves, in the node file for other commands and in the log. */

@@ -8,12 +8,14 @@
  * - `model/` is the reference store, which independently computes each expected response from the log.
  * - `checks/` compares nodes with each other and with their disks (`checks/safety.ts`), checks the client history
  *   (`checks/linearizability.ts`), and requires that a healed majority makes progress (`checks/liveness.ts`).
- * - `machine/` runs an application's state machine on the same network, disks and clocks: `proa/raft/testing`.
+ * - `whole/` adds the service layer to the nodes, and runs real clients against them: `proa sim --whole`.
+ * - `raft_app/` runs an application's state machine on the same network, disks and clocks: `proa/raft/testing`.
  *
  * A run depends only on its seed and its {@link PlanOverrides}, so every run is reproducible.
  */
-export { type FaultName, faultNames, type Plan, type PlanOverrides } from "./run/plan.ts";
+export { type FaultName, faultNames, type Plan, type PlanOverrides, wholeFaultNames } from "./run/plan.ts";
 export { type RunResult, runSeed } from "./run/simulation.ts";
+export { runInMode } from "./run/modes.ts";
 export { shrink, type ShrinkResult } from "./run/shrink.ts";
 export type { Failure } from "./run/violation.ts";
 export { checkLinearizability, type Model, type Operation } from "./checks/linearizability.ts";

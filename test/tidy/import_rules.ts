@@ -115,6 +115,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/storage\/mod\.ts$/,
     because: "backups have the format that restores read",
   },
+  {
+    from: /^src\/sim\/whole\//,
+    to: /^(src\/(?!sim)|node:(crypto|process)$)/,
+    because: "it assembles whole nodes and their clients",
+  },
   { from: /^src\/sim\/raft_app\//, to: /^node:util$/, because: "compares and prints an application's values" },
   { from: /^src\/raft_testing\.ts$/, to: /^src\/sim\/raft_app\//, because: "does not load the store's simulator" },
   {

@@ -17,10 +17,11 @@ import { type ManagedFlags, managedOptions, warnIfOtherContext } from "./managed
 import { NodeLog } from "./node_log.ts";
 import { type Configuration, reloadConfiguration } from "./reload.ts";
 import type { EtcdMemberOptions, StartOptions } from "../../../src/server/settings.ts";
-import { startStoreNode, drainMs } from "../../../src/server/store_node.ts";
+import { startStoreNode } from "../../../src/server/store_node.ts";
 import { membersDirectory } from "../../../src/demo/paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
 import { journalPrefixer } from "../../process/journal.ts";
+import { drainMs } from "../../../src/server/drain.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeTimeoutMs = 10_000;

@@ -18,6 +18,7 @@ const sim = command({
     seed: option("number", integer(0, seedMax), "run this seed"),
     seeds: option("range", seedRange, "run these seeds, such as 1..1000", { defaultText: "1..100" }),
     jobs: optionOr("number", integer(1, 256), "1", "the number of parallel processes"),
+    whole: flag("simulate whole nodes, with users, spaces, the etcd API and real clients; slower"),
     nodes: option("number", integer(1, 9), "the number of nodes", { defaultText: "chosen by the seed" }),
     clients: option("number", integer(0, 100), "the number of clients", { defaultText: "chosen by the seed" }),
     duration: option("duration", duration, "how long faults are injected, in virtual time", {
@@ -38,6 +39,7 @@ const sim = command({
   timeLimit: "step",
   examples: [
     { command: "proa sim", description: "a hundred runs" },
+    { command: "proa sim --whole", description: "a hundred runs of whole nodes" },
     { command: "proa sim --seeds 1..100000 --jobs 8", description: "many runs, in eight processes" },
     { command: "proa sim --seed 4711 --trace", description: "one run, event by event" },
     {

@@ -12,6 +12,7 @@ export interface SimRequest {
   readonly seed: number | undefined;
   readonly seeds: SeedRange | undefined;
   readonly jobs: number;
+  readonly whole: boolean;
   readonly nodes: number | undefined;
   readonly clients: number | undefined;
   /** Milliseconds. */
@@ -55,8 +56,16 @@ export interface SimSettings {
 export type SimBatchResult = Omit<SimSummary, "wall_s" | "smaller">;
 
 /** The command-line options that reproduce `overrides`. */
-export function optionsOf({ nodes, clients, faultsMs, faults, powerCutAtWrite }: PlanOverrides): readonly string[] {
+export function optionsOf({
+  isWhole,
+  nodes,
+  clients,
+  faultsMs,
+  faults,
+  powerCutAtWrite,
+}: PlanOverrides): readonly string[] {
   return [
+    ...(isWhole === true ? ["--whole"] : []),
     ...(nodes === undefined ? [] : ["--nodes", String(nodes)]),
     ...(clients === undefined ? [] : ["--clients", String(clients)]),
     ...(faultsMs === undefined ? [] : ["--duration", `${faultsMs}ms`]),

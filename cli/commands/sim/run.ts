@@ -4,16 +4,24 @@ import { out, type OutputMode } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { runInProcesses } from "./jobs.ts";
-import { optionsOf } from "./request.ts";
-import type { SeedRange, SimFailure, SimBatchResult, SimRequest, SimSettings, SimSummary } from "./request.ts";
+import {
+  optionsOf,
+  type SeedRange,
+  type SimFailure,
+  type SimBatchResult,
+  type SimRequest,
+  type SimSettings,
+  type SimSummary,
+} from "./request.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import {
   type FaultName,
   faultNames,
   type RunResult,
-  runSeed,
   shrink,
   type PlanOverrides,
+  runInMode,
+  wholeFaultNames,
 } from "../../../src/sim/mod.ts";
 
 /** How many lines of a trace are printed unless all are asked for. */
@@ -46,11 +54,11 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   total.failures.sort((a, b) => a.seed - b.seed);
   const [first] = total.failures;
   const failingRun =
-    first === undefined || end.isSignalled ? null : failingRunOf(first, { request, overrides, context });
+    first === undefined || end.isSignalled ? null : await failingRunOf(first, { request, overrides, context });
   const smaller =
     request.shrink && failingRun !== null ? { smaller: replayCommand(failingRun.seed, failingRun.overrides) } : {};
   const summary: SimSummary = { ...total, ...smaller, wall_s: (performance.now() - startedAt) / 1000 };
-  if (output.mode === "table" && !end.isSignalled) maybePrintTrace(failingRun, request, overrides);
+  if (output.mode === "table" && !end.isSignalled) await maybePrintTrace(failingRun, request, overrides);
   output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
   if (summary.failures.length > 0) throw simulationFailedError(summary);
@@ -67,7 +75,7 @@ async function* runInProcess(
   { request, overrides, end }: SimSettings,
 ): AsyncIterable<SimBatchResult> {
   for (let seed = range.first; seed <= range.last && !end.isReached(); seed++) {
-    const result = runSeed(seed, overrides);
+    const result = await runInMode(seed, overrides);
     yield {
       seeds: 1,
       failures: failureOf(result, overrides),
@@ -75,32 +83,36 @@ async function* runInProcess(
       events: result.events,
     };
     if (request.first && result.failure !== null) return;
-    await new Promise((resolve) => setImmediate(resolve)); // runs are synchronous, so let signal handlers run
+    await new Promise((resolve) => setImmediate(resolve)); // a run never returns to the event loop, so let signal handlers run
   }
 }
 
 /** The first failure, or the smaller run that was found for it. */
-function failingRunOf(
+async function failingRunOf(
   { seed }: SimFailure,
   { request, overrides, context }: { request: SimRequest; overrides: PlanOverrides; context: Context },
-): FailingRun {
+): Promise<FailingRun> {
   if (!request.shrink) return { seed, overrides };
   context.output.note(`shrinking the run of seed ${seed}`);
-  const small = shrink(runSeed(seed, overrides));
+  const small = await shrink(await runInMode(seed, overrides));
   return { seed: small.result.plan.seed, overrides: small.overrides };
 }
 
 /** Prints the trace of a run that failed, or that was to be traced. */
-function maybePrintTrace(failingRun: FailingRun | null, { trace, seed }: SimRequest, overrides: PlanOverrides): void {
-  if (failingRun !== null) printTrace(failingRun.seed, failingRun.overrides, trace ? Infinity : traceLinesMax);
-  else if (trace && seed !== undefined) printTrace(seed, overrides, Infinity);
+async function maybePrintTrace(
+  failingRun: FailingRun | null,
+  { trace, seed }: SimRequest,
+  overrides: PlanOverrides,
+): Promise<void> {
+  if (failingRun !== null) await printTrace(failingRun.seed, failingRun.overrides, trace ? Infinity : traceLinesMax);
+  else if (trace && seed !== undefined) await printTrace(seed, overrides, Infinity);
 }
 
 /** Repeats a run and prints its events, or the last of them. */
-function printTrace(seed: number, overrides: PlanOverrides, linesMax: number): void {
+async function printTrace(seed: number, overrides: PlanOverrides, linesMax: number): Promise<void> {
   const lines: string[] = [];
   let omitted = 0;
-  const { failure } = runSeed(seed, overrides, (line) => {
+  const { failure } = await runInMode(seed, overrides, (line) => {
     lines.push(line);
     if (lines.length <= linesMax) return;
     lines.splice(1, 1); // the plan stays
@@ -122,21 +134,30 @@ function replayCommand(seed: number, overrides: PlanOverrides): string {
   return ["proa", "sim", "--seed", seed, ...optionsOf(overrides)].join(" ");
 }
 
-function overridesOf({ nodes, clients, duration, faults, powerCutAtWrite }: SimRequest): PlanOverrides {
+function overridesOf({ whole, nodes, clients, duration, faults, powerCutAtWrite }: SimRequest): PlanOverrides {
+  if (whole && powerCutAtWrite !== undefined)
+    throw usageError("sim", "--whole and --power-cut-at-write are mutually exclusive");
   return {
+    ...(whole && { isWhole: true }),
     ...(nodes === undefined ? {} : { nodes }),
     ...(clients === undefined ? {} : { clients }),
     ...(duration === undefined ? {} : { faultsMs: duration }),
-    ...(faults === undefined ? {} : { faults: faults.map(faultNamed) }),
+    ...(faults === undefined ? {} : { faults: faults.map((word) => faultNamed(word, whole)) }),
     ...(powerCutAtWrite === undefined ? {} : { powerCutAtWrite }),
   };
 }
 
-function faultNamed(word: string): FaultName {
-  const name = faultNames.find((known) => known === word);
+function faultNamed(word: string, isWhole: boolean): FaultName {
+  const [names, others]: readonly [readonly FaultName[], readonly string[]] = isWhole
+    ? [wholeFaultNames, faultNames]
+    : [faultNames, wholeFaultNames];
+  const name = names.find((known) => known === word);
   if (name !== undefined) return name;
-  throw new ProaError("USAGE", `Cannot simulate ${JSON.stringify(word)}: there is no such fault`, {
-    hint: `the faults are ${faultNames.join(", ")}`,
+  const reason = others.includes(word)
+    ? `that fault runs only ${isWhole ? "without" : "with"} --whole`
+    : "there is no such fault";
+  throw new ProaError("USAGE", `Cannot simulate ${JSON.stringify(word)}: ${reason}`, {
+    hint: `the faults are ${names.join(", ")}`,
   });
 }
 

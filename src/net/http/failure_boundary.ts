@@ -16,6 +16,7 @@ const logLinesPerMinuteMax = 60;
 
 const counts: Record<FailureScope, number> = { connection: 0, request: 0, certificate: 0 };
 const loggers: Logger[] = [];
+let interceptor: ((error: unknown) => void) | null = null;
 const logRateWindow = { minute: 0, lines: 0 };
 
 /** Internal errors since the process started. Nodes embedded in one process share the counts. */
@@ -27,8 +28,15 @@ export function containInternalErrors(logger: Logger): () => void {
   return () => void loggers.splice(loggers.indexOf(logger), 1);
 }
 
+/** Passes internal and fatal errors to the simulator, until the returned function is called. */
+export function interceptErrors(onError: (error: unknown) => void): () => void {
+  interceptor = onError;
+  return () => (interceptor = null);
+}
+
 /** Logs and counts an unexpected exception. The caller then fails the request or closes the connection. */
 export function reportInternalError(scope: FailureScope, error: unknown): void {
+  if (interceptor !== null) return interceptor(error);
   counts[scope]++;
   const logger = loggers.at(-1);
   if (logger === undefined || process.env[crashVariable] === "1") return throwUncaught(error);
@@ -59,6 +67,7 @@ export function detach(work: Promise<unknown>): void {
 
 /** Throws outside every handler, before the event loop runs any further I/O or timer. */
 export function throwUncaught(error: unknown): void {
+  if (interceptor !== null) return interceptor(error);
   queueMicrotask(() => {
     throw error;
   });

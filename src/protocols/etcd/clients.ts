@@ -17,7 +17,7 @@ const clientsMax = 10_000;
 const cachedTokenLengthMax = 512;
 
 /** The header that names the space of a call. */
-const spaceHeader = "proa-space";
+export const spaceHeader = "proa-space";
 
 /** What all clients of one etcd port share. */
 type PortState = Pick<EtcdContext, "settings" | "level">;

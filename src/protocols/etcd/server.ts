@@ -87,6 +87,8 @@ export interface EtcdServerOptions extends EtcdListener {
 
 export interface EtcdServer {
   readonly port: number;
+  /** The gRPC methods by path. The simulator calls them without HTTP/2. */
+  readonly methods: ReadonlyMap<string, GrpcMethod>;
   stop(): Promise<void>;
 }
 
@@ -138,6 +140,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   compactions.start();
   return {
     port: first.port,
+    methods: api.methods,
     async stop() {
       reconciler.stop();
       peers.stop();

@@ -5,7 +5,7 @@ import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
 
 export interface Resources {
-  readonly disk: DiskSpace;
+  readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
   /** Returns the space of compacted log entries to the file system, copying at most the given bytes. */
   readonly shrinkLog: (copyBytesMax: number) => void;
   readonly memoryLimitBytes: number;

@@ -71,7 +71,7 @@ export const leaseFaults = {
   },
 } satisfies Faults;
 
-function reportDown({ cluster, random, timeoutMs, after }: FaultContext, victim: Host): void {
+export function reportDown({ cluster, random, timeoutMs, after }: FaultContext, victim: Host): void {
   for (const host of cluster.hosts) {
     if (host !== victim && happens(random, 0.9))
       after(between(random, 0, timeoutMs / 10), () => host.reportDown(victim.id));

@@ -4,7 +4,7 @@ import { streamOf, waitMs } from "../run/random_draws.ts";
 import type { Cluster } from "../world/cluster.ts";
 import { diskFaults } from "./disk_faults.ts";
 import { replayFaults } from "./replay_faults.ts";
-import type { Fault } from "./fault.ts";
+import type { Fault, Faults } from "./fault.ts";
 import { leaseFaults } from "./lease_faults.ts";
 import { ruleFaults } from "./rule_faults.ts";
 import { machineFaults } from "./machine_faults.ts";
@@ -12,9 +12,10 @@ import { memberFaults } from "./member_faults.ts";
 import { networkFaults } from "./network_faults.ts";
 import { leadershipFaults } from "./leadership_faults.ts";
 import { spaceFaults } from "./space_faults.ts";
-import type { FaultName } from "../run/plan.ts";
+import type { CoreFaultName } from "../run/plan.ts";
+import { assert } from "../../lib/assert.ts";
 
-const faults: Readonly<Record<FaultName, Fault>> = {
+export const coreFaults: Readonly<Record<CoreFaultName, Fault>> = {
   ...networkFaults,
   ...machineFaults,
   ...diskFaults,
@@ -27,9 +28,13 @@ const faults: Readonly<Record<FaultName, Fault>> = {
 };
 
 /** Starts all faults of the plan. Returns a function that ends them and undoes their temporary effects. */
-export function startFaults(cluster: Cluster): () => void {
+export function startFaults<World extends Cluster>(cluster: World, faults: Faults<World>): () => void {
   const { seed, limits } = cluster.plan;
-  const chosen = [...cluster.plan.faults].map(([name, strength]) => ({ name, strength, fault: faults[name] }));
+  const chosen = [...cluster.plan.faults].map(([name, strength]) => {
+    const fault = faults[name];
+    assert(fault !== undefined, `this mode has no fault ${name}`);
+    return { name, strength, fault };
+  });
   return runFaults(cluster, { seed, timeoutMs: limits.electionTimeoutMs, faults: chosen });
 }
 

@@ -5,7 +5,7 @@ import type { Millis } from "../../raft/mod.ts";
 import type { NodeLimits } from "../../store/groups/mod.ts";
 import type { DatagramLimits, DatagramPath } from "../../transport/mod.ts";
 
-/** All faults, by the names that `proa sim --faults` accepts. */
+/** The faults of the fast mode, by the names that `proa sim --faults` accepts. */
 export const faultNames = [
   "loss",
   "duplicates",
@@ -45,13 +45,57 @@ export const faultNames = [
   "spaces",
 ] as const;
 
+/** The faults that only whole nodes can have. */
+export const serviceFaultNames = [
+  "silence",
+  "ports",
+  "moves",
+  "slow-links",
+  "slow-replays",
+  "wall-clocks",
+  "alarms",
+  "levels",
+] as const;
+
+/** The faults of whole nodes. The others concern only the core, or would break an assumption of locks. */
+export const wholeFaultNames = [
+  ...([
+    "loss",
+    "delays",
+    "partitions",
+    "one-way",
+    "bridges",
+    "flapping",
+    "crashes",
+    "kills",
+    "stops",
+    "resets",
+  ] as const),
+  ...([
+    "slow-disk",
+    "hung-disk",
+    "pauses",
+    "busy",
+    "drift",
+    "transfers",
+    "handovers",
+    "members",
+    "rules",
+    "spaces",
+  ] as const),
+  ...serviceFaultNames,
+] satisfies readonly FaultName[];
+
 /** The maximum relative deviation of a clock's rate under the "drift" fault. */
 export const driftMax = 0.1;
 
-export type FaultName = (typeof faultNames)[number];
+export type CoreFaultName = (typeof faultNames)[number];
+export type FaultName = CoreFaultName | (typeof serviceFaultNames)[number];
 
 /** The parts of a plan that the caller sets. The seed determines the rest. */
 export interface PlanOverrides {
+  /** Runs whole nodes with their service layer, and real clients. */
+  readonly isWhole?: boolean;
   readonly nodes?: number;
   readonly clients?: number;
   /** How long faults and clients run before the cluster must heal. Milliseconds of virtual time. */
@@ -70,6 +114,7 @@ export interface DatagramPlan {
 
 export interface Plan {
   readonly seed: number;
+  readonly isWhole: boolean;
   /** The number of initial members. */
   readonly nodes: number;
   /** The number of machines that may join later; 0 without the "members" fault. */
@@ -119,7 +164,7 @@ export function describePlan(plan: Plan): string {
   const { nodes, joiners, clients, keys, faultsMs, limits, datagrams } = plan;
   const transportText = datagrams === null ? "" : `datagrams of ${datagrams.path.mtu} bytes, `;
   return (
-    `${nodes} nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText} ${Math.round(faultsMs)} ms of ` +
+    `${nodes} ${plan.isWhole ? "whole " : ""}nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText} ${Math.round(faultsMs)} ms of ` +
     `${faults.length === 0 ? "no faults" : faults.join(", ")}; election timeout ${limits.electionTimeoutMs} ms`
   );
 }

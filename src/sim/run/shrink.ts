@@ -4,7 +4,8 @@
  * another.
  */
 import type { FaultName, PlanOverrides } from "./plan.ts";
-import { type RunResult, runSeed } from "./simulation.ts";
+import type { RunResult } from "./simulation.ts";
+import { runInMode } from "./modes.ts";
 
 /** The dimensions that shrinking reduces. The power cut is left unchanged. */
 export type RunSize = Required<Omit<PlanOverrides, "powerCutAtWrite">> & Pick<PlanOverrides, "powerCutAtWrite">;
@@ -22,7 +23,7 @@ const extraSeeds = 20;
 const runsMax = 3000;
 
 /** The smallest run that the search finds with the same failure as `failed`, which must have failed. */
-export function shrink(failed: RunResult): ShrinkResult {
+export async function shrink(failed: RunResult): Promise<ShrinkResult> {
   let best: ShrinkResult = { overrides: overridesOf(failed), result: failed, runs: 0 };
   let runs = 0;
   for (let wasReduced = true; wasReduced;) {
@@ -30,7 +31,7 @@ export function shrink(failed: RunResult): ShrinkResult {
     for (const overrides of smallerThan(best)) {
       for (let offset = 0; offset <= extraSeeds && runs < runsMax; offset++) {
         runs++;
-        const result = runSeed(best.result.plan.seed + offset, overrides);
+        const result = await runInMode(best.result.plan.seed + offset, overrides);
         if (result.failure === null || result.failure.invariant !== failed.failure?.invariant) continue;
         best = { overrides, result, runs };
         wasReduced = true;
@@ -48,6 +49,7 @@ function overridesOf({ plan }: RunResult): RunSize {
     clients: plan.clients,
     faultsMs: Math.ceil(plan.faultsMs),
     faults: [...plan.faults.keys()],
+    isWhole: plan.isWhole,
     ...(plan.powerCutAtWrite === null ? {} : { powerCutAtWrite: plan.powerCutAtWrite }),
   };
 }

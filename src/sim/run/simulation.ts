@@ -8,7 +8,7 @@ import { startClients, type RequestCounters } from "../workload/clients.ts";
 import type { WatchedGroup } from "../checks/watched_groups.ts";
 import { clusterViewOf } from "../workload/cluster_view.ts";
 import { Cluster } from "../world/cluster.ts";
-import { startFaults } from "../faults/start_faults.ts";
+import { startFaults, coreFaults } from "../faults/start_faults.ts";
 import { startHistoryReaders } from "../workload/history_readers.ts";
 import { checkLinearizability } from "../checks/linearizability.ts";
 import { checkLiveness } from "../checks/liveness.ts";
@@ -53,6 +53,7 @@ export function runSeed(
   const plan = drawPlan(seed, overrides);
   write?.(`seed ${seed}: ${describePlan(plan)}`);
   const cluster = new Cluster(plan, write, onEvent);
+  cluster.start();
   const run = { requests: { applied: 0, answered: 0, refused: 0, unknown: 0 }, undecided: 0 };
   let failure: Failure | null = null;
   try {
@@ -62,7 +63,15 @@ export function runSeed(
     failure = failureOf(error);
     write?.(`failed: ${failure.message}`);
   }
-  const { timeline, trace, safety, crashes } = cluster;
+  return resultOf(cluster, failure, run);
+}
+
+export function resultOf(
+  cluster: Cluster,
+  failure: Failure | null,
+  run: Pick<RunResult, "requests" | "undecided">,
+): RunResult {
+  const { plan, timeline, trace, safety, crashes } = cluster;
   return {
     plan,
     failure,
@@ -86,7 +95,7 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
     startClients(clusterViewOf(cluster, group), () => isOver || isRemoved(), clientsPerSpace);
   };
   startHistoryReaders(cluster, () => isOver);
-  const endFaults = startFaults(cluster);
+  const endFaults = startFaults(cluster, coreFaults);
   runUntil(cluster, () => false, plan.faultsMs);
   isOver = true;
   endFaults();

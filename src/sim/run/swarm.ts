@@ -9,7 +9,7 @@ import { between, happens, pick, streamOf } from "./random_draws.ts";
 import { type DatagramPlan, driftMax, type FaultName, faultNames, type Plan, type PlanOverrides } from "./plan.ts";
 
 /** The plan of `seed`. Overrides replace what would be drawn, and change nothing else. */
-export function drawPlan(seed: number, overrides: PlanOverrides): Plan {
+export function drawPlan(seed: number, overrides: PlanOverrides, names: readonly FaultName[] = faultNames): Plan {
   const random = streamOf(seed, "plan");
   const isLate = happens(streamOf(seed, "late"), lateShare);
   const drawnLimits = drawLimits(random, {
@@ -38,10 +38,11 @@ export function drawPlan(seed: number, overrides: PlanOverrides): Plan {
     leasedPutShare: pick(streamOf(seed, "leases of keys"), [0, 0, 0.2, 0.6]),
     historyReaders: pick(streamOf(seed, "historians"), [0, 0, 1, 2]),
   };
-  const faults = drawFaults(seed, overrides.faults ?? (isLate ? lateFaults : null));
+  const faults = drawFaults(seed, names, overrides.faults ?? (isLate ? lateFaults : null));
   return {
     ...drawn,
     seed,
+    isWhole: false,
     leasesHold: drawn.leaseShare > 0 && happens(streamOf(seed, "clocks"), 0.7),
     ...drawMachines(seed, { wanted: overrides.nodes ?? null, drawn: drawn.nodes, changes: faults.has("members") }),
     clients: overrides.clients ?? drawn.clients,
@@ -88,10 +89,14 @@ function drawLateLimits(random: Random): Partial<NodeLimits> {
 }
 
 /** Each fault has its own stream, so that its strength does not depend on the other faults. */
-function drawFaults(seed: number, chosen: readonly FaultName[] | null): ReadonlyMap<FaultName, number> {
+function drawFaults(
+  seed: number,
+  names: readonly FaultName[],
+  chosen: readonly FaultName[] | null,
+): ReadonlyMap<FaultName, number> {
   const chance = pick(streamOf(seed, "mix"), [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25, 0.5]);
   const faults = new Map<FaultName, number>();
-  for (const name of faultNames) {
+  for (const name of names) {
     const random = streamOf(seed, `strength of ${name}`);
     const strength = between(random, 0.05, 1);
     const isDrawn = happens(random, shares[name] ?? chance);

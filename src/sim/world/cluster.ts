@@ -3,11 +3,11 @@ import type { NodeEvent } from "../../events/mod.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import type { Random } from "../../lib/random.ts";
 import { type GroupId, type Membership, newMembership, type NodeId } from "../../raft/mod.ts";
-import type { MembershipRequest } from "../../store/groups/mod.ts";
+import { type MembershipRequest, type NodeConfig, type NodePorts, Node } from "../../store/groups/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { History } from "../checks/history.ts";
-import { Host } from "./host.ts";
+import { Host, type HostEnvironment } from "./host.ts";
 import { healthyConditions, SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
 import { isQuorum, isMajority } from "../checks/quorums.ts";
@@ -16,6 +16,10 @@ import { Safety } from "../checks/safety.ts";
 import { type WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
 import { Timeline } from "./timeline.ts";
 import { Trace } from "../run/trace.ts";
+import { serverOf } from "./incarnation.ts";
+import type { SimClock } from "./clock.ts";
+import type { Entry } from "../../raft/mod.ts";
+import type { Store } from "../../store/mod.ts";
 
 const clusterId = "70726f615f73696d756c61746f720000";
 
@@ -55,7 +59,8 @@ export class Cluster {
     this.trace = new Trace(() => timeline.now, write);
     this.restarts = streamOf(plan.seed, "restarts");
     const ids = Array.from({ length: plan.nodes + plan.joiners }, (_, position) => position + 1);
-    const founders = newMembership({ voters: ids.slice(0, plan.nodes) });
+    const voters = ids.slice(0, plan.nodes);
+    const founders = newMembership({ voters, servers: plan.isWhole ? voters.map(serverOf) : [] });
     this.groups = new WatchedGroups((group, membership) => this.watch(group, membership));
     ({
       safety: this.safety,
@@ -69,7 +74,7 @@ export class Cluster {
       trace: this.trace,
       conditions: healthyConditions(plan.delayMs),
     });
-    const environment = {
+    const environment: HostEnvironment = {
       plan,
       founders,
       clusterId,
@@ -79,12 +84,26 @@ export class Cluster {
       network: this.network,
       groups: this.groups,
       onEvent,
+      newNode: (config, ports) => this.newNode(config, ports),
+      onApplied: (watched, entry, store) => this.onApplied(watched, entry, store),
       onDown: (host: Host) => this.onDown(host),
       onWritten: (host: Host) => this.onWritten(host),
     };
     this.machines = ids.map((id) => new Host(id, environment));
     this.hosts = this.machines.slice(0, plan.nodes);
+  }
+
+  start(): void {
     for (const host of this.hosts) host.boot();
+  }
+
+  protected newNode(config: NodeConfig, ports: NodePorts & { readonly clock: SimClock }): Node {
+    return new Node(config, ports);
+  }
+
+  protected onApplied({ reference }: WatchedGroup, entry: Entry, store: Store): void {
+    if (entry.index > reference.appliedIndex) reference.apply(entry, this.timeline.now);
+    reference.spaces.checkList(entry.index, store.spaces.list);
   }
 
   private watch(group: GroupId, founders: Membership): WatchedGroup {
@@ -191,7 +210,7 @@ export class Cluster {
     if (!host.isUp && !this.lost.has(host.id)) host.boot();
   }
 
-  private onDown(host: Host): void {
+  protected onDown(host: Host): void {
     this.crashes++;
     const { electionTimeoutMs } = this.plan.limits;
     const quick = happens(this.restarts, 0.5);

@@ -47,6 +47,8 @@ export class Host {
   powerCutProbability = 0;
   /** Multiplies the election timeout from the next start on. */
   timeoutFactor = 1;
+  /** An additional delay of each turn until the node has replayed its log. */
+  replayTurnMs = 0;
   private incarnation: Incarnation | null = null;
   private incarnations = 0;
   private asleep = false;
@@ -244,6 +246,10 @@ export class Host {
     return true;
   }
 
+  input(callback: () => void): void {
+    this.deliver("input", callback);
+  }
+
   timer(callback: () => void): void {
     this.deliver("timer", callback);
   }
@@ -252,7 +258,8 @@ export class Host {
     const { incarnations } = this;
     const { timeline, plan } = this.environment;
     const lateMs = plan.turnMs === 0 ? 0 : between(this.random, 0, plan.turnMs);
-    timeline.after(lateMs, () => {
+    const isReplaying = this.replayTurnMs > 0 && this.node?.catchUpOf(0) === "behind";
+    timeline.after(lateMs + (isReplaying ? this.replayTurnMs : 0), () => {
       if (this.isCurrentIncarnation(incarnations)) this.deliver("turn", callback);
     });
   }

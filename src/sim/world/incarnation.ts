@@ -1,10 +1,8 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
 import { textOf } from "../../events/mod.ts";
-import type { Spaces } from "../../store/mod.ts";
 import type { Random } from "../../lib/random.ts";
-import { Node, type NodeLimits } from "../../store/groups/mod.ts";
+import type { Node, NodeLimits } from "../../store/groups/mod.ts";
 import {
-  type Entry,
   type DirectoryNumber,
   type GroupId,
   type Message,
@@ -26,7 +24,6 @@ import { type ClockOwner, SimClock } from "./clock.ts";
 import { ObservedStore } from "./observed_store.ts";
 import { SimDatagrams } from "./datagram_transport.ts";
 import { SimFrames, type SimTransport } from "./frame_transport.ts";
-import type { WatchedGroup } from "../checks/watched_groups.ts";
 import type { SimEnvironment } from "./environment.ts";
 import type { Safety } from "../checks/safety.ts";
 
@@ -75,7 +72,7 @@ export class Incarnation {
       this.transport = new SimDatagrams({ ...transportOptions, ...datagrams });
     }
     const random: Random = streamOf(plan.seed, `node ${id} life ${number}`);
-    this.node = new Node(
+    this.node = environment.newNode(
       {
         id,
         cluster: "sim",
@@ -144,29 +141,26 @@ export class Incarnation {
       group === 0 ? founders : newMembership({ voters: this.node.spaces.byId(group)?.founders ?? [] }),
     );
     this.checkers.set(group, new GroupChecker(watched.safety));
-    return new ObservedStore({
-      onApplying: (entry) => watched.reference.onApplying(entry, this.environment.timeline.now),
-      onApplied: (entry, stateHash, spaces) => this.onApplied(watched, { entry, stateHash, spaces }),
+    const { plan, timeline } = this.environment;
+    const store: ObservedStore = new ObservedStore({
+      checksSlices: !plan.isWhole,
+      onApplying: (entry) => plan.isWhole || watched.reference.onApplying(entry, timeline.now),
+      onApplied: (entry) => {
+        this.observe();
+        this.environment.onApplied(watched, entry, store);
+        watched.safety.applied.onApplied(entry, store.stateHash());
+      },
       onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),
     });
+    return store;
   }
 
   private onSend(message: Message): void {
     this.options.onSend();
     const { group } = message;
-    if (!this.node.hasReplica(group) || message.kind === "Pulse") return;
+    if (!this.node.hasReplica(group) || message.kind === "Pulse" || message.kind === "HealthReport") return;
     this.observe();
     this.environment.groups.of(group).safety.onSend(message, this.node.inspect(group).log.commitIndex);
-  }
-
-  private onApplied(
-    { reference, safety }: WatchedGroup,
-    { entry, stateHash, spaces }: { readonly entry: Entry; readonly stateHash: string; readonly spaces: Spaces },
-  ): void {
-    this.observe();
-    if (entry.index > reference.appliedIndex) reference.apply(entry, this.environment.timeline.now);
-    safety.applied.onApplied(entry, stateHash);
-    reference.spaces.checkList(entry.index, spaces.list);
   }
 }
 
@@ -206,6 +200,7 @@ class GroupChecker {
   /** Checks only if the configuration, the log's first index or its last term has changed, or the log has shrunk. */
   private checkConfiguration(state: Readonly<RaftState>): void {
     const { membership, log } = state;
+    if (log.memberships.currentIndex > log.writtenIndex) return; // appended between turns; the disk has yet to see it
     const { lastChecked } = this;
     const { last, firstIndex: first } = log;
     this.lastChecked = { membership, first, last };

@@ -69,6 +69,8 @@ export class SimNetwork {
   readonly cuts = new LinkSet();
   /** These links deliver frames in any order within {@link shuffleMsMax}, and half of them twice. */
   readonly shuffles = new LinkSet();
+  /** The machines that receive slowly, in bytes per millisecond from each sender. */
+  readonly rates = new Map<NodeId, number>();
   conditions: NetworkConditions;
   private readonly receivers = new Map<NodeId, (packet: Packet) => void>();
   /** Frames sent in an earlier era never arrive. */
@@ -129,7 +131,7 @@ export class SimNetwork {
     }
     const lateMs = happens(this.stragglers, conditions.stragglers) ? between(this.stragglers, 0, stragglerMsMax) : 0;
     if (lateMs > 0) this.deliver(link, packet, this.options.timeline.now + lateMs);
-    else this.deliver(link, packet, this.arrivalOf(link));
+    else this.deliver(link, packet, this.arrivalOf(link, bytes.length));
     if (happens(this.repeats, conditions.duplicates)) this.deliver(link, packet, this.arrivalOf(link));
     if (happens(this.repeats, conditions.replays)) {
       this.deliver(link, packet, this.options.timeline.now + between(this.repeats, 0, replayMsMax));
@@ -174,12 +176,12 @@ export class SimNetwork {
     return this.writer.peek().subarray(start);
   }
 
-  private arrivalOf({ from, to }: Link): number {
+  private arrivalOf({ from, to }: Link, bytes = 0): number {
     const { delayMs, spreadMs } = this.conditions;
     const direct = this.options.timeline.now + delayMs * between(this.delays, 0.8, 1.2);
     if (spreadMs > 0) return direct + waitMs(this.delays, spreadMs);
     const link = from * 256 + to;
-    const arrival = Math.max(direct, this.arrivals.get(link) ?? 0);
+    const arrival = Math.max(direct, this.arrivals.get(link) ?? 0) + bytes / (this.rates.get(to) ?? Infinity);
     this.arrivals.set(link, arrival);
     return arrival;
   }

@@ -1,13 +1,15 @@
 /** The real store, reporting each state that it reaches by applying an entry or restoring an image. */
-import { type ImageSink, type Spaces, Store } from "../../store/mod.ts";
+import { type ImageSink, Store } from "../../store/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, Index } from "../../raft/mod.ts";
 import { writeRange } from "../../wire/mod.ts";
 import { check } from "../run/violation.ts";
 
 export interface StoreObserver {
+  /** Whether to check that a partly applied entry is invisible, which reads all keys before each entry. */
+  readonly checksSlices: boolean;
   readonly onApplying: (entry: Entry) => void;
-  readonly onApplied: (entry: Entry, stateHash: string, spaces: Spaces) => void;
+  readonly onApplied: (entry: Entry) => void;
   readonly onRestored: (index: Index, stateHash: string) => void;
 }
 
@@ -34,7 +36,7 @@ export class ObservedStore extends Store {
       this.observer.onApplying(entry);
     }
     if (super.applySlice(entry, results, keysMax)) {
-      this.observer.onApplied(entry, this.stateHash(), this.spaces);
+      this.observer.onApplied(entry);
       return true;
     }
     const visible = this.visibleContents();
@@ -45,6 +47,7 @@ export class ObservedStore extends Store {
 
   /** The visible contents; null if they cannot be read until the entry is applied. */
   private visibleContents(): Uint8Array | null {
+    if (!this.observer.checksSlices) return null;
     responses.reset();
     return this.read(fullRangeQuery, responses, { clock: null, responsesBytesMax: Infinity }) === "answered"
       ? responses.copied()

@@ -1,0 +1,97 @@
+/** Bugs of the layers above the core. They need `proa sim --whole`. All but the last two have really occurred. */
+import type { Edit, Mutant } from "./mutant.ts";
+
+function mutant(name: string, ...edits: readonly Edit[]): Mutant {
+  return { name: `whole: ${name}`, edits, isWhole: true };
+}
+
+export const wholeNodeMutants: readonly Mutant[] = [
+  mutant(
+    "a node that is behind authorizes under an old policy",
+    {
+      file: "src/protocols/rest/routes.ts",
+      find: "if (access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;",
+      replace: "if (access !== null) return null;",
+    },
+    {
+      file: "src/service/call.ts",
+      find: "await awaitApplied(inDefaultSpace(call));\n  await reauthorize(call);",
+      replace: "await awaitApplied(inDefaultSpace(call));",
+    },
+  ),
+  mutant("a new member serves an empty store", {
+    file: "src/driver/catch_up.ts",
+    find: 'if (this.isDone) return "current";',
+    replace: 'if (this.isDone || !this.raft.isVoter) return "current";',
+  }),
+  mutant("a connection keeps its token when users are enabled again", {
+    file: "src/service/access/access.ts",
+    find: "if (cachedRights?.rules !== rules && isOfOtherSecret(identity, rules)) return badToken();",
+    replace: "",
+  }),
+  mutant("a revoked user keeps access to other spaces", {
+    file: "src/service/routing/router.ts",
+    find: "if (!this.isFreshFor(pending)) return this.holdUntilCaughtUp(pending);",
+    replace: "",
+  }),
+  mutant("a forwarded request waits for a replaced leader", {
+    file: "src/service/routing/forward_monitor.ts",
+    find: "if (this.isSuspect(request)) void this.test(request.to);",
+    replace: "void request;",
+  }),
+  mutant("a follower keeps its connection to the old address of the leader", {
+    file: "src/service/routing/forward_monitor.ts",
+    find: "this.connections.closeIfIdle(before.id);",
+    replace: "return;",
+  }),
+  mutant("a node that cannot forward is ready", {
+    file: "src/service/cluster/readiness.ts",
+    find: "await router.monitor.failureOf(leader);",
+    replace: "null;",
+  }),
+  mutant("a snapshot transfer restarts for ever", {
+    file: "src/driver/snapshotter.ts",
+    find: "return bytes <= this.imageBytes;",
+    replace: "return bytes < 0;",
+  }),
+  mutant("a change of members depends on a voter that has just crashed", {
+    file: "src/driver/membership_changes.ts",
+    find: "options.isChecked !== true &&",
+    replace: "false &&",
+  }),
+  mutant("a node that was down does not learn of a new leader", {
+    file: "src/server/peer_discovery.ts",
+    find: "this.add(view.servers);",
+    replace: "",
+  }),
+  mutant("an etcd watch misses a delete at the compacted revision", {
+    file: "src/store/changes.ts",
+    find: 'if (only !== null && (row === noRow) !== (only === "delete")) continue;',
+    replace: "if (row === noRow) continue;",
+  }),
+  mutant("forwarding fails if the clocks differ", {
+    file: "src/service/access/access.ts",
+    find: "const delegationTtlMs = 10 * 60_000;",
+    replace: "const delegationTtlMs = 60_000;",
+  }),
+  mutant("an applied change is reported as refused", {
+    file: "src/service/call.ts",
+    find: 'if (!(cause instanceof ProaError) || cause.applied !== "no") throw cause;',
+    replace: "if (cause !== null) throw cause;",
+  }),
+  mutant("a host that is switched off hides a denial", {
+    file: "src/client/discovery.ts",
+    find: "[isDown, isPermanent, isTimeout].includes(true)",
+    replace: "[isDown, isPermanent].includes(true)",
+  }),
+  mutant("the client repeats a write under a new id", {
+    file: "src/client/rpc/pipeline.ts",
+    find: 'if (kind === "write") frame.id ??=',
+    replace: 'if (kind === "write") frame.id =',
+  }),
+  mutant("a lock ignores its predecessor", {
+    file: "src/client/leases/lock_queue.ts",
+    find: "if (predecessors.length < holders)",
+    replace: "if (predecessors.length <= holders)",
+  }),
+];

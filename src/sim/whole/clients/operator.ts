@@ -1,0 +1,173 @@
+/** The administrator, who changes users, spaces, members and settings through the administration client. */
+import { type Session, errorOfCall } from "./session.ts";
+import type { Admin } from "../../../client/admin.ts";
+import type { WholeCluster } from "../world/whole_cluster.ts";
+import type { Random } from "../../../lib/random.ts";
+import { otherSpace } from "../checks/ledger.ts";
+import { happens, pick, sample } from "../../run/random_draws.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
+import { keyPrefix } from "./key_client.ts";
+import type { Rules } from "../../../auth/rules.ts";
+import { serverOf } from "../../world/incarnation.ts";
+import { queryCluster } from "../../../server/join.ts";
+import { clusterKey } from "../world/whole_node.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { check } from "../../run/violation.ts";
+
+type Step = readonly [description: string, run: () => Promise<unknown>];
+
+export class Operator {
+  private readonly admin: Admin;
+  private readonly cluster: WholeCluster;
+  private readonly random: Random;
+  /** Set once a change of members has an unknown outcome, so that it may still happen at any time. */
+  private hasUnknownChange = false;
+  private hasLostMachine = false;
+
+  constructor(private readonly session: Session) {
+    ({ cluster: this.cluster, random: this.random } = session);
+    this.admin = session.library.admin;
+  }
+
+  /** A step may fail, for example because the feature level is too low. */
+  async setUp(): Promise<void> {
+    const { admin, random } = this;
+    const { faults } = this.cluster.plan;
+    if (faults.has("slow-links"))
+      await this.attempt(["write a large value", () => this.session.library.put("large", "x".repeat(largeBytes))]);
+    if (faults.has("spaces"))
+      await this.attempt(["create a space", () => admin.createSpace({ name: otherSpace, voters: this.drawVoters() })]);
+    if (happens(random, 0.3))
+      await this.attempt([
+        "schedule backups",
+        () => admin.changeSettings({ backup_to: "/backups", backup_interval: "2s", backup_keep: 2 }),
+      ]);
+    if (!faults.has("rules")) return;
+    const rights = [defaultSpace, ...(faults.has("spaces") ? [otherSpace] : [])].map((space) => ({
+      space,
+      prefix: keyPrefix,
+      access: "readwrite" as const,
+    }));
+    await this.attempt(["add the role team", () => admin.addRole({ name: "team", rights })]);
+    await Promise.all(
+      [
+        ["root", "root"],
+        ["alice", "team"],
+      ].map(([name = "", role = ""]) =>
+        this.attempt([`add ${name}`, () => admin.addUser({ name, password: name, roles: [role] })]),
+      ),
+    );
+    if (happens(random, 0.7)) await this.attempt(["enable users", () => admin.setAuth(true)]);
+  }
+
+  async changePolicy(): Promise<void> {
+    const { admin, random } = this;
+    const { ledger, calls } = this.cluster;
+    const { enabled, users } = ledger.policy;
+    if (happens(random, enabled ? 0.15 : 0.7)) {
+      if (
+        (await this.attempt([`${enabled ? "disable" : "enable"} users`, () => admin.setAuth(!enabled)])) !== null ||
+        enabled
+      )
+        return;
+      calls.revokedFloor = this.firstOfLatest((policy) => policy.enabled);
+      return;
+    }
+    const role = pick(random, ["team", "team", "root"]);
+    const hasRole = (policy: Rules): boolean => policy.users.get("alice")?.roles.includes(role) === true;
+    if (!users.has("alice")) return;
+    if (!hasRole(ledger.policy))
+      await this.attempt([`grant ${role}`, () => admin.changeUser("alice", { grant: [role] })]);
+    else if ((await this.attempt([`revoke ${role}`, () => admin.changeUser("alice", { revoke: [role] })])) === null)
+      calls.revokedFloor = this.firstOfLatest((policy) => !hasRole(policy));
+  }
+
+  async moveSpace(): Promise<void> {
+    const voters = this.drawVoters();
+    await this.attempt([
+      `move the space to ${voters?.join() ?? "all"}`,
+      () => this.admin.changeSpace(otherSpace, { voters }),
+    ]);
+  }
+
+  async compact(): Promise<void> {
+    const { cluster, random, session } = this;
+    const revision = Math.max(1, cluster.ledger.of(defaultSpace).floor - random.integer(0, 3));
+    const host = cluster.pickNode(random);
+    await this.attempt([
+      `compact to ${revision}`,
+      () => session.http(host, { method: "POST", path: "/v1/compact", body: JSON.stringify({ revision }) }),
+    ]);
+  }
+
+  /** One step of growing or shrinking the cluster. Sometimes a machine is lost for good just before. */
+  async changeMembers(): Promise<void> {
+    const { cluster, random, admin } = this;
+    const { voters, learners, retired } = cluster.safety.configurations.current.membership;
+    for (const host of cluster.hosts) if (retired.includes(host.id) && happens(random, 0.5)) cluster.retire(host);
+    await this.startJoiners();
+    const spare = cluster.machines.find(({ id }) => ![...voters, ...learners, ...retired].includes(id));
+    const [learner] = learners;
+    const { faults } = cluster.plan;
+    const victim = pick(random, cluster.hosts);
+    const mayLose = !this.hasUnknownChange && !this.hasLostMachine && !faults.has("spaces") && !faults.has("levels");
+    const isLost = mayLose && happens(random, 0.3) && cluster.survives((host) => host === victim);
+    if (isLost) {
+      this.hasLostMachine = true;
+      cluster.trace.note(victim.id, () => `n${victim.id} is lost for good`);
+      cluster.kill(victim, () => cluster.retire(victim));
+    }
+    const leaving = pick(random, voters);
+    // A new member is added after this moment, so it must not serve anything older.
+    if (spare !== undefined) cluster.stateOf(spare).joinedAt ??= cluster.calls.floorsOf(defaultSpace);
+    const step: Step =
+      learner !== undefined && happens(random, 0.6)
+        ? [`promote n${learner}`, () => admin.promote(learner)]
+        : spare !== undefined && happens(random, isLost ? 0.2 : 0.6)
+          ? [`add n${spare.id}`, () => admin.addLearner(serverOf(spare.id))]
+          : [`remove n${leaving}`, () => admin.removeMember(leaving)];
+    const error = await this.attempt(step);
+    this.hasUnknownChange ||= error !== null && error.applied !== "no";
+    await this.startJoiners();
+  }
+
+  /** Starts the members that have never run, as `proa node start --join` does. */
+  async startJoiners(): Promise<void> {
+    const { cluster } = this;
+    for (const id of cluster.safety.configurations.current.membership.learners) {
+      const host = cluster.host(id);
+      const state = cluster.stateOf(host);
+      if (id <= cluster.plan.nodes || state.joined !== null) continue;
+      const endpoints = cluster.hosts.map((member) => serverOf(member.id).service);
+      const { platform } = cluster.newClient(`n${id} before it joins`);
+      const status = await queryCluster({ tls: null, clusterKey }, endpoints, 2000, platform).catch(errorOfCall);
+      if (status instanceof ProaError) continue;
+      state.joined = status.servers;
+      cluster.join(host);
+    }
+  }
+
+  /** The index of the policy since which `holds` has been true. */
+  private firstOfLatest(holds: (policy: Rules) => boolean): number {
+    const { ledger, calls } = this.cluster;
+    return holds(ledger.policy) ? ledger.policies.findLastIndex((policy) => !holds(policy)) + 1 : calls.revokedFloor;
+  }
+
+  private drawVoters(): readonly number[] | null {
+    const { random } = this;
+    const { voters } = this.cluster.safety.configurations.current.membership;
+    return happens(random, 0.5) ? null : sample(random, voters, random.integer(1, voters.length));
+  }
+
+  private async attempt([description, run]: Step): Promise<ProaError | null> {
+    const { trace } = this.cluster;
+    trace.note(description.length, () => `operator: ${description}`);
+    const error = await run().then(() => null, errorOfCall);
+    trace.note(error === null ? 0 : 1, () => `operator: ${description}: ${error?.message ?? "done"}`);
+    check(error?.code !== "INTERNAL", "U10", () => `cannot ${description}: ${error?.message} (U10)`);
+    return error;
+  }
+}
+
+/** Makes a snapshot take seconds on a slow link. */
+const largeBytes = 100_000;

@@ -1,0 +1,124 @@
+/** The faults of whole nodes: those of the core that apply, and those that only the service and clients notice. */
+import type { Host } from "../world/host.ts";
+import { type FaultContext, type Faults, meanIntervalMs } from "../faults/fault.ts";
+import type { WholeCluster } from "./world/whole_cluster.ts";
+import { coreFaults } from "../faults/start_faults.ts";
+import { reportDown } from "../faults/lease_faults.ts";
+import { happens, between, pick } from "../run/random_draws.ts";
+import { linksBetween } from "../world/links.ts";
+import { supportedLevel } from "../../wire/mod.ts";
+
+type Context = FaultContext<WholeCluster>;
+
+/** The operator's changes count as faults, so that a run can be reduced to the ones that it needs. */
+export function wholeFaults(
+  operate: (fault: "rules" | "spaces" | "members", meanMs: number) => void,
+): Faults<WholeCluster> {
+  return {
+    ...coreFaults,
+    rules: (context) => operate("rules", meanIntervalMs(context) / 3),
+    spaces: (context) => operate("spaces", 2 * meanIntervalMs(context)),
+    members: (context) => operate("members", meanIntervalMs(context) / 3),
+    // Leases allow for a tenth between two clocks, not between each clock and the true time.
+    drift: (context) => coreFaults.drift({ ...context, strength: 0.45 * context.strength }),
+    kills: (context) =>
+      strike(context, (host) => {
+        if (host.isUp) context.cluster.kill(host);
+        reportDown(context, host);
+      }),
+    stops: (context) => strike(context, (host) => stop(context.cluster, host)),
+    silence: (context) => {
+      const { cluster, random } = context;
+      strike(context, (host) => {
+        for (const connection of cluster.wholeNodeOf(host)?.process.connections ?? [])
+          connection.isSilent ||= happens(random, 0.5);
+      });
+    },
+    ports: (context) => {
+      const { cluster, random } = context;
+      lasting(context, ({ id }) => {
+        const others = [...cluster.ids, ...cluster.clients.map(({ process }) => process.id)];
+        return cluster.sockets.blocked.add(
+          linksBetween(
+            [id],
+            others.filter(() => happens(random, 0.6)),
+          ),
+        );
+      });
+    },
+    moves: (context) =>
+      strike(context, (host) => moveToNewAddress(context.cluster, host, between(context.random, 0, 1000))),
+    "slow-links": (context) => lasting(context, ({ id }) => slowDown(context.cluster, id)),
+    "slow-replays": (context) => {
+      const { cluster, random, strength, undoAfter } = context;
+      for (const host of cluster.machines) {
+        host.replayTurnMs = 80 * strength;
+        undoAfter(Infinity, () => (host.replayTurnMs = 0));
+      }
+      strike(context, (host) => host.isUp && (happens(random, 0.5) ? cluster.kill(host) : host.crash()));
+    },
+    "wall-clocks": (context) => {
+      const { cluster, random } = context;
+      lasting(context, (host) =>
+        shiftWallClock(cluster, host, pick(random, [1e3, 1e5, 1e7, 1e10]) * between(random, -1, 1)),
+      );
+    },
+    alarms: (context) => {
+      const { cluster, random } = context;
+      lasting(context, (host) => {
+        const [state, resource] = [cluster.stateOf(host), pick(random, ["isDiskFull", "isMemoryFull"] as const)];
+        state[resource] = true;
+        return () => (state[resource] = false);
+      });
+    },
+    // All nodes start with an older build, and are upgraded one by one.
+    levels: (context) => {
+      const { cluster, undoAfter } = context;
+      const upgrade = (host: Host): void => {
+        const state = cluster.stateOf(host);
+        if (state.level === supportedLevel) return;
+        state.level = supportedLevel;
+        if (host.isUp) cluster.kill(host);
+      };
+      strike(context, upgrade);
+      undoAfter(Infinity, () => cluster.machines.forEach(upgrade));
+    },
+  };
+}
+
+function strike(context: Context, hit: (host: Host) => void): void {
+  context.repeat(meanIntervalMs(context), () => hit(context.cluster.victim(context.random)));
+}
+
+/** `begin` returns the function that ends the fault. */
+function lasting(context: Context, begin: (host: Host) => () => void): void {
+  strike(context, (host) => context.undoAfter(between(context.random, 0, 8 * context.timeoutMs), begin(host)));
+}
+
+function stop(cluster: WholeCluster, host: Host): void {
+  const whole = cluster.wholeNodeOf(host);
+  if (whole !== null && !host.isAsleep) cluster.spawn(whole.stop());
+}
+
+/** The machine vanishes and its node returns elsewhere, as a pod does. Its name follows after `nameDelayMs`. */
+export function moveToNewAddress(cluster: WholeCluster, host: Host, nameDelayMs: number): void {
+  const state = cluster.stateOf(host);
+  if (host.isUp) host.crash();
+  cluster.sockets.machines.delete(state.address);
+  state.address = `10.2.${host.id}.${cluster.timeline.count}`;
+  cluster.trace.note(host.id, () => `n${host.id} moves to a new address`);
+  cluster.timeline.after(nameDelayMs, () => cluster.sockets.names.set(`n${host.id}`, state.address));
+}
+
+/** 40 kB/s is several times what the clients write. Returns the function that ends the fault. */
+export function slowDown({ network }: WholeCluster, id: number): () => void {
+  network.rates.set(id, 40);
+  return () => network.rates.delete(id);
+}
+
+export function shiftWallClock(cluster: WholeCluster, host: Host, offsetMs: number): () => void {
+  const state = cluster.stateOf(host);
+  state.wallOffsetMs = Math.round(offsetMs);
+  cluster.trace.note(host.id, () => `the wall clock of n${host.id} is off by ${state.wallOffsetMs} ms`);
+  return () => (state.wallOffsetMs = 0);
+}

@@ -1,0 +1,43 @@
+/** Draws the plan of a seed for whole nodes. Times are near the defaults, because the service has timeouts of its own. */
+import { type FaultName, type Plan, type PlanOverrides, wholeFaultNames } from "../run/plan.ts";
+import { streamOf, pick, happens, between } from "../run/random_draws.ts";
+import { defaultLimits } from "../../store/groups/mod.ts";
+import { drawPlan } from "../run/swarm.ts";
+
+/** The shares of runs with users, a second space and changes of members. */
+const shares: Partial<Record<FaultName, number>> = { rules: 0.6, spaces: 0.3, members: 0.25 };
+
+export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
+  const random = streamOf(seed, "whole plan");
+  const chance = pick(random, [0.05, 0.1, 0.15, 0.25]);
+  const drawn = wholeFaultNames.filter((name) => happens(random, shares[name] ?? chance));
+  const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
+  const electionTimeoutMs = pick(random, [300, 400, 400, defaultLimits.electionTimeoutMs]);
+  const faultsMs = electionTimeoutMs * between(random, 3, 9);
+
+  const plan = drawPlan(seed, { nodes, faultsMs, faults: drawn, ...overrides }, wholeFaultNames);
+  const snapshotEntries = pick(
+    random,
+    plan.faults.has("slow-links") ? [10, 30] : [10, 30, 60, defaultLimits.snapshotEntries],
+  );
+  return {
+    ...plan,
+    isWhole: true,
+    joiners: Math.min(plan.joiners, 2),
+    datagrams: null,
+    delayMs: pick(random, [0.3, 2, 8]),
+    writeMs: pick(random, [0, 1, 8]),
+    turnMs: pick(random, [0, 0, 2]),
+    pauseMs: plan.clients * pick(random, [50, 100, 200]),
+    limits: {
+      ...defaultLimits,
+      electionTimeoutMs,
+      heartbeatMs: electionTimeoutMs / 3.2,
+      snapshotEntries,
+      trailingEntries: Math.ceil(snapshotEntries / 10),
+      applyBytesMax: plan.faults.has("slow-replays") ? 20 : defaultLimits.applyBytesMax,
+      chunkBytesMax: 2000,
+      inflightChunksMax: 4,
+    },
+  };
+}

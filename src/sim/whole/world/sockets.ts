@@ -1,0 +1,167 @@
+/**
+ * The TCP connections of service ports and clients. A connection delivers in order, and waits while its link is cut. It
+ * carries callbacks instead of bytes, because HTTP parsing is not simulated.
+ */
+import type { Random } from "../../../lib/random.ts";
+import type { Timeline } from "../../world/timeline.ts";
+import type { SimNetwork } from "../../world/network.ts";
+import type { ServeOptions } from "../../../net/http/types.ts";
+import type { GrpcMethod } from "../../../net/http2/mod.ts";
+import { LinkSet, type Link } from "../../world/links.ts";
+import type { Plan } from "../../run/plan.ts";
+import { streamOf, happens, between } from "../../run/random_draws.ts";
+
+/** A node or a client, from its start to its end. */
+export class SimProcess {
+  readonly connections = new Set<Connection>();
+  /** The open ports. */
+  readonly ports = new Map<number, Listener>();
+  isAlive = true;
+
+  constructor(
+    /** The id of its machine. */
+    readonly id: number,
+    readonly address: string,
+    /** Runs a callback in the process, as soon as it is awake. */
+    readonly deliver: (callback: () => void) => void,
+  ) {}
+}
+
+/** What a port serves. */
+export interface Listener {
+  readonly options: ServeOptions;
+  methods?: ReadonlyMap<string, GrpcMethod>;
+}
+
+const retransmitMs = 200;
+
+export class Sockets {
+  /** The links that carry no connection, although the peer ports may be reachable. */
+  readonly blocked = new LinkSet();
+  /** The address of each host name. */
+  readonly names = new Map<string, string>();
+  /** The machines that have power, by address, each with its latest process. */
+  readonly machines = new Map<string, SimProcess>();
+  private readonly random: Random;
+
+  constructor(
+    readonly timeline: Timeline,
+    private readonly network: SimNetwork,
+    private readonly plan: Plan,
+    /** Whether a partition between two nodes affects their service ports too. */
+    private readonly sharesCuts: boolean,
+  ) {
+    this.random = streamOf(plan.seed, "sockets");
+  }
+
+  /** If the process was killed, the system closes its connections. After a power cut, nothing tells their peers. */
+  end(process: SimProcess, cause: "killed" | "powerCut"): void {
+    process.isAlive = false;
+    process.ports.clear();
+    if (cause === "powerCut") this.machines.delete(process.address);
+    else for (const connection of process.connections) connection.endOf(process).close();
+  }
+
+  isCut(a: number, b: number): boolean {
+    const has = (link: Link): boolean => this.blocked.has(link) || (this.sharesCuts && this.network.cuts.has(link));
+    return has({ from: a, to: b }) || has({ from: b, to: a });
+  }
+
+  latencyMs(): number {
+    const { spreadMs, loss } = this.network.conditions;
+    const retransmissionMs = happens(this.random, loss) ? retransmitMs : 0;
+    return (this.plan.delayMs + spreadMs) * between(this.random, 0.5, 1.5) + retransmissionMs;
+  }
+
+  transferMs(to: number, bytes: number): number {
+    return bytes / (this.network.rates.get(to) ?? Infinity);
+  }
+}
+
+/** One end of a connection. */
+export class ConnectionEnd {
+  /** Called once if the other end closes or resets the connection. */
+  onClose: (code: "ECONNRESET" | "ECONNREFUSED" | "ENOTFOUND") => void = () => undefined;
+  isClosed = false;
+  peer: ConnectionEnd | null = null;
+  /** What has crossed the network, or would have if the link were not cut. */
+  private readonly arrived: (() => void)[] = [];
+  private lastArrival = 0;
+
+  constructor(
+    private readonly connection: Connection,
+    readonly process: SimProcess,
+  ) {
+    process.connections.add(connection);
+  }
+
+  /** Runs `receive` at the other end. */
+  send(bytes: number, receive: () => void): void {
+    const { peer } = this;
+    const { sockets, isSilent } = this.connection;
+    if (this.isClosed || peer === null || isSilent) return;
+    const { timeline } = sockets;
+    const start = Math.max(this.lastArrival, timeline.now + sockets.latencyMs());
+    this.lastArrival = start + sockets.transferMs(peer.process.id, bytes);
+    timeline.at(this.lastArrival, () => this.arrived.push(receive) === 1 && this.flush(peer));
+  }
+
+  close(): void {
+    this.send(0, () => this.peer?.fail("ECONNRESET"));
+    this.isClosed = true;
+    this.process.connections.delete(this.connection);
+  }
+
+  fail(code: Parameters<ConnectionEnd["onClose"]>[0]): void {
+    if (this.isClosed || !this.process.isAlive) return;
+    this.isClosed = true;
+    this.process.connections.delete(this.connection);
+    this.process.deliver(() => this.onClose(code));
+  }
+
+  private flush(peer: ConnectionEnd): void {
+    const { sockets, isSilent } = this.connection;
+    const { process } = peer;
+    if (isSilent) return;
+    if (sockets.isCut(this.process.id, process.id) || !sockets.machines.has(process.address)) {
+      const isAbandoned = !this.process.isAlive || (this.isClosed && !process.isAlive);
+      if (!isAbandoned) sockets.timeline.after(retransmitMs, () => this.flush(peer));
+    } else if (!process.isAlive) this.fail("ECONNRESET");
+    else for (const receive of this.arrived.splice(0)) process.deliver(() => peer.isClosed || receive());
+  }
+}
+
+export class Connection {
+  readonly client: ConnectionEnd;
+  /** A silent connection delivers nothing any more, not even its end, as after a firewall has forgotten it. */
+  isSilent = false;
+
+  /** Resolves the host of `endpoint` once, and connects. `onOpen` runs in the client. */
+  constructor(
+    readonly sockets: Sockets,
+    process: SimProcess,
+    endpoint: string,
+    onOpen: (server: ConnectionEnd, listener: Listener) => void,
+  ) {
+    const { timeline } = sockets;
+    const client = (this.client = new ConnectionEnd(this, process));
+    const [host = "", port] = endpoint.split(":");
+    const address = sockets.names.get(host);
+    const dial = (): void => {
+      if (client.isClosed || !process.isAlive || this.isSilent) return;
+      if (address === undefined) return client.fail("ENOTFOUND");
+      const target = sockets.machines.get(address);
+      if (target === undefined || sockets.isCut(process.id, target.id)) return void timeline.after(1000, dial);
+      const listener = target.ports.get(Number(port));
+      if (listener === undefined) return client.fail("ECONNREFUSED");
+      const server = new ConnectionEnd(this, target);
+      [client.peer, server.peer] = [server, client];
+      process.deliver(() => client.isClosed || onOpen(server, listener));
+    };
+    timeline.after(2 * sockets.latencyMs(), dial);
+  }
+
+  endOf(process: SimProcess): ConnectionEnd {
+    return this.client.process === process || this.client.peer === null ? this.client : this.client.peer;
+  }
+}

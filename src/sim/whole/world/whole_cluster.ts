@@ -1,0 +1,165 @@
+/** A simulated cluster whose nodes run their service layer, with the machines of its clients. */
+import { Cluster } from "../../world/cluster.ts";
+import type { Host } from "../../world/host.ts";
+import type { Entry } from "../../../raft/mod.ts";
+import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
+import type { Platform } from "../../../runtime/platform.ts";
+import type { Plan } from "../../run/plan.ts";
+import { SimProcess, Sockets } from "./sockets.ts";
+import type { Random } from "../../../lib/random.ts";
+import { Ledger } from "../checks/ledger.ts";
+import { CallChecker } from "../checks/calls.ts";
+import { type MachineState, WholeNode } from "./whole_node.ts";
+import { streamOf, happens, pick } from "../../run/random_draws.ts";
+import { supportedLevel } from "../../../wire/mod.ts";
+import { assert } from "../../../lib/assert.ts";
+import { SimClock } from "../../world/clock.ts";
+import { simPlatform } from "./platform.ts";
+import type { WatchedGroup } from "../../checks/watched_groups.ts";
+import type { Store } from "../../../store/mod.ts";
+import { check } from "../../run/violation.ts";
+
+/** The ids of client machines begin here, above those of nodes. */
+const firstClientId = 100;
+
+export interface ClientMachine {
+  readonly process: SimProcess;
+  readonly platform: Platform;
+  readonly random: Random;
+}
+
+export class WholeCluster extends Cluster {
+  readonly sockets: Sockets;
+  readonly ledger = new Ledger();
+  readonly calls = new CallChecker(this.ledger, this.trace);
+  readonly clients: ClientMachine[] = [];
+  /** The files of each backup target. */
+  readonly backups = new Map<string, Map<string, Uint8Array>>();
+  /** The first exception of asynchronous code, which ends the run. */
+  failure: { readonly error: unknown } | null = null;
+  /** Called when a node has opened its ports. */
+  onListening: (host: Host) => void = () => undefined;
+  private readonly states = new Map<Host, MachineState>();
+  private readonly nodes = new Map<Host, WholeNode>();
+  private readonly random: Random;
+  private isKilling = false;
+
+  constructor(plan: Plan, write: ((line: string) => void) | null) {
+    super(plan, write, () => undefined);
+    this.random = streamOf(plan.seed, "whole cluster");
+    this.sockets = new Sockets(this.timeline, this.network, plan, happens(this.random, 0.7));
+    const level = plan.faults.has("levels") ? this.random.integer(0, supportedLevel - 1) : supportedLevel;
+    for (const host of this.machines) {
+      const address = `10.0.0.${host.id}`;
+      this.sockets.names.set(`n${host.id}`, address);
+      this.states.set(host, {
+        address,
+        level: host.id > plan.nodes ? supportedLevel : level,
+        wallOffsetMs: 0,
+        isDiskFull: false,
+        isMemoryFull: false,
+        joined: null,
+        joinedAt: null,
+      });
+    }
+  }
+
+  stateOf(host: Host): MachineState {
+    const state = this.states.get(host);
+    assert(state !== undefined, "an unknown machine");
+    return state;
+  }
+
+  /** Null while the machine is down. */
+  wholeNodeOf(host: Host): WholeNode | null {
+    return this.nodes.get(host) ?? null;
+  }
+
+  /** A machine that never fails, and whose clock is exact. */
+  newClient(name: string): ClientMachine {
+    const { timeline, sockets, clients } = this;
+    const process = new SimProcess(firstClientId + clients.length, `10.1.0.${clients.length}`, (callback) =>
+      callback(),
+    );
+    sockets.machines.set(process.address, process);
+    const owner = {
+      timer: (callback: () => void) => callback(),
+      turn: (callback: () => void) => void timeline.after(0, callback),
+    };
+    const clock = new SimClock(timeline, owner, { offsetMs: timeline.now });
+    const platform = simPlatform(sockets, process, clock, streamOf(this.plan.seed, `platform of ${name}`));
+    const machine = { process, platform, random: streamOf(this.plan.seed, name) };
+    clients.push(machine);
+    return machine;
+  }
+
+  /** Where a client sends a request: often to a node that is behind or has no leader, because rare paths run there. */
+  pickNode(random: Random): Host {
+    const appliedIndexOf = ({ node }: Host): number => node?.view(0).appliedIndex ?? Infinity;
+    const newest = this.ledger.appliedIndex;
+    const unusual = this.up.filter((host) => appliedIndexOf(host) < newest - 3 || host.state.leader === null);
+    return pick(random, unusual.length > 0 && happens(random, 0.4) ? unusual : this.hosts);
+  }
+
+  areConnected(a: number, b: number): boolean {
+    const { cuts } = this.network;
+    return this.host(b).isUp && !cuts.has({ from: a, to: b }) && !cuts.has({ from: b, to: a });
+  }
+
+  backupsAt(address: string): Map<string, Uint8Array> {
+    const files = this.backups.get(address) ?? new Map<string, Uint8Array>();
+    this.backups.set(address, files);
+    return files;
+  }
+
+  /** Ends the process but not the machine, so that its connections are closed. */
+  kill(host: Host, end = (): void => host.crash()): void {
+    this.isKilling = true;
+    end();
+    this.isKilling = false;
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.timeline.after(delayMs, resolve));
+  }
+
+  /** Resolves to false if the condition does not hold within `timeoutMs`. */
+  async until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
+    for (const deadline = this.timeline.now + timeoutMs; !condition(); await this.sleep(50))
+      if (this.timeline.now >= deadline) return false;
+    return true;
+  }
+
+  spawn(work: Promise<unknown>): void {
+    work.catch((error: unknown) => this.fail(error));
+  }
+
+  fail(error: unknown): void {
+    this.failure ??= { error };
+  }
+
+  protected override newNode(config: NodeConfig, ports: NodePorts): Node {
+    const host = this.host(config.id);
+    const whole = new WholeNode(this, host, config, ports);
+    this.nodes.set(host, whole);
+    return whole.node;
+  }
+
+  protected override onApplied({ group }: WatchedGroup, entry: Entry, store: Store): void {
+    if (!this.ledger.record(group, entry.index, store) || group !== 0) return;
+    const { voters, learners } = this.safety.configurations.current.membership;
+    const older = [...voters, ...learners].find((id) => this.stateOf(this.host(id)).level < store.level);
+    check(
+      older === undefined,
+      "U9",
+      () => `the cluster is at level ${store.level}, which n${older} does not support (U9)`,
+    );
+  }
+
+  protected override onDown(host: Host): void {
+    const whole = this.nodes.get(host);
+    this.nodes.delete(host);
+    if (whole !== undefined) this.sockets.end(whole.process, this.isKilling ? "killed" : "powerCut");
+    super.onDown(host);
+  }
+}

@@ -1,0 +1,178 @@
+/** One incarnation of a whole node: the parts that `src/server` assembles, on a simulated platform. */
+import { Node, type NodeConfig, type NodePorts } from "../../../store/groups/mod.ts";
+import { type Transport, ClusterKey } from "../../../transport/mod.ts";
+import type { Message, Server } from "../../../raft/mod.ts";
+import type { Host } from "../../world/host.ts";
+import type { WholeCluster } from "./whole_cluster.ts";
+import { type Listener, SimProcess } from "./sockets.ts";
+import type { Floors } from "../checks/calls.ts";
+import { type Service, createService } from "../../../server/service_port.ts";
+import { GuardedTransport, HealthMonitor } from "../../../server/health/mod.ts";
+import { serverOf } from "../../world/incarnation.ts";
+import { simPlatform, simHasher, memoryTarget } from "./platform.ts";
+import type { ServicePlatform } from "../../../service/platform.ts";
+import { check } from "../../run/violation.ts";
+import { foundAtCurrentLevel } from "../../../server/founding.ts";
+import { memberOf } from "../../../server/member.ts";
+import { PeerDiscovery } from "../../../server/peer_discovery.ts";
+import { drain } from "../../../server/drain.ts";
+import type { Logger } from "../../../lib/logger.ts";
+import type { ServeOptions, HttpServer } from "../../../net/http/types.ts";
+import { withFailureBoundary } from "../../../server/node_boundary.ts";
+import { serviceLimitsFor } from "../../../service/limits.ts";
+import { startEtcdServer } from "../../../protocols/etcd/mod.ts";
+import { AssertionError } from "../../../lib/assert.ts";
+
+/** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
+export interface MachineState {
+  address: string;
+  /** The feature level of the installed build. */
+  level: number;
+  wallOffsetMs: number;
+  isDiskFull: boolean;
+  isMemoryFull: boolean;
+  /** The members at the time at which this node joined; null for a founder. */
+  joined: readonly Server[] | null;
+  /** What had been acknowledged before it was added, which the node must apply before it serves anything. */
+  joinedAt: Floors | null;
+}
+
+export const clusterKey = new ClusterKey(new Uint8Array(32));
+const gibibyte = 2 ** 30;
+
+export class WholeNode {
+  readonly node: Node;
+  readonly process: SimProcess;
+  /** Null until the ports are open. */
+  private service: Service | null = null;
+  private isStopping = false;
+
+  constructor(
+    private readonly cluster: WholeCluster,
+    private readonly host: Host,
+    config: NodeConfig,
+    ports: NodePorts,
+  ) {
+    const { sockets } = cluster;
+    const { clock, logger, random } = ports;
+    const machine = cluster.stateOf(host);
+    this.process = new SimProcess(host.id, machine.address, (callback) => host.input(callback));
+    sockets.machines.set(machine.address, this.process);
+    const peerPort = new PeerPort(ports.transport, (id) => cluster.areConnected(host.id, id));
+    const transport = new GuardedTransport(peerPort);
+    const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
+    const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
+    const node = (this.node = new Node({ ...config, ...own }, { ...ports, transport }));
+    const base = simPlatform(sockets, this.process, clock, random);
+    const platform: ServicePlatform = {
+      ...base,
+      wallTime: () => base.wallTime() + machine.wallOffsetMs,
+      passwords: simHasher(clock),
+      residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
+      resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
+      openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster.backupsAt(address), clock)),
+    };
+    node.health = new HealthMonitor(node, {
+      ...{ transport, logger, clock, autoCompaction: true, process: random.integer(1, 2 ** 30) },
+      disk: {
+        measure: () => ({ available: machine.isDiskFull ? gibibyte / 100 : gibibyte, size: gibibyte }),
+        usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
+        ensureReserve: () => undefined,
+        shrinkReserveIfFull: () => undefined,
+      },
+      shrinkLog: () => undefined,
+      memoryLimitBytes: gibibyte,
+      residentBytes: () => platform.residentBytes(),
+      quarantine: null,
+      saveQuarantine: ({ alarm }) =>
+        check(false, "U10", () => `a healthy node was quarantined: ${alarm.message} (U10)`),
+    });
+    if (!cluster.plan.faults.has("levels")) foundAtCurrentLevel(node);
+    const member = memberOf(node);
+    for (const server of machine.joined ?? []) member.relocate(server);
+    const discovery = new PeerDiscovery({
+      ...{ clock, member, logger, clusterId: config.clusterId, self: serverOf(host.id), transport: peerPort },
+      settings: { cluster: config.cluster, clusterKey, joined: machine.joined },
+    });
+    cluster.spawn(this.listen(platform, discovery, logger));
+  }
+
+  /** Stops as on SIGTERM. */
+  async stop(): Promise<void> {
+    const { service, host } = this;
+    if (service === null || this.isStopping) return;
+    this.isStopping = true;
+    await drain(this.node, service);
+    await service.stop();
+    if (this.process.isAlive && !host.isAsleep) this.cluster.kill(host, () => host.stop());
+    else if (this.process.isAlive) this.cluster.kill(host);
+  }
+
+  private async listen(platform: ServicePlatform, discovery: PeerDiscovery, logger: Logger): Promise<void> {
+    const listeners = new Map<number, Listener>();
+    const runtime = {
+      listen: () => unreachableListen(),
+      serve: (options: ServeOptions): HttpServer => {
+        listeners.set(options.port, { options });
+        return { port: options.port, bound: Promise.resolve(), connections: 0, stop: () => Promise.resolve() };
+      },
+    };
+    const hostname = `n${this.host.id}`;
+    const service = await createService({
+      ...{ runtime, platform, logger, hostname, port: 2 },
+      node: withFailureBoundary(this.node),
+      limits: serviceLimitsFor(gibibyte),
+      followMember: (server) => discovery.follow(server),
+    });
+    const { context } = service;
+    const { methods } = await startEtcdServer({
+      service: context,
+      runtime,
+      hostname,
+      port: 3,
+      address: `${hostname}:3`,
+      allowedHosts: [],
+    });
+    for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
+    discovery.start(context.router.http);
+    this.service = service;
+    this.cluster.onListening(this.host);
+  }
+}
+
+function unreachableListen(): never {
+  throw new AssertionError("the simulator opens no real port");
+}
+
+/** Like the TCP transport with TLS, it exchanges messages only with the peers that the node has been told about. */
+class PeerPort implements Transport {
+  onMessage: (message: Message) => void = () => undefined;
+  onPeerDown?: (peer: number) => void;
+  readonly counters: Transport["counters"];
+  private readonly peers = new Set<number>();
+
+  constructor(
+    private readonly inner: Transport,
+    private readonly isReachable: (peer: number) => boolean,
+  ) {
+    this.counters = inner.counters;
+    inner.onMessage = (message) => this.peers.has(message.from) && this.onMessage(message);
+    inner.onPeerDown = (peer) => this.onPeerDown?.(peer);
+  }
+
+  setPeers(peers: readonly { readonly id: number }[]): void {
+    for (const { id } of peers) this.peers.add(id);
+  }
+
+  send(messages: readonly Message[]): void {
+    this.inner.send(messages.filter(({ to }) => this.peers.has(to)));
+  }
+
+  connected(peer: number): boolean {
+    return this.peers.has(peer) && this.isReachable(peer);
+  }
+
+  close(): void {
+    this.inner.close();
+  }
+}
