@@ -16,7 +16,7 @@ const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "p
  * Tests spend much of their time waiting for processes, so more files run in parallel than there are CPUs, slowest
  * first. The long timeout keeps a busy machine from causing failures.
  */
-const parallel = (perCore) => `--parallel=${perCore * availableParallelism()}`;
+const parallel = (perCore) => `--parallel=${Math.round(perCore * availableParallelism())}`;
 const tests = ["test", "--timings=test/timings.json", "--timeout=60000"];
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
@@ -29,7 +29,20 @@ const seldomCompiled = {
 };
 /** An exception that a node would only log and count fails the test. */
 const testEnvironment = { ...seldomCompiled, TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1" };
+/** `npm test` leaves these to `npm run test:long`: the tests of the executable, and files that take many seconds. */
+const longTests = `
+  long/ e2e/ conformance/pairwise fuzz/ deploy/alerts readme examples raft_examples tidy sim/seeds sim/command cli/process
+  cli/formats raft/random raft_app/replica raft_app/simulate store/store_model store/range_cursor store/images/image
+  storage/sqlite transport/tcp transport/datagram transport/hostile_datagrams net/tls/members protocols/rest/openapi
+  protocols/etcd/whole_request protocols/etcd/session protocols/etcd/watch store/groups/process wire/frame_reader`
+  .trim()
+  .split(/\s+/)
+  .map((name) => (name.endsWith("/") ? `test/${name}` : `test/${name}_test.ts`));
+/** Long randomized and load tests, which only `npm run nightly` runs. */
+const nightlyTests = "test/nightly/";
 const [verb, ...rest] = process.argv.slice(2);
+const hasFiles = rest.some((word) => word.includes("test/"));
+const ignored = [...longTests, nightlyTests].map((path) => `--path-ignore-patterns=${path.replace(/\/$/, "/**")}`);
 const startedBy = ancestors();
 
 switch (verb) {
@@ -49,18 +62,14 @@ switch (verb) {
   case "test":
     install();
     build();
-    // Long simulations, disk and network faults, and builds belong to test:long.
+
     // Files that share a process load the code under test only once.
-    handOver(
-      bun,
-      [...tests, parallel(3), "--no-isolate", "--path-ignore-patterns=test/long/**", ...rest],
-      testEnvironment,
-    );
+    handOver(bun, [...tests, parallel(3), "--no-isolate", ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, parallel(2), ...(rest.length > 0 ? rest : ["test/long"])], testEnvironment);
+    handOver(bun, [...tests, parallel(2.5), ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);

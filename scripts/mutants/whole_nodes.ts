@@ -41,7 +41,7 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a follower keeps its connection to the old address of the leader", {
     file: "src/service/routing/forward_monitor.ts",
-    find: "this.connections.closeIfIdle(before.id);",
+    find: "this.connections.disconnect(before.id);",
     replace: "return;",
   }),
   mutant("a node that cannot forward is ready", {

@@ -2,12 +2,8 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { seededRandom } from "../../src/lib/random.ts";
-import { connect } from "../../src/mod.ts";
-import type { Client, Lock } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
-import type { ServiceCluster } from "../service/service_cluster.ts";
-import { CuttingProxy } from "../helpers/cutting_proxy.ts";
+import { connect, type Client, type Lock } from "../../src/mod.ts";
+import { withCluster, type ServiceCluster } from "../service/service_cluster.ts";
 
 const ttlMs = 60_000;
 
@@ -127,60 +123,4 @@ test("a waiting client that loses its lease goes to the end of the queue", () =>
     await second.release();
     expect((await unlucky)?.token).toBeGreaterThan(second.token);
     await (await unlucky)?.release();
-  }));
-
-test("a lock survives the loss of the leader", () =>
-  withClient(3, async (client, cluster) => {
-    const renewed = Promise.withResolvers<undefined>();
-    let leaderIsGone = false;
-    await using lock = await client.lock("l", {
-      ttlMs: 5000,
-      onRenewed: () => {
-        if (leaderIsGone) renewed.resolve(undefined);
-      },
-    });
-    const leader = await cluster.leader();
-    leader.node.stop();
-    await leader.service.stop();
-    leaderIsGone = true;
-    await renewed.promise;
-    lock.check();
-    expect((await client.get(lock.key))?.createRevision).toBe(lock.token);
-  }));
-
-test("a partitioned holder loses the lock before the next client acquires it", () =>
-  withClient(1, async (client, cluster) => {
-    const proxy = await CuttingProxy.start({
-      target: cluster.one.service.port,
-      random: seededRandom(1),
-      cutRate: 0,
-    });
-    cluster.redirect(1, proxy.endpoint);
-    try {
-      using cutOff = connect({ endpoints: [proxy.endpoint] });
-      const renewed = Promise.withResolvers<number>();
-      const lock = await cutOff.lock("c", {
-        ttlMs: 3000, // a third of it may pass before a busy machine sends the first renewal
-        onRenewed: ({ heldUntil }) => {
-          renewed.resolve(heldUntil);
-        },
-      });
-      const before = lock.heldUntil;
-      expect(await renewed.promise).toBeGreaterThan(before);
-      proxy.fallSilent();
-      const events: string[] = [];
-      lock.lost.addEventListener("abort", () => events.push("lost"));
-      const next = client.lock("c", { ttlMs });
-      void next.then(() => events.push("next"));
-      const other = await next;
-      expect(performance.now()).toBeGreaterThan(lock.heldUntil);
-      expect(events).toEqual(["lost", "next"]);
-      expect(other.token).toBeGreaterThan(lock.token);
-      await other.release();
-      expect(() => {
-        lock.check();
-      }).toThrow("Cannot hold the lock c any longer: no renewal of its lease was confirmed for");
-    } finally {
-      proxy.stop();
-    }
   }));

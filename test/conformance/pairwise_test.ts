@@ -1,4 +1,4 @@
-/** The conformance suite over a pairwise selection of setups. test/long/conformance_test.ts runs all of them. */
+/** The conformance suite over a pairwise selection of setups. test/nightly/conformance_test.ts runs all of them. */
 import { pairwiseSetups } from "./matrix.ts";
 import { conformanceSuite } from "./suite.ts";
 

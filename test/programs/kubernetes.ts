@@ -63,9 +63,9 @@ export const kubernetes: Scenario = {
   },
 };
 
-const kubectlFlags = ["--kubeconfig=kubeconfig", "--cache-dir=cache"];
+export const kubectlFlags = ["--kubeconfig=kubeconfig", "--cache-dir=cache"];
 
-async function startApiServer(site: Site): Promise<void> {
+export async function startApiServer(site: Site): Promise<void> {
   const server = `https://${site.host(4)}:6443`;
   const config = {
     clusters: [{ name: "test", cluster: { server, "certificate-authority": "server-ca.crt" } }],

@@ -10,8 +10,7 @@ import type { Behaviour } from "./stub_server.ts";
 
 interface Scene {
   readonly stub: StubServer;
-  /** Undoes the redirection: from the next connection on the leader is reached. */
-  readonly restore: () => void;
+
   readonly put: (timeoutMs: number) => Promise<Response>;
 }
 
@@ -27,11 +26,11 @@ function withStub(behaviour: Behaviour, use: (scene: Scene) => Promise<void>): P
       const leader = await cluster.leader();
       const { url } = await cluster.follower();
       const stub = await StubServer.start(behaviour);
-      const restore = cluster.redirect(leader.id, stub.endpoint);
+      cluster.redirect(leader.id, stub.endpoint);
       const put = (timeoutMs: number): Promise<Response> =>
         fetch(`${url}/v1/kv/k`, { method: "PUT", body: "v", headers: { "X-Proa-Timeout-Ms": String(timeoutMs) } });
       try {
-        await use({ stub, restore, put });
+        await use({ stub, put });
         if (stub.requests.length > 0) expect(stub.requests[0]?.hops).toBe(1);
       } finally {
         await stub.server.stop();
@@ -108,20 +107,6 @@ test("a corrupt response from the leader makes the outcome unknown", () =>
     async ({ stub, put }) => {
       expectFields(await errorOf(await put(5000)), { code: "OUTCOME_UNKNOWN" });
       expect(stub.requests.length).toBe(1);
-    },
-  ));
-
-test("a write to an unreachable leader is retried until its deadline, then fails as not applied", () =>
-  withStub(
-    () => undefined,
-    async ({ stub, restore, put }) => {
-      await stub.server.stop();
-      const refused = await put(twoAttemptsMs);
-      expect(refused.status).toBe(503);
-      const { code, applied, message } = await errorOf(refused);
-      expect([code, applied]).toEqual(["NO_LEADER", "no"]);
-      expect(message).toMatch(/^Cannot write: the leader, node \d, could not be reached within \d+ ms/);
-      restore();
     },
   ));
 

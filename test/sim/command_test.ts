@@ -35,6 +35,13 @@ describe("a passing simulation", () => {
     expect(stdout).toMatch(/^2 seeds, 0 failed: 0\.\d+ virtual hours, \d+ events, \d+\.\d s\n$/);
   });
 
+  test("runs whole nodes with --whole, and names the mode that a fault needs", async () => {
+    const { status, stdout } = await proa(["sim", "--whole", "--seed", "1", "--faults", "moves", "--trace"]);
+    expect([status, /^seed 1: \d whole nodes/.test(stdout)]).toEqual([0, true]);
+    expect((await proa(["sim", "--faults", "moves"])).stderr).toContain("runs only with --whole");
+    expect((await proa(["sim", "--whole", "--faults", "wipes"])).stderr).toContain("runs only without --whole");
+  });
+
   for (const jobs of [1, 2]) {
     test(`prints a partial summary and exits with 130 on SIGINT (--jobs ${jobs})`, async () => {
       const [program, ...before] = proaCommand;

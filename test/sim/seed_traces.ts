@@ -1,7 +1,6 @@
 /** Whether seeds give the same run elsewhere: the hashes of their traces. */
 import { fileURLToPath } from "node:url";
 import { expect } from "bun:test";
-import { runSeed } from "../../src/sim/mod.ts";
 import { run } from "../helpers/run.ts";
 
 /** As a process of their own finds them. */
@@ -10,9 +9,6 @@ export async function tracesOf(command: readonly [string, ...string[]], wanted: 
   const child = fileURLToPath(new URL("seed_child.ts", import.meta.url));
   const { status, stdout, stderr } = await run(program, [...words, child, ...wanted.map(String)]);
   expect([status, stderr]).toEqual([0, ""]);
+  expect(stdout).toMatch(/^[\d ]+$/);
   return stdout.trim();
-}
-
-export function tracesHere(wanted: readonly number[]): string {
-  return wanted.map((seed) => runSeed(seed).traceHash).join(" ");
 }

@@ -1,11 +1,11 @@
 /** Runs of the simulator: real nodes must survive them, and a seed must always give the same run. */
+import { tracesHere } from "./trace_hashes.ts";
 import { expect, test } from "bun:test";
 import { faultNames, runSeed } from "../../src/sim/mod.ts";
 import { runFile } from "../helpers/runtime.ts";
-import { tracesHere, tracesOf } from "./seed_traces.ts";
+import { tracesOf } from "./seed_traces.ts";
 import { surviveSeeds } from "./survive_seeds.ts";
 
-// More seeds, and the same ones on two runtimes, are in test/long.
 test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4), 300_000);
 
 test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
@@ -75,5 +75,5 @@ test("a seed reproduces the same run with or without tracing", () => {
 
 test("a seed reproduces the same run in another process", async () => {
   const wanted = [71, 72];
-  expect(await tracesOf(runFile, wanted)).toBe(tracesHere(wanted));
+  expect(await tracesOf(runFile, wanted)).toBe(await tracesHere(wanted));
 }, 60_000);

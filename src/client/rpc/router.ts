@@ -280,6 +280,7 @@ export class Router {
     clusters.record(endpoint, report.cluster_id);
     if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
     this.learned.set(endpoint, report);
+    if (report.removed) return { reason: "it has left the cluster", isDown: true };
     return report.leader === null ? leaderUnknown : report;
   }
 }

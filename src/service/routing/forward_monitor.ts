@@ -63,8 +63,8 @@ export class ForwardMonitor {
     if (!node.hosts(group)) return void this.leaders.delete(group);
     const { leader: id, term } = node.view(group);
     this.leaders.set(group, { id, term });
-    if (before !== undefined && before.id !== null && (before.id !== id || before.term !== term))
-      this.connections.closeIfIdle(before.id);
+    if (before === undefined || before.id === null || (before.id === id && before.term === term)) return;
+    if (![...this.waiting].some(({ to }) => to === before.id)) this.connections.disconnect(before.id);
   }
 
   /** Why requests cannot be forwarded to `leader`; null if they can. Concurrent and frequent calls share one ping. */

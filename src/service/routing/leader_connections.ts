@@ -81,9 +81,8 @@ export class LeaderConnections {
   }
 
   /** The next request connects again, and so resolves the node's name again. */
-  closeIfIdle(id: NodeId): void {
-    for (const connection of this.connectionsTo(id))
-      if (connection.inFlight === 0) connection.disconnect("the connection was idle");
+  disconnect(id: NodeId): void {
+    for (const connection of this.connectionsTo(id)) connection.disconnect("the leader has changed");
   }
 
   close(): void {

@@ -1,5 +1,4 @@
 /** Runs one seed with whole nodes: sets the cluster up, runs clients and faults, and checks that it recovers. */
-import process from "node:process";
 import { type PlanOverrides, describePlan } from "../run/plan.ts";
 import { Session, type SessionOptions } from "./clients/session.ts";
 import { Watcher, watcherKinds } from "./clients/watchers.ts";
@@ -7,8 +6,6 @@ import { type RunResult, resultOf } from "../run/simulation.ts";
 import { drawWholePlan } from "./plan.ts";
 import { WholeCluster } from "./world/whole_cluster.ts";
 import { failureOf, check } from "../run/violation.ts";
-import { eventLoop } from "../../lib/event_loop.ts";
-import { interceptErrors } from "../../net/http/failure_boundary.ts";
 import { streamOf, pick, happens, waitMs } from "../run/random_draws.ts";
 import { otherSpace } from "./checks/ledger.ts";
 import { defaultSpace } from "../../wire/mod.ts";
@@ -21,9 +18,7 @@ import { runIntruder, intrude } from "./clients/intruder.ts";
 import { startFaults } from "../faults/start_faults.ts";
 import { wholeFaults } from "./faults.ts";
 import { healthyConditions } from "../world/network.ts";
-
-/** A run with more events than this is considered never to end. */
-const eventsMax = 1_000_000;
+import { runInVirtualTime } from "./world/virtual_time.ts";
 
 export async function runWholeSeed(
   seed: number,
@@ -37,46 +32,6 @@ export async function runWholeSeed(
   const failure = cluster.failure && failureOf(cluster.failure.error);
   if (failure !== null) write?.(`failed: ${failure.message}`);
   return resultOf(cluster, failure, { requests: cluster.calls.counters, undecided: 0 });
-}
-
-/**
- * Runs the events of the timeline until `body` has finished or something fails. All promise callbacks run between two
- * events, because a tick that a microtask requests runs only once no microtask is left. Real timers and I/O never run.
- */
-async function runInVirtualTime(cluster: WholeCluster, body: () => Promise<void>): Promise<void> {
-  const { timeline } = cluster;
-  const realTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-  // Bun runs its first tick early, and the budgets of the last real turn must be reset.
-  await new Promise((resolve) => process.nextTick(resolve));
-  await realTurn();
-  const real = { ...eventLoop };
-  Object.assign(eventLoop, { now: () => 0, defer: (callback: () => void) => queueMicrotask(callback) });
-  const fail = (error: unknown): void => cluster.fail(error);
-  const stopIntercepting = interceptErrors(fail);
-  process.on("unhandledRejection", fail);
-  let isDone = false;
-  cluster.spawn(body().then(() => (isDone = true)));
-  await new Promise<void>((resolve) => {
-    const requestStep = (): void => process.nextTick(step);
-    const step = (): void => {
-      if (isDone || cluster.failure !== null) return resolve();
-      try {
-        check(
-          timeline.step(Infinity) && timeline.count < eventsMax,
-          "storm",
-          () => `the run did not end after ${timeline.count} events`,
-        );
-      } catch (error) {
-        fail(error);
-      }
-      queueMicrotask(requestStep);
-    };
-    queueMicrotask(requestStep);
-  });
-  Object.assign(eventLoop, real);
-  await realTurn(); // unhandled rejections are reported now
-  process.off("unhandledRejection", fail);
-  stopIntercepting();
 }
 
 async function runCluster(cluster: WholeCluster): Promise<void> {
@@ -153,9 +108,15 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
       isAdministrative ? intrude(session, host) : client.call(pick(random, ["put", "get", "stale"] as const), host),
     );
   };
-  const operations: Promise<void>[] = happens(random, 0.3) ? [repeat(1000, () => operator.compact())] : [];
+  const operations: Promise<void>[] = happens(random, 0.5) ? [repeat(800, () => operator.compact())] : [];
+  const space = plan.faults.has("spaces") ? otherSpace : defaultSpace;
+  const probe = new KeyClient(newSession("policy probe", { user: "alice", space, usesToken: false }), "rest");
   const steps = {
-    rules: () => operator.changePolicy(),
+    async rules() {
+      await operator.changePolicy();
+      // The new policy must hold at once, on every node.
+      for (const host of cluster.hosts) cluster.spawn(probe.call(pick(random, ["put", "get"] as const), host));
+    },
     spaces: () => operator.moveSpace(),
     members: () => operator.changeMembers(),
   };

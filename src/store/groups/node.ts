@@ -37,7 +37,7 @@ import { LeaderBalancer } from "./leader_balancer.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
-import type { MembershipChangeOptions } from "../../driver/membership_changes.ts";
+import type { MembershipChangeOptions } from "../../driver/mod.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;

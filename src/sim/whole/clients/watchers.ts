@@ -52,7 +52,7 @@ export class Watcher {
 
   /** A new watch may start anywhere in the history. */
   private rewind(): void {
-    this.from = Math.max(2, this.from - this.session.random.integer(1, 10));
+    this.from = this.session.random.integer(2, this.from);
     this.position = 0;
   }
 
@@ -106,7 +106,7 @@ export class Watcher {
         host,
         ["/etcdserverpb.Watch/Watch", WatchRequest],
         request,
-        between(random, 200, 3000),
+        between(random, 200, 1500),
         {
           onMessage: (message) => {
             const {

@@ -131,7 +131,9 @@ export class SimChannel {
         cancellations.delete(listener);
         server.end.send(0, () => this.end(listener, status));
       },
-      pause: () => void pauses++,
+      pause: () => {
+        pauses++;
+      },
       resume: () => {
         if (--pauses === 0) queueMicrotask(deliver);
       },

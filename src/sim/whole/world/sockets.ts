@@ -49,7 +49,7 @@ export class Sockets {
     private readonly network: SimNetwork,
     private readonly plan: Plan,
     /** Whether a partition between two nodes affects their service ports too. */
-    private readonly sharesCuts: boolean,
+    public sharesCuts: boolean,
   ) {
     this.random = streamOf(plan.seed, "sockets");
   }

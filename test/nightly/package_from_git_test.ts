@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "../helpers/run.ts";
-import { inProject, obstacleToRegistry, root } from "./project.ts";
+import { inProject, obstacleToRegistry, root } from "../long/project.ts";
 
 const obstacle = existsSync(join(root, ".git")) ? await obstacleToRegistry() : "this is not a git clone";
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);

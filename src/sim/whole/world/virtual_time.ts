@@ -1,0 +1,49 @@
+/** The event loop of a run with whole nodes. */
+import process from "node:process";
+import type { WholeCluster } from "./whole_cluster.ts";
+import { eventLoop } from "../../../lib/event_loop.ts";
+import { interceptErrors } from "../../../net/http/failure_boundary.ts";
+import { check } from "../../run/violation.ts";
+
+/** A run with more events than this is considered never to end. */
+const eventsMax = 1_000_000;
+
+/**
+ * Runs the events of the timeline until `body` has finished or something fails. All promise callbacks run between two
+ * events, because a tick that a microtask requests runs only once no microtask is left. Real timers and I/O never run.
+ */
+export async function runInVirtualTime(cluster: WholeCluster, body: () => Promise<void>): Promise<void> {
+  const { timeline } = cluster;
+  const realTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  // Bun runs its first tick early, and the budgets of the last real turn must be reset.
+  await new Promise((resolve) => process.nextTick(resolve));
+  await realTurn();
+  const real = { ...eventLoop };
+  Object.assign(eventLoop, { now: () => 0, defer: (callback: () => void) => queueMicrotask(callback) });
+  const fail = (error: unknown): void => cluster.fail(error);
+  const stopIntercepting = interceptErrors(fail);
+  process.on("unhandledRejection", fail);
+  let isDone = false;
+  cluster.spawn(body().then(() => (isDone = true)));
+  await new Promise<void>((resolve) => {
+    const requestStep = (): void => process.nextTick(step);
+    const step = (): void => {
+      if (isDone || cluster.failure !== null) return resolve();
+      try {
+        check(
+          timeline.step(Infinity) && timeline.count < eventsMax,
+          "storm",
+          () => `the run did not end after ${timeline.count} events`,
+        );
+      } catch (error) {
+        fail(error);
+      }
+      queueMicrotask(requestStep);
+    };
+    queueMicrotask(requestStep);
+  });
+  Object.assign(eventLoop, real);
+  await realTurn(); // unhandled rejections are reported now
+  process.off("unhandledRejection", fail);
+  stopIntercepting();
+}

@@ -1,0 +1,152 @@
+/** What clients see when a node freezes, vanishes or is partly unreachable. All times are virtual. */
+import { expect, test } from "bun:test";
+import {
+  LeaseGrantRequest,
+  LeaseGrantResponse,
+  LeaseKeepAliveRequest,
+  LeaseKeepAliveResponse,
+} from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
+import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
+import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
+import { linksBetween } from "../../src/sim/world/links.ts";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
+
+const put = { method: "PUT", path: "/v1/kv/k", body: "v" } as const;
+const ready = { method: "GET", path: "/readyz" } as const;
+
+function outcomeOf(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => "ok",
+    (error) => `${errorOfCall(error).code}, applied: ${errorOfCall(error).applied}`,
+  );
+}
+
+test("requests that were forwarded to a frozen leader end soon after it is replaced", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const session = newSession();
+    const { ID } = await session.etcd(
+      follower,
+      ["/etcdserverpb.Lease/LeaseGrant", LeaseGrantRequest, LeaseGrantResponse],
+      { TTL: 30 },
+    );
+    leader.sleep();
+    const calls = [
+      session.http(follower, put),
+      session.http(follower, { method: "POST", path: "/v1/compact", body: '{"revision":1}' }),
+      session.etcd(follower, ["/etcdserverpb.Lease/LeaseKeepAlive", LeaseKeepAliveRequest, LeaseKeepAliveResponse], {
+        ID,
+      }),
+    ].map(outcomeOf);
+    await cluster.until(() => cluster.leader !== leader, 10_000);
+    const electedAt = cluster.timeline.now;
+    const [write, , renewal] = await Promise.all(calls);
+    expect([write, renewal]).toEqual(["OUTCOME_UNKNOWN, applied: unknown", "ok"]);
+    expect(cluster.timeline.now - electedAt).toBeLessThan(1500);
+  }));
+
+test("a follower is ready only while it can reach the service port of the leader", () =>
+  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+    const session = newSession();
+    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
+    await cluster.sleep(2000);
+    const error = await session.http(follower, ready).catch(errorOfCall);
+    expect(String(error)).toContain(`cannot forward writes to the leader, node ${leader.id}`);
+    expect(await outcomeOf(session.http(other, ready))).toBe("ok");
+    unblock();
+    await cluster.sleep(2000);
+    expect(await outcomeOf(session.http(follower, ready))).toBe("ok");
+  }));
+
+test("a follower forwards to a leader that has returned at a new address", () =>
+  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+    const session = newSession();
+    for (const host of [follower, other]) await session.http(host, put);
+    moveToNewAddress(cluster, leader, 0);
+    await cluster.sleep(10_000);
+    if (cluster.leader !== null) transferLeader(cluster.leader, leader.id);
+    await cluster.sleep(500);
+    expect(cluster.leader?.id).toBe(leader.id);
+    for (const host of [follower, other]) expect(await outcomeOf(session.http(host, put, 500))).toBe("ok");
+  }));
+
+test("a request with a short timeout does not fail the forwarded writes of other clients", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const session = newSession();
+    await session.http(follower, put);
+    leader.sleep();
+    const outcomes = Promise.all([session.http(follower, put, 50), session.http(follower, put)].map(outcomeOf));
+    await cluster.sleep(150);
+    leader.wakeUp();
+    expect(await outcomes).toEqual(["OUTCOME_UNKNOWN, applied: unknown", "ok"]);
+  }));
+
+test("a write to an unreachable leader fails as not applied, whatever its timeout", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const { process } = cluster.wholeNodeOf(leader);
+    process.ports.clear();
+    for (const connection of process.connections) connection.endOf(process).close();
+    await cluster.sleep(100);
+    const session = newSession();
+    for (let timeoutMs = 100; timeoutMs < 400; timeoutMs += 7)
+      expect(await outcomeOf(session.http(follower, put, timeoutMs))).toBe("NO_LEADER, applied: no");
+  }));
+
+test("a change whose result cannot be read is not reported as refused", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+    const request = { method: "POST", path: "/v1/roles", body: '{"name":"r"}' } as const;
+    expect(await outcomeOf(newSession().http(follower, request, 2000))).toBe("OUTCOME_UNKNOWN, applied: unknown");
+    expect(leader.node?.rules(0).roles.has("r")).toBe(true);
+  }));
+
+test("the library reports a denial although one host is switched off", () =>
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    const { admin } = newSession().library;
+    await admin.addUser({ name: "root", password: "root", roles: ["root"] });
+    await admin.setAuth(true);
+    cluster.failPermanently(follower);
+    expect(await outcomeOf(newSession({ timeoutMs: 500 }).library.get("k"))).toBe("UNAUTHORIZED, applied: no");
+    expect(await outcomeOf(newSession().library.watch({ key: "k" }, { from: 1 }).next())).toBe(
+      "UNAUTHORIZED, applied: no",
+    );
+  }));
+
+test("a space is not moved to its leader and a node that has just crashed", () =>
+  inVirtualTime(async ({ cluster, newSession }) => {
+    const { admin } = newSession().library;
+    await admin.createSpace({ name: "s" });
+    const { library } = newSession({ space: "s" });
+    await library.put("a", "1");
+    const leader = (await admin.space("s")).leader ?? 0;
+    const dead = cluster.hosts.find((host) => host.id !== leader && host !== cluster.leader);
+    cluster.kill(dead, () => cluster.failPermanently(dead));
+    expect((await admin.changeSpace("s", { voters: [leader, dead.id] }, { timeoutMs: 5000 })).moving).toBe(true);
+    expect((await library.put("a", "2")).ok).toBe(true);
+  }));
+
+test("a lock survives the loss of the leader", () =>
+  inVirtualTime(async ({ cluster, leader, newSession }) => {
+    let renewals = 0;
+    const lock = await newSession().library.lock("job", { onRenewed: () => renewals++ });
+    cluster.failPermanently(leader);
+    const rival = newSession().library.lock("job", { timeoutMs: 40_000 });
+    expect(await outcomeOf(rival)).toBe("WAIT_TIMEOUT, applied: no");
+    lock.check();
+    expect(renewals).toBeGreaterThan(5);
+  }));
+
+test("a partitioned holder loses the lock before the next client acquires it", () =>
+  inVirtualTime(async ({ cluster, newSession }) => {
+    const lock = await newSession().library.lock("job", { ttlMs: 2000 });
+    cluster.sockets.blocked.add(linksBetween([cluster.clients[0].process.id], cluster.ids));
+    const next = await newSession().library.lock("job");
+    expect([lock.lost.aborted, lock.heldUntil < cluster.timeline.now, next.token > lock.token]).toEqual([
+      true,
+      true,
+      true,
+    ]);
+    expect(() => lock.check()).toThrow(
+      "Cannot hold the lock job any longer: no renewal of its lease was confirmed for",
+    );
+  }));
