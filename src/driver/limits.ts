@@ -7,9 +7,11 @@ export interface ReplicaLimits {
    * value. Milliseconds.
    */
   readonly electionTimeoutMs: number;
+  /** The same where there is no leader to lose: in a new cluster, and after a crash of the leader. Milliseconds. */
+  readonly leaderlessTimeoutMs: number;
   /**
-   * The upper bound of the adaptive silence timeout, in election timeouts. Clients wait for five seconds, and a leader
-   * that dies on a busy machine must be replaced within that time.
+   * The upper bound of the adaptive silence timeout, in election timeouts. A leader that falls silent on a busy machine
+   * must still be replaced within seconds.
    */
   readonly silenceTimeoutsMax: number;
   /** The longest an election may take before it is retried, in election timeouts. Allows for a one-second fsync. */
@@ -128,7 +130,8 @@ export interface ReplicaLimits {
 }
 
 export const defaultReplicaLimits: ReplicaLimits = {
-  electionTimeoutMs: 400,
+  electionTimeoutMs: 1000,
+  leaderlessTimeoutMs: 400,
   silenceTimeoutsMax: 5,
   campaignTimeoutsMax: 10,
   heartbeatMs: 80,

@@ -73,13 +73,16 @@ export function tickFollower(state: RaftState, follower: Follower): void {
  * The follower therefore honors the lease that it granted, and pre-vote protects a leader that a quorum still hears.
  */
 export function onLeaderDown(state: RaftState, follower: Follower): void {
-  const { group, electionTimeoutMs } = state.options;
+  const { group } = state.options;
   state.quiescent = false;
   state.voteAllowedAt = Math.max(state.now, state.leasedUntil);
   // All followers get the report at about the same time. They campaign in a fixed order to avoid a split vote.
   const others = votersOf(state.membership).filter((id) => id !== follower.leader);
   const rank = others.includes(state.id) ? (others.indexOf(state.id) + group) % others.length : others.length;
-  state.electionDeadline = Math.min(state.electionDeadline, state.voteAllowedAt + (rank * electionTimeoutMs) / 8);
+  state.electionDeadline = Math.min(
+    state.electionDeadline,
+    state.voteAllowedAt + (rank * state.leaderlessTimeoutMs) / 8,
+  );
 }
 
 /**

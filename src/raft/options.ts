@@ -14,6 +14,8 @@ export interface RaftOptions extends AdaptiveTimeoutOptions {
    * longer ({@link AdaptiveTimeouts}).
    */
   readonly electionTimeoutMs: Millis;
+  /** A shorter timeout for a new cluster and after a crash of the leader. Default: the election timeout. */
+  readonly leaderlessTimeoutMs?: Millis;
   readonly heartbeatMs: Millis;
   /** The heartbeat interval of an idle group; default `heartbeatMs`. At most a third of the election timeout. */
   readonly idleHeartbeatMs?: Millis;

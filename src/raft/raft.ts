@@ -61,7 +61,7 @@ export class Raft {
       now,
     });
     assert(this.state.log.last.term <= hardState.term, "an entry was stored before its term"); // rule P3
-    this.state.resetElectionTimer();
+    this.state.startElectionTimer();
     this.softState = { role: role.kind, term: hardState.term, leader: null };
   }
 

@@ -260,6 +260,18 @@ export class RaftState {
     this.wasPostponed = false;
   }
 
+  /** The timeout for a group that is new, or whose leader has crashed. There is no leader to lose by a short one. */
+  get leaderlessTimeoutMs(): Millis {
+    return Math.min(this.options.electionTimeoutMs, this.options.leaderlessTimeoutMs ?? Infinity);
+  }
+
+  startElectionTimer(): void {
+    const { leaderlessTimeoutMs: timeoutMs, options } = this;
+    const isNew = options.group === 0 && this.boot === 1 && this.term === 0;
+    if (!isNew || timeoutMs === options.electionTimeoutMs) this.resetElectionTimer();
+    else this.electionDeadline = this.now + this.random.integer(timeoutMs, 2 * timeoutMs);
+  }
+
   /** Waits for the outcome of an election, or for another node to begin one. */
   resetElectionTimer(): void {
     this.setElectionTimer(this.campaignMs);

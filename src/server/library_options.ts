@@ -16,7 +16,7 @@ export async function startOptionsOf(options: NodeOptions): Promise<StartOptions
   const { electionTimeoutMs = defaultLimits.electionTimeoutMs, heartbeatMs = defaultLimits.heartbeatMs } = options;
   if (!(heartbeatMs > 0 && electionTimeoutMs >= 3 * heartbeatMs)) {
     throw new ProaError("USAGE", "Cannot start a node: the election timeout is less than three heartbeats", {
-      hint: "the default is five heartbeats",
+      hint: "the defaults are 1000 and 80 ms",
     });
   }
   const limits = { ...defaultLimits, electionTimeoutMs, heartbeatMs };

@@ -41,7 +41,7 @@ export interface NodeOptions {
   readonly etcd?: EtcdOptions;
   /** Host names that browsers and load balancers may use besides those in `servers`, such as `kv.example.org`. */
   readonly allowedHosts?: readonly string[];
-  /** How long a follower waits for its leader before it starts an election, in milliseconds. Default: 400. */
+  /** How long a follower waits for its leader before it starts an election, in milliseconds. Default: 1000. */
   readonly electionTimeoutMs?: number;
   /** How often a leader sends heartbeats, in milliseconds: at most a third of the election timeout. Default: 80. */
   readonly heartbeatMs?: number;

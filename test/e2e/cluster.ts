@@ -56,12 +56,6 @@ export interface StatusView {
   };
 }
 
-/**
- * Node flags for a test that requires a stable leader. A busy machine can stall a process for about a second, which
- * starts an election or aborts a leadership transfer at the default election timeout.
- */
-export const stableLeader = ["--election-timeout", "2s"] as const;
-
 export class RealCluster {
   readonly directory = mkdtempSync(join(tmpdir(), "proa-e2e-"));
   private readonly children = new Map<number, ChildProcess>();

@@ -12,10 +12,10 @@ const limited = ["prlimit", "--nofile=100:100", proaBinary()];
 test.skipIf(reason !== null)(
   `a leader at its connection limit accepts forwarded writes, but no client posing as a peer${leftOut(reason)}`,
   async () => {
-    const cluster = await RealCluster.start(2, ["--election-timeout", "1s"], { programs: { 1: limited, 2: limited } });
+    const cluster = await RealCluster.start(2, [], { programs: { 1: limited, 2: limited } });
     await withLogs(cluster, async () => {
-      const leader = await cluster.leader();
-      const follower = 3 - leader;
+      const follower = await cluster.leader();
+      const leader = 3 - follower;
       const root = { authorization: `Basic ${btoa("root:a password")}`, connection: "close" };
       const send = async (id: number, method: string, path: string, body: object): Promise<number> =>
         (
@@ -25,6 +25,8 @@ test.skipIf(reason !== null)(
             body: JSON.stringify(body),
           })
         ).status;
+      // The new follower has no connection to the leader yet, because no probe has asked it.
+      expect(await send(follower, "POST", "leader/transfer", { to: leader })).toBe(200);
       expect(await send(leader, "POST", "users", { name: "root", password: "a password" })).toBe(200);
       expect(await send(leader, "POST", "auth", { enabled: true })).toBe(200);
       await until(

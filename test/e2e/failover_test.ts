@@ -1,14 +1,13 @@
 /** Node crashes: no acknowledged write is lost, and the other nodes keep serving. bench/failover.ts measures the failover times. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
-import { stableLeader } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
 proaBinary();
 const onCluster = shareCluster();
-const onStableCluster = shareCluster(3, stableLeader);
+const onStableCluster = shareCluster(3);
 
 test(
   "after the leader is killed, the next put succeeds and the node catches up on restart",

@@ -1,13 +1,13 @@
 /** A cluster grows, shrinks and moves by the commands that an operator types, on the compiled executable, while clients write. */
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
-import { stableLeader, withCluster, type RealCluster } from "./cluster.ts";
+import { withCluster, type RealCluster } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
 proaBinary();
-const onCluster = shareCluster(3, stableLeader);
+const onCluster = shareCluster(3);
 
 /** The arguments by which the cluster is told of a node: its id and where it listens. */
 function place(cluster: RealCluster, id: number): readonly string[] {
@@ -48,73 +48,67 @@ async function grow(cluster: RealCluster): Promise<void> {
 }
 
 test("a cluster grows from one node to three under load, rejects an unsafe plan and removes its leader", async () => {
-  await withCluster(
-    async (cluster) => {
-      const load = new Load(cluster, { callers: 2, prefix: "m" });
-      await grow(cluster);
-      const leader = await cluster.leader();
-      const lines = (await ok(cluster, "cluster", "members")).trimEnd().split("\n");
-      expect(lines.length).toBe(4);
-      for (const id of [1, 2, 3]) {
-        const [, replicate = "", service = ""] = place(cluster, id);
-        expect(lines[id]?.split(/\s+/).filter(Boolean)).toEqual([
-          `${id}`,
-          "voter",
-          replicate,
-          service,
-          ...(id === leader ? ["leader"] : []),
-        ]);
-      }
+  await withCluster(async (cluster) => {
+    const load = new Load(cluster, { callers: 2, prefix: "m" });
+    await grow(cluster);
+    const leader = await cluster.leader();
+    const lines = (await ok(cluster, "cluster", "members")).trimEnd().split("\n");
+    expect(lines.length).toBe(4);
+    for (const id of [1, 2, 3]) {
+      const [, replicate = "", service = ""] = place(cluster, id);
+      expect(lines[id]?.split(/\s+/).filter(Boolean)).toEqual([
+        `${id}`,
+        "voter",
+        replicate,
+        service,
+        ...(id === leader ? ["leader"] : []),
+      ]);
+    }
 
-      const [dead = 0, other = 0] = [1, 2, 3].filter((id) => id !== leader);
-      await cluster.kill(dead);
-      await until("the leader misses it", async () => {
-        const status = await cluster.status(leader);
-        return status?.peers.some(({ id, active }) => id === dead && !active) === true;
-      });
-      for (const plan of [["--plan"], []]) {
-        const [status, said] = await fails(cluster, "cluster", "remove", `${other}`, ...plan);
-        expect(status).toBe(3);
-        expect(said).toContain(`node ${dead} does not respond, and without it there would be no majority`);
-        expect(said).toContain("\nhint: ");
-      }
-      cluster.start(dead);
-      await cluster.caughtUp();
+    const [dead = 0, other = 0] = [1, 2, 3].filter((id) => id !== leader);
+    await cluster.kill(dead);
+    await until("the leader misses it", async () => {
+      const status = await cluster.status(leader);
+      return status?.peers.some(({ id, active }) => id === dead && !active) === true;
+    });
+    for (const plan of [["--plan"], []]) {
+      const [status, said] = await fails(cluster, "cluster", "remove", `${other}`, ...plan);
+      expect(status).toBe(3);
+      expect(said).toContain(`node ${dead} does not respond, and without it there would be no majority`);
+      expect(said).toContain("\nhint: ");
+    }
+    cluster.start(dead);
+    await cluster.caughtUp();
 
-      const rest = [1, 2, 3].filter((id) => id !== leader);
-      const planned = `voters 1,2,3 → ${rest.join()}   quorum 2/3 → 2/2`;
-      expect(await ok(cluster, "cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
-      expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(
-        `node ${leader} removed permanently   ${planned}\n`,
-      );
-      await until("the node that left knows it", async () => (await cluster.status(leader))?.removed === true);
-      await until("it says so", () =>
-        Promise.resolve(cluster.log(leader).includes("has left the cluster permanently")),
-      );
-      expect(cluster.log(leader)).toContain(`advice="stop it and delete its directory"`);
-      const gone = await cluster.proa(["kv", "put", "a", "1", "--timeout", "1m"], {
-        endpoints: cluster.endpoint(leader),
-      });
-      expect(gone.status).toBe(2);
-      expect(gone.stderr).toContain("Cannot put a: this node has left the cluster permanently");
-      expect(gone.stderr).toContain(`\nhint: ask ${rest.map((id) => cluster.endpoint(id)).join()}\n`);
+    const rest = [1, 2, 3].filter((id) => id !== leader);
+    const planned = `voters 1,2,3 → ${rest.join()}   quorum 2/3 → 2/2`;
+    expect(await ok(cluster, "cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
+    expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(
+      `node ${leader} removed permanently   ${planned}\n`,
+    );
+    await until("the node that left knows it", async () => (await cluster.status(leader))?.removed === true);
+    await until("it says so", () => Promise.resolve(cluster.log(leader).includes("has left the cluster permanently")));
+    expect(cluster.log(leader)).toContain(`advice="stop it and delete its directory"`);
+    const gone = await cluster.proa(["kv", "put", "a", "1", "--timeout", "1m"], {
+      endpoints: cluster.endpoint(leader),
+    });
+    expect(gone.status).toBe(2);
+    expect(gone.stderr).toContain("Cannot put a: this node has left the cluster permanently");
+    expect(gone.stderr).toContain(`\nhint: ask ${rest.map((id) => cluster.endpoint(id)).join()}\n`);
 
-      const again = await cluster.proa(["cluster", "add", ...place(cluster, leader)]);
-      expect(again.status).toBe(2);
-      expect(again.stderr).toBe(
-        `proa: error: Cannot change the members: node ${leader} has left permanently\nhint: use an id that was never used, with an empty directory\n`,
-      );
-      await cluster.forget(leader);
+    const again = await cluster.proa(["cluster", "add", ...place(cluster, leader)]);
+    expect(again.status).toBe(2);
+    expect(again.stderr).toBe(
+      `proa: error: Cannot change the members: node ${leader} has left permanently\nhint: use an id that was never used, with an empty directory\n`,
+    );
+    await cluster.forget(leader);
 
-      const { acknowledged } = await load.stop();
-      await cluster.caughtUp();
-      expect(acknowledged.length).toBeGreaterThan(100);
-      for (const id of rest) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
-      expect(await ok(cluster, "cluster", "status", "--check")).toContain("quorum 2/2   healthy");
-    },
-    1,
-    stableLeader,
-  );
+    const { acknowledged } = await load.stop();
+    await cluster.caughtUp();
+    expect(acknowledged.length).toBeGreaterThan(100);
+    for (const id of rest) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
+    expect(await ok(cluster, "cluster", "status", "--check")).toContain("quorum 2/2   healthy");
+  }, 1);
 }, 90_000);
 
 test("an observer of a new cluster is a learner until it is promoted", async () => {

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withLinks } from "../e2e/breakable_cluster.ts";
-import { type RealCluster, stableLeader } from "../e2e/cluster.ts";
+import type { RealCluster } from "../e2e/cluster.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
 
 proaBinary();
@@ -56,6 +56,6 @@ test("five nodes in a ring topology serve requests and elect a new leader after 
       for (const id of cluster.ids) if (!cluster.isRunning(id)) cluster.start(id);
       await cluster.caughtUp();
     },
-    { nodes: 5, flags: stableLeader },
+    { nodes: 5 },
   );
 }, 60_000);

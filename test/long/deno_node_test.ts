@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { denoProgram, hasDeno, moduleProgram, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { RealCluster, stableLeader } from "../e2e/cluster.ts";
+import { RealCluster } from "../e2e/cluster.ts";
 
 proaBinary();
 const module = moduleProgram();
@@ -11,7 +11,7 @@ for (const transport of ["tcp", "udp"] as const) {
   test.skipIf(!hasDeno)(
     `a node on Deno follows, leads and serves among nodes on Bun, over ${transport}`,
     async () => {
-      const cluster = await RealCluster.start(3, ["--transport", transport, ...stableLeader], {
+      const cluster = await RealCluster.start(3, ["--transport", transport], {
         programs: { 3: [denoProgram()] },
       });
       try {

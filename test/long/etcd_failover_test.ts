@@ -13,7 +13,7 @@ import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster, stableLeader, withLogs } from "../e2e/cluster.ts";
+import { RealCluster, withLogs } from "../e2e/cluster.ts";
 
 const binary = proaBinary();
 const watchesCount = 1000;
@@ -45,7 +45,7 @@ async function insist<T>(attempt: (tries: number) => Promise<T>): Promise<T> {
 async function withEtcdCluster(body: (cluster: RealCluster, ports: readonly number[]) => Promise<void>): Promise<void> {
   const ports = await freePorts(3);
   const programs = Object.fromEntries(ports.map((port, at) => [at + 1, ["env", `PROA_ETCD_PORT=${port}`, binary]]));
-  const cluster = await RealCluster.start(3, stableLeader, { programs });
+  const cluster = await RealCluster.start(3, [], { programs });
   await withLogs(cluster, () => body(cluster, ports)).finally(() => cluster.stop());
 }
 

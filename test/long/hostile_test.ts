@@ -10,12 +10,12 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { onlyProtocol, type RealCluster, stableLeader, type StatusView } from "../e2e/cluster.ts";
+import { onlyProtocol, type RealCluster, type StatusView } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 
 proaBinary();
-const onCluster = shareCluster(3, stableLeader);
+const onCluster = shareCluster(3);
 
 function statusesOf(cluster: RealCluster): Promise<readonly StatusView[]> {
   return Promise.all(cluster.ids.map((id) => cluster.statusOf(id)));

@@ -12,7 +12,10 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { randomWatches } from "../protocols/etcd/random_watches.ts";
 
-const hasEtcd = spawnSync("etcd", ["--version"]).status === 0;
+const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
+const hasEtcd = version.status === 0;
+/** The JSON gateway of etcd 3.4 responds differently from later versions. */
+const gateway = hasEtcd && version.stdout.includes("Version: 3.4.") ? [] : ["gateway"];
 /**
  * All share one etcd. A test of users that fails may leave it with users, and then each after it waits for its limit of time: where all long
  * tests run beside it, those stay out.
@@ -22,7 +25,7 @@ const files = [
   "txn",
   "lease",
   "watch",
-  ...(process.env["CI"] === "true" ? [] : ["auth", "maintenance", "gateway"]),
+  ...(process.env["CI"] === "true" ? [] : ["auth", "maintenance", ...gateway]),
 ];
 
 /** Runs `use` with the client ports of an empty etcd cluster. */

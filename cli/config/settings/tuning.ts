@@ -9,9 +9,9 @@ export const tuningSettings = {
   electionTimeout: setting({
     key: "timing.election_timeout",
     shape: { kind: "text" },
-    sample: "400ms",
+    sample: "1s",
     option: option("duration", duration, "how long a follower waits for its leader before it starts an election", {
-      defaultText: "400ms",
+      defaultText: "1s",
     }),
     toml: durationText,
   }),

@@ -167,6 +167,7 @@ function drawLimits(
   const payloadBytesMax = small(16, 300, defaultLimits.payloadBytesMax);
   return {
     electionTimeoutMs,
+    leaderlessTimeoutMs: electionTimeoutMs,
     heartbeatMs: electionTimeoutMs / between(random, 3, 8),
     quiesceAfterMs: electionTimeoutMs,
     silenceTimeoutsMax: defaultLimits.silenceTimeoutsMax,

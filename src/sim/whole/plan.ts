@@ -12,7 +12,7 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const chance = pick(random, [0.05, 0.1, 0.15, 0.25]);
   const drawn = wholeFaultNames.filter((name) => happens(random, shares[name] ?? chance));
   const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
-  const electionTimeoutMs = pick(random, [300, 400, 400, defaultLimits.electionTimeoutMs]);
+  const electionTimeoutMs = pick(random, [300, 400, 400, 500, defaultLimits.electionTimeoutMs]);
   const faultsMs = electionTimeoutMs * between(random, 3, 9);
 
   const plan = drawPlan(seed, { nodes, faultsMs, faults: drawn, ...overrides }, wholeFaultNames);

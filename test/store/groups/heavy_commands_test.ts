@@ -8,7 +8,7 @@ import { TestCluster, textOf } from "./cluster.ts";
 
 const keyCount = 600;
 /** What a slice of ten keys takes here. Milliseconds. */
-const sliceMs = 50;
+const sliceMs = 125;
 
 /** A cluster whose store has many keys, and a leader. */
 function filled(): { readonly cluster: TestCluster; readonly leader: Node } {

@@ -243,6 +243,7 @@ describe("snapshots", () => {
     );
     const next = cluster.nodes.find((node) => node !== old && node.view(0).role === "leader");
     if (next === undefined) throw new Error("no leader");
+    cluster.advance(cluster.limits.electionTimeoutMs);
     fill(cluster, next, { from: 0, count: 60 });
     cluster.network.heal();
     cluster.until(() => old.status(0).applied_index === next.status(0).applied_index);

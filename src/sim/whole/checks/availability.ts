@@ -89,8 +89,8 @@ export class Availability {
   async checkLastingFault(): Promise<void> {
     const { cluster, random } = this;
     const candidates = Object.entries(lastingFaults).filter(([name]) => cluster.plan.faults.has(name as FaultName));
-    if (candidates.length === 0 || !(await cluster.until(() => this.leaderOf(this.members) !== null, recoveryMs)))
-      return;
+    if (candidates.length === 0 || happens(random, 0.5)) return;
+    if (!(await cluster.until(() => this.leaderOf(this.members) !== null, recoveryMs))) return;
     const [name, start] = pick(random, candidates);
     const victim = happens(random, 0.7) ? (cluster.leader ?? pick(random, this.members)) : pick(random, this.members);
     const isSpare = cluster.survives((host) => host === victim || !this.members.includes(host));

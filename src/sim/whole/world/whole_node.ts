@@ -3,8 +3,7 @@ import { Node, type NodeConfig, type NodePorts } from "../../../store/groups/mod
 import { type Transport, ClusterKey } from "../../../transport/mod.ts";
 import type { Message, Server } from "../../../raft/mod.ts";
 import type { Host } from "../../world/host.ts";
-import type { WholeCluster } from "./whole_cluster.ts";
-import { type Listener, SimProcess } from "./sockets.ts";
+import { type Listener, SimProcess, type Sockets } from "./sockets.ts";
 import type { Floors } from "../checks/calls.ts";
 import { type Service, createService } from "../../../server/service_port.ts";
 import { GuardedTransport, HealthMonitor } from "../../../server/health/mod.ts";
@@ -22,6 +21,7 @@ import { withFailureBoundary } from "../../../server/node_boundary.ts";
 import { serviceLimitsFor } from "../../../service/limits.ts";
 import { startEtcdServer } from "../../../protocols/etcd/mod.ts";
 import { AssertionError } from "../../../lib/assert.ts";
+import type { Cluster } from "../../world/cluster.ts";
 
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
@@ -37,6 +37,17 @@ export interface MachineState {
   joinedAt: Floors | null;
 }
 
+/** What a node needs of the simulated cluster. */
+interface NodeWorld extends Pick<Cluster, "plan"> {
+  readonly sockets: Sockets;
+  stateOf(host: Host): MachineState;
+  areConnected(a: number, b: number): boolean;
+  backupsAt(address: string): Map<string, Uint8Array>;
+  kill(host: Host, end?: () => void): void;
+  spawn(work: Promise<unknown>): void;
+  onListening(host: Host): void;
+}
+
 export const clusterKey = new ClusterKey(new Uint8Array(32));
 const gibibyte = 2 ** 30;
 
@@ -48,7 +59,7 @@ export class WholeNode {
   private isStopping = false;
 
   constructor(
-    private readonly cluster: WholeCluster,
+    private readonly cluster: NodeWorld,
     private readonly host: Host,
     config: NodeConfig,
     ports: NodePorts,
