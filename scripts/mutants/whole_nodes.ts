@@ -41,8 +41,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a follower keeps its connection to the old address of the leader", {
     file: "src/service/routing/forward_monitor.ts",
-    find: "this.connections.disconnect(before.id);",
-    replace: "return;",
+    find: "else this.connections.disconnect(peer);",
+    replace: "",
   }),
   mutant("a node that cannot forward is ready", {
     file: "src/service/cluster/readiness.ts",

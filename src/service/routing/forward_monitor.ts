@@ -56,15 +56,20 @@ export class ForwardMonitor {
     return () => this.waiting.delete(request);
   }
 
-  /** Closes the idle connection to a former leader, which may return under its name at another address. */
+  /** A node may have restarted under its name at another address, so the connections of old and new leaders are suspect. */
   onChange(group: GroupId): void {
     const { node } = this.options;
     const before = this.leaders.get(group);
     if (!node.hosts(group)) return void this.leaders.delete(group);
     const { leader: id, term } = node.view(group);
     this.leaders.set(group, { id, term });
-    if (before === undefined || before.id === null || (before.id === id && before.term === term)) return;
-    if (![...this.waiting].some(({ to }) => to === before.id)) this.connections.disconnect(before.id);
+    if (before?.id === id && before.term === term) return;
+    for (const peer of [before?.id ?? null, id]) {
+      if (peer === null || peer === node.id) continue;
+      this.probes.delete(peer);
+      if ([...this.waiting].some(({ to }) => to === peer)) void this.test(peer);
+      else this.connections.disconnect(peer);
+    }
   }
 
   /** Why requests cannot be forwarded to `leader`; null if they can. Concurrent and frequent calls share one ping. */
@@ -79,7 +84,7 @@ export class ForwardMonitor {
     let result: string | null | undefined;
     await pause(clock, probeWaitMs, { until: probe.failure.then((failure) => (result = failure)) });
     // Under load, the ping waits behind other requests.
-    if (result === null || (result === undefined && this.connections.silentMs(leader) < proofMs)) return null;
+    if (result === null || (result === undefined && this.connections.silentMs(leader) < probeWaitMs)) return null;
     const reason = result ?? "no response in time";
     if (clock.now() - this.warnedAt >= warningIntervalMs) {
       this.warnedAt = clock.now();
@@ -107,7 +112,7 @@ export class ForwardMonitor {
 
   private isSuspect({ to, group, term }: Forwarded): boolean {
     const { node } = this.options;
-    if (this.suspects.has(to)) return false;
+
     if (!node.hosts(group)) return !node.isPeerAlive(to);
     const view = node.view(group);
     return view.leader !== to || view.term !== term;
@@ -115,6 +120,7 @@ export class ForwardMonitor {
 
   /** A former leader that is alive responds to its requests, and often knows their results. */
   private async test(id: NodeId): Promise<void> {
+    if (this.suspects.has(id)) return;
     this.suspects.add(id);
     const earlier = [...this.waiting].filter(({ to }) => to === id);
     await this.connections.ping(id, suspectTimeoutMs);

@@ -20,6 +20,8 @@ const backgroundConnectMs = 20_000;
 /** All clients share a connection, so it is dropped only after this silence. Less than the timeout of a ping. */
 const silenceMsMin = 900;
 
+const leaderChanged = "the leader has changed";
+
 /** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
 export const peerHeader = "x-proa-peer";
 
@@ -69,9 +71,12 @@ export class LeaderConnections {
   /** Why the node did not accept a request; null if it did. A connection that stays silent meanwhile is dropped. */
   ping(id: NodeId, timeoutMs: number): Promise<string | null> {
     return new Promise((resolve) => {
-      this.forward(id, this.statusRequest(timeoutMs), (outcome) =>
-        resolve(outcome.kind === "done" ? null : outcome.kind === "refused" ? outcome.error.message : outcome.reason),
-      );
+      this.forward(id, this.statusRequest(timeoutMs), (outcome) => {
+        if ("response" in outcome) resolve(outcome.kind === "done" ? null : outcome.error.message);
+        // Deferred, because the connection is still ending its other requests.
+        else if (outcome.reason === leaderChanged) this.clock.defer(() => resolve(this.ping(id, timeoutMs)));
+        else resolve(outcome.reason);
+      });
     });
   }
 
@@ -82,7 +87,7 @@ export class LeaderConnections {
 
   /** The next request connects again, and so resolves the node's name again. */
   disconnect(id: NodeId): void {
-    for (const connection of this.connectionsTo(id)) connection.disconnect("the leader has changed");
+    for (const connection of this.connectionsTo(id)) connection.disconnect(leaderChanged);
   }
 
   close(): void {
