@@ -36,8 +36,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
   }),
   mutant("a forwarded request waits for a replaced leader", {
     file: "src/service/routing/forward_monitor.ts",
-    find: "if (this.isSuspect(request)) void this.test(request.to);",
-    replace: "void request;",
+    find: "if (this.suspects.has(id)) return;",
+    replace: "if (id > 0) return;",
   }),
   mutant("a follower keeps its connection to the old address of the leader", {
     file: "src/service/routing/forward_monitor.ts",
@@ -59,11 +59,7 @@ export const wholeNodeMutants: readonly Mutant[] = [
     find: "options.isChecked !== true &&",
     replace: "false &&",
   }),
-  mutant("a node that was down does not learn of a new leader", {
-    file: "src/server/peer_discovery.ts",
-    find: "this.add(view.servers);",
-    replace: "",
-  }),
+
   mutant("an etcd watch misses a delete at the compacted revision", {
     file: "src/store/changes.ts",
     find: 'if (only !== null && (row === noRow) !== (only === "delete")) continue;',

@@ -53,8 +53,9 @@ export class Workload {
       cluster.spawn(watcher.run());
     }
     if (happens(random, 0.3)) this.startLockContest(pick(random, ["library", "etcd"] as const));
-    if (cluster.plan.faults.has("rules")) {
-      const options = { user: pick(random, ["alice", null] as const), space: defaultSpace, usesToken: true };
+    if (cluster.plan.faults.has("rules") || happens(random, 0.3)) {
+      const user = pick(random, ["alice", null] as const);
+      const options = { user, space: defaultSpace, usesToken: true, timeoutMs: pick(random, [300, 5000]) };
       this.run(runIntruder(this.newSession("intruder", options), () => !this.isOperating));
     }
     if (happens(random, 0.5)) this.repeat(800, () => operator.compact());
