@@ -215,7 +215,6 @@ export class ConformanceCluster {
     const options = await startOptionsOf({
       ...{ id, servers: servers.join(";"), data: path("data"), cluster: "test", etcdPort: this.port(id, 2) },
       ...(material !== undefined && { tls: files }),
-      electionTimeoutMs: 1000, // no elections on a busy machine
     });
     const { handle, running } = await startStoreNode(
       {

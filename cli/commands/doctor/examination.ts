@@ -63,9 +63,9 @@ const syncPauseMs = 200;
  * The delay before the second survey. It exceeds an election timeout, so that a node that was just partitioned is
  * detected. Milliseconds.
  */
-const resurveyDelayMs = 600;
-/** How long a cluster may be without a leader before that is reported: two elections. Milliseconds. */
-const electionWaitMs = 1000;
+const resurveyDelayMs = 1200;
+/** How long a cluster may be without a leader before that is reported: the longest election timer. Milliseconds. */
+const electionWaitMs = 2000;
 /** The timeout for a machine report, which may wait for the node's disk. Milliseconds. */
 const reportTimeoutMs = 1800;
 

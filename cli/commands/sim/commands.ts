@@ -27,11 +27,16 @@ const sim = command({
     powerCutAtWrite: option(
       "count",
       integer(1, 1e9),
-      "cut the power of all nodes at this write, counted over all disks",
+      "cut the power of all nodes at this write, counted over all disks; not with --whole",
     ),
-    faults: option("list", faultList, "the faults to inject, such as loss,crashes, or none", {
-      defaultText: "chosen by the seed",
-    }),
+    faults: option(
+      "list",
+      faultList,
+      "the faults to inject, such as loss,crashes, or none; an unknown name lists them all",
+      {
+        defaultText: "chosen by the seed",
+      },
+    ),
     first: flag("stop at the first run that fails"),
     trace: flag("print every event of a run that fails, and of any run of --seed"),
     shrink: flag("shrink the first failing run to a smaller run with the same failure"),

@@ -51,6 +51,9 @@ export interface RpcConnectionOptions {
   readonly space?: string | null | undefined;
 }
 
+/** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
+export const stallMs = 250;
+
 interface Call {
   readonly requestId: number;
   readonly deadline: number;
@@ -212,8 +215,9 @@ export class RpcConnection {
     }
     this.finish(call, { kind: "lost", reason: "no response in time" });
     // A node responds within the request's timeout. If nothing has arrived since the request, the connection is dead.
-    if (this.lastHeardAt < call.sentAt) this.silentSince = Math.min(this.silentSince, call.sentAt);
     const { timers, silenceMsMin = 0 } = this.options;
+    if (timers.now() - call.deadline > stallMs) return;
+    if (this.lastHeardAt < call.sentAt) this.silentSince = Math.min(this.silentSince, call.sentAt);
     if (timers.now() - this.silentSince >= silenceMsMin) this.disconnect("no response in time");
   }
 

@@ -13,7 +13,10 @@ export async function unreadyReason(context: ReadinessContext): Promise<string |
   if (reason !== null || leader === null || leader === node.id) return reason;
   // Reads need only the peer port, but writes are forwarded to the leader's service port.
   const failure = await router.monitor.failureOf(leader);
-  return localReason(context) ?? (failure && `cannot forward writes to the leader, node ${leader}: ${failure}`);
+  const port = node.servers.find(({ id }) => id === leader)?.service ?? "an unknown address";
+  return (
+    localReason(context) ?? (failure && `cannot forward writes to the leader, node ${leader}, at ${port}: ${failure}`)
+  );
 }
 
 function localReason({ node, group, router, access }: ReadinessContext): string | null {

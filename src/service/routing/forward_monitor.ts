@@ -7,6 +7,7 @@ import type { Logger } from "../../lib/logger.ts";
 import { pause } from "../../client/retry.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { LeaderConnections } from "./leader_connections.ts";
+import { stallMs } from "../../client/rpc/connection.ts";
 
 /** How often the waiting requests are examined. Milliseconds, like the following. */
 const intervalMs = 250;
@@ -86,7 +87,8 @@ export class ForwardMonitor {
     // Under load, the ping waits behind other requests.
     if (result === null || (result === undefined && this.connections.silentMs(leader) < probeWaitMs)) return null;
     const reason = result ?? "no response in time";
-    if (clock.now() - this.warnedAt >= warningIntervalMs) {
+    const stillLeads = [...this.leaders.values()].some(({ id }) => id === leader);
+    if (stillLeads && clock.now() - this.warnedAt >= warningIntervalMs) {
       this.warnedAt = clock.now();
       logger.log("warn", `cannot forward requests to the leader, node ${leader}`, {
         reason,
@@ -123,9 +125,11 @@ export class ForwardMonitor {
     if (this.suspects.has(id)) return;
     this.suspects.add(id);
     const earlier = [...this.waiting].filter(({ to }) => to === id);
+    const { clock } = this.options;
+    const dueAt = clock.now() + suspectTimeoutMs;
     await this.connections.ping(id, suspectTimeoutMs);
     this.suspects.delete(id);
-    if (this.connections.silentMs(id) >= suspectTimeoutMs)
+    if (this.connections.silentMs(id) >= suspectTimeoutMs && clock.now() - dueAt <= stallMs)
       for (const request of earlier) if (this.waiting.has(request)) request.abort?.();
   }
 }
