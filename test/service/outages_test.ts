@@ -125,6 +125,16 @@ test("a space is not moved to its leader and a node that has just crashed", () =
     expect((await library.put("a", "2")).ok).toBe(true);
   }));
 
+test("a follower relays the result of removing the leader, which waits for the spaces", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const session = newSession();
+    await session.library.admin.createSpace({ name: "s" });
+    await cluster.sleep(5000);
+    cluster.network.conditions = { ...cluster.network.conditions, delayMs: 100 };
+    const request = { method: "POST", path: "/v1/members", body: JSON.stringify({ remove: leader.id }) } as const;
+    expect(await outcomeOf(session.http(follower, request))).toBe("ok");
+  }));
+
 test("a lock survives the loss of the leader", () =>
   inVirtualTime(async ({ cluster, leader, newSession }) => {
     let renewals = 0;

@@ -129,7 +129,9 @@ export class ForwardMonitor {
     const dueAt = clock.now() + suspectTimeoutMs;
     await this.connections.ping(id, suspectTimeoutMs);
     this.suspects.delete(id);
-    if (this.connections.silentMs(id) >= suspectTimeoutMs && clock.now() - dueAt <= stallMs)
+    // A ping that fails at once proves nothing: the node may have left the cluster, or be finishing its requests.
+    const hasTimedOut = clock.now() >= dueAt && clock.now() - dueAt <= stallMs;
+    if (hasTimedOut && this.connections.silentMs(id) >= suspectTimeoutMs)
       for (const request of earlier) if (this.waiting.has(request)) request.abort?.();
   }
 }
