@@ -7,8 +7,13 @@ export class Trace {
   /** Without `write`, no lines are formatted and only the hash is kept. */
   constructor(
     private readonly now: () => number,
-    private readonly write: ((line: string) => void) | null,
+    private write: ((line: string) => void) | null,
   ) {}
+
+  /** Writes no further lines. */
+  end(): void {
+    this.write = null;
+  }
 
   /** Records an event. `fingerprint` distinguishes it from similar events in the hash, and `line` describes it. */
   note(fingerprint: number, line: () => string): void {

@@ -22,7 +22,10 @@ export async function runWholeSeed(
   await runInVirtualTime(cluster, () => runCluster(cluster));
   const failure = cluster.failure && failureOf(cluster.failure.error);
   if (failure !== null) write?.(`failed: ${failure.message}`);
-  return resultOf(cluster, failure, { requests: cluster.calls.counters, undecided: 0 });
+  const result = resultOf(cluster, failure, { requests: { ...cluster.calls.counters }, undecided: 0 });
+  cluster.trace.end();
+  for (const dispose of cluster.sockets.disposals) dispose();
+  return result;
 }
 
 async function runCluster(cluster: WholeCluster): Promise<void> {

@@ -52,6 +52,7 @@ export class Session {
     this.machine = cluster.newClient(name);
     this.random = this.machine.random;
     this.space = options.space;
+    cluster.sockets.disposals.add(() => this.client?.close());
     this.identity = { user: options.usesToken === true ? null : options.user };
   }
 

@@ -53,10 +53,12 @@ export function simFetch(
       client.send(headBytes + (body?.length ?? 0), () => detach(respond(server, listener))),
     );
     client.onClose = (code) => fail(Object.assign(new Error(code), { code }));
-    signal.addEventListener("abort", () => {
+    const abort = (): void => {
       if (!client.isClosed) fail(signal.reason);
       client.close();
-    });
+    };
+    signal.addEventListener("abort", abort);
+    sockets.disposals.add(() => signal.removeEventListener("abort", abort));
   });
 }
 

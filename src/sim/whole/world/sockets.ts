@@ -42,6 +42,8 @@ export class Sockets {
   readonly names = new Map<string, string>();
   /** The machines that have power, by address, each with its latest process. */
   readonly machines = new Map<string, SimProcess>();
+  /** What must run when the simulation ends. A runtime keeps an abort signal with listeners alive, and so the whole run. */
+  readonly disposals = new Set<() => void>();
   private readonly random: Random;
 
   constructor(
