@@ -22,14 +22,12 @@ export { type GroupMetrics, type PeerLoad, peerLoads } from "./group_metrics.ts"
 export { HostedGroup } from "./hosted_group.ts";
 export { assertLimits, defaultReplicaLimits, type ReplicaLimits } from "./limits.ts";
 export type * from "./state_machine.ts";
-export { AddressBook, type MembershipOutcome, type MembershipRequest, targetOf } from "./membership.ts";
+export { AddressBook, type MembershipOutcome, type MembershipRequest } from "./membership.ts";
 export type * from "./outcomes.ts";
 export type { ReplicaPorts } from "./ports.ts";
 export type { ReadRequest } from "./read_queue.ts";
 export type * from "./requests.ts";
 export { type PeerStatus, type ReplicaStatus, replicaStatus, type StatusSources } from "./status.ts";
 export { Turns } from "./turns.ts";
-
 export { VoterCheck } from "./voter_check.ts";
-
 export type { MembershipChangeOptions } from "./membership_changes.ts";

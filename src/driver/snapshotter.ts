@@ -205,12 +205,8 @@ export class Snapshotter {
     const span = { after: raft.view.snapshot?.index ?? 0, bytes: covered.bytes + entryOverheadBytes * covered.entries };
     this.spans = [...this.spans, span];
     const compacted = this.isUrgent ? index : this.compactTo(raft, index);
-    this.spans = this.spans.slice(
-      Math.max(
-        0,
-        this.spans.findLastIndex(({ after }) => after <= compacted),
-      ),
-    );
+    const first = this.spans.findLastIndex(({ after }) => after <= compacted);
+    this.spans = this.spans.slice(Math.max(0, first));
     this.isUrgent = false;
     raft.snapshotTaken({ index, term, membership, bytes }, compacted);
     this.ports.logger.log("info", "snapshot taken", { index, term, bytes, compacted });

@@ -3,7 +3,7 @@
  * majority responds (rule M8), but it notices a failure only after an election timeout. A change that a script requests
  * right after a crash would pass that test and stop the group.
  */
-import { type Millis, type NodeId, type Raft, sameIds } from "../raft/mod.ts";
+import { type Millis, type NodeId, type Raft, sameIds, majority } from "../raft/mod.ts";
 
 export class VoterCheck {
   /** When the voters that have not responded count as down. */
@@ -39,7 +39,7 @@ export class VoterCheck {
   }
 
   get hasMajority(): boolean {
-    return this.isValid && 2 * this.silent.length < this.voters.length;
+    return this.isValid && this.voters.length - this.silent.length >= majority(this.voters.length);
   }
 
   confirms(voters: readonly NodeId[]): boolean {

@@ -67,3 +67,4 @@ export { Raft } from "./raft.ts";
 export type { RaftOptions } from "./options.ts";
 export type { RaftState } from "./state.ts";
 export { checkState, checkStep, summarizeState, type StateSummary } from "./invariants.ts";
+export { majority } from "./quorum.ts";

@@ -260,7 +260,7 @@ export class RaftState {
     this.wasPostponed = false;
   }
 
-  /** The timeout for a group that is new, or whose leader has crashed. There is no leader to lose by a short one. */
+  /** The timeout for a group that is new, or whose leader has crashed. A short timeout cannot depose a leader there. */
   get leaderlessTimeoutMs(): Millis {
     return Math.min(this.options.electionTimeoutMs, this.options.leaderlessTimeoutMs ?? Infinity);
   }

@@ -4,10 +4,10 @@
  */
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import type { Logger } from "../../lib/logger.ts";
-import { pause } from "../../client/retry.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { LeaderConnections } from "./leader_connections.ts";
 import { stallMs } from "../../client/rpc/connection.ts";
+import { withTimeoutOrNull } from "../metrics/timeout.ts";
 
 /** How often the waiting requests are examined. Milliseconds, like the following. */
 const intervalMs = 250;
@@ -82,11 +82,15 @@ export class ForwardMonitor {
       void started.failure.then((failure) => (started.until = failure === null ? clock.now() + proofMs : 0));
       this.probes.set(leader, (probe = started));
     }
-    let result: string | null | undefined;
-    await pause(clock, probeWaitMs, { until: probe.failure.then((failure) => (result = failure)) });
+    const response = await withTimeoutOrNull(
+      probe.failure.then((failure) => ({ failure })),
+      clock,
+      probeWaitMs,
+    );
     // Under load, the ping waits behind other requests.
-    if (result === null || (result === undefined && this.connections.silentMs(leader) < probeWaitMs)) return null;
-    const reason = result ?? "no response in time";
+    if (response === null && this.connections.silentMs(leader) < probeWaitMs) return null;
+    const reason = response === null ? "no response in time" : response.failure;
+    if (reason === null) return null;
     const stillLeads = [...this.leaders.values()].some(({ id }) => id === leader);
     if (stillLeads && clock.now() - this.warnedAt >= warningIntervalMs) {
       this.warnedAt = clock.now();
@@ -114,7 +118,6 @@ export class ForwardMonitor {
 
   private isSuspect({ to, group, term }: Forwarded): boolean {
     const { node } = this.options;
-
     if (!node.hosts(group)) return !node.isPeerAlive(to);
     const view = node.view(group);
     return view.leader !== to || view.term !== term;

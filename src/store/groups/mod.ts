@@ -10,7 +10,6 @@
  * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
-export { targetOf } from "../../driver/mod.ts";
 export type {
   CatchUpState,
   Clock,
