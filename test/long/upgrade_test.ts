@@ -182,7 +182,9 @@ test.skipIf(obstacle !== null)(
 );
 
 test.skipIf(obstacle !== null)("a founding member with an older build is told to upgrade", async () => {
-  const cluster = await RealCluster.start(3, [], { programs: { 3: [releasedBinary("33df7d8")] } });
+  // If the older build led first, the cluster would start at its level. Only it waits this long for the first election.
+  const flags = ["--election-timeout", "60s"];
+  const cluster = await RealCluster.start(3, flags, { programs: { 3: [releasedBinary("33df7d8")] } });
   try {
     await until("node 3 logs the cause", () => Promise.resolve(/error .*level 4/.test(cluster.log(3))));
     expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 runs a build that is too old to read the log");
