@@ -8,12 +8,15 @@ import { heartbeat, roundOf } from "./frames.ts";
 import { until } from "./tcp_world.ts";
 import { datagramOf, host, throwAt, udpNode } from "./udp_world.ts";
 
+/** The suite expects every message, so none may expire while a busy machine pauses the test. */
+const limits = { urgentTtlMs: 60_000, bulkTtlMs: 60_000, gapMs: 60_000, assemblyMs: 60_000, silenceMs: 60_000 };
+
 for (const mtu of [16 * 1024, 1200]) {
   transportConformance(`UDP, datagrams of ${mtu} bytes`, async ({ clusterIdOf1 }) => {
     const ports = { 1: await freePort(), 2: await freePort() };
     const transports = {
-      1: udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, clusterId: clusterIdOf1, mtu }),
-      2: udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] }, mtu }),
+      1: udpNode({ self: 1, port: ports[1], peers: { 2: ports[2] }, clusterId: clusterIdOf1, mtu, limits }),
+      2: udpNode({ self: 2, port: ports[2], peers: { 1: ports[1] }, mtu, limits }),
     };
     await transports[1].listen();
     await transports[2].listen();

@@ -21,7 +21,7 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
     const { url } = cluster.one;
     await cluster.leader();
     for (const body of [{ name: "far", voters: [2, 3] }, { name: "near" }]) {
-      await send(url, "POST /v1/spaces", { body });
+      while ((await send(url, "POST /v1/spaces", { body })).status >= 500);
       while ((await send(url, `PUT /v1/spaces/${body.name}/kv/k`, { body: "v" })).status >= 500);
     }
     await enableUsers(cluster);
@@ -35,6 +35,7 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
     };
 
     const { bytes, backup, contents } = await download("/v1/snapshot");
+    expect(backup.missing).toEqual([]);
     expect(contents).toEqual([{ far: 1, near: 1 }, null]);
     expect(backup.main.facts).toMatchObject({ space: "default", otherSpaces: 2, users: 4 });
     expect(bytes.length % 512).toBe(32); // as etcdctl requires
