@@ -20,10 +20,11 @@ import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeLevel, supportedLevel } from "../../src/wire/mod.ts";
 import { isSameAddress } from "../../src/server/addresses.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import type { Clock } from "../../src/driver/mod.ts";
 
 const clusterId = "0123456789abcdef0123456789abcdef";
 
-/** Elections that are short, and still longer than what a busy machine loses now and then. */
+/** Elections can be short, because the nodes' clock leaves out the pauses of a busy machine. */
 const timings = { electionTimeoutMs: 150, heartbeatMs: 30 };
 /** Nobody can be faster than a node that is alone. */
 const loneTimings = { electionTimeoutMs: 15, heartbeatMs: 5 };
@@ -47,9 +48,41 @@ export interface ClusterNode {
   readonly url: string;
 }
 
+/** All nodes share this process. A pause of it counts as a short moment, so it never looks like a failed leader. */
+class RunningClock implements Clock {
+  private readAt = performance.now();
+  private time = this.readAt;
+  private readonly ticker = setInterval(() => this.now(), 10);
+
+  now(): number {
+    const [before, now] = [this.readAt, performance.now()];
+    this.readAt = now;
+    return (this.time += Math.min(now - before, 20));
+  }
+
+  at(deadline: number, callback: () => void): () => void {
+    const wait = (): (() => void) =>
+      systemClock.at(performance.now() + deadline - this.now(), () => {
+        if (this.now() >= deadline) callback();
+        else cancel = wait();
+      });
+    let cancel = wait();
+    return () => cancel();
+  }
+
+  defer(callback: () => void): void {
+    systemClock.defer(callback);
+  }
+
+  stop(): void {
+    clearInterval(this.ticker);
+  }
+}
+
 export class ServiceCluster {
   readonly nodes: ClusterNode[] = [];
   readonly network = new MemoryNetwork({ random: seededRandom(1), clusterId, encode: false });
+  private readonly clock = new RunningClock();
   private readonly servers: Server[] = [];
   private readonly limits: ServiceLimits;
   private readonly ids: number[];
@@ -144,6 +177,7 @@ export class ServiceCluster {
 
   async stop(): Promise<void> {
     for (const { node } of this.nodes) node.stop();
+    this.clock.stop();
     await Promise.all(this.nodes.map(({ service }) => service.stop()));
   }
 
@@ -166,7 +200,7 @@ export class ServiceCluster {
         storage: new MemoryStorage({ autoComplete: true }),
         snapshots: new MemorySnapshots(),
         transport: delivering(this.network, this.network.attach(id)),
-        clock: systemClock,
+        clock: this.clock,
         random: seededRandom(id),
         logger: silentLogger,
         newMachine: () => new Store(),
