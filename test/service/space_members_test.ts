@@ -1,7 +1,11 @@
 /** A removed node can be stopped at once, whichever spaces it hosted. */
 import { expect, test } from "bun:test";
 import { type ServiceCluster, withCluster } from "./service_cluster.ts";
-import { errorIn, send } from "./users.ts";
+import { otherSpace } from "../../src/sim/whole/checks/ledger.ts";
+import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
+import { linksBetween } from "../../src/sim/world/links.ts";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { send } from "./users.ts";
 
 /** Repeats a request while the response says that it may pass. */
 async function must(url: string, call: string, body: unknown): Promise<void> {
@@ -35,25 +39,22 @@ for (const size of [2, 4]) {
   );
 }
 
-test(
-  "a node with the only replica of a space cannot be removed, even if the leader does not host it",
-  () =>
-    withCluster(4, async (cluster) => {
-      const [leader = 0, from = 0, absent = 0, to = 0] = await leaderFirst(cluster);
-      const { url } = cluster.at(leader);
-      await must(url, "POST /v1/spaces", { name: "solo", voters: [from] });
-      await must(url, "PUT /v1/spaces/solo/kv/k", "1");
-      cluster.isolate(absent);
-      const headers = { "x-proa-timeout-ms": "1500" };
-      const moved = await send(url, "PATCH /v1/spaces/solo", { body: { voters: [absent] }, headers });
-      expect(moved.answer).toMatchObject({ moving: true });
-      const { answer } = await send(url, "POST /v1/members", { body: { remove: from }, headers });
-      expect(errorIn(answer).code).toBe("MEMBERSHIP_REFUSED");
-      expect(errorIn(answer).message).toContain("the space solo");
-      await must(url, "PATCH /v1/spaces/solo", { voters: [to] });
-      await must(url, "POST /v1/members", { remove: from });
-      cluster.isolate(from);
-      expect((await fetch(`${url}/v1/spaces/solo/kv/k`)).status).toBe(200);
-    }),
-  30_000,
-);
+test("a node with the only replica of a space cannot be removed, even if the leader does not host it", () =>
+  inVirtualTime(async ({ cluster, leader, newSession }) => {
+    const [from, absent, to] = cluster.hosts.filter((host) => host !== leader);
+    const session = newSession({ timeoutMs: 3000 });
+    const { admin } = session.library;
+    const remove = { method: "POST", path: "/v1/members", body: JSON.stringify({ remove: from.id }) } as const;
+    const { library } = newSession({ space: otherSpace });
+    await admin.createSpace({ name: otherSpace, voters: [from.id] });
+    await library.put("k", "1");
+    cluster.network.cuts.add(linksBetween([absent.id], cluster.ids));
+    expect(await admin.changeSpace(otherSpace, { voters: [absent.id] })).toMatchObject({ moving: true });
+    const { code, message } = await session.http(leader, remove).then(() => ({ code: "", message: "" }), errorOfCall);
+    expect([code, message]).toEqual(["MEMBERSHIP_REFUSED", expect.stringContaining(`the space ${otherSpace}`)]);
+    const move = JSON.stringify({ voters: [to.id] });
+    await session.http(leader, { method: "PATCH", path: `/v1/spaces/${otherSpace}`, body: move });
+    await session.http(leader, remove);
+    cluster.kill(from);
+    expect(await library.get("k")).not.toBe(null);
+  }, 4));

@@ -15,9 +15,9 @@ export interface VirtualCluster {
   readonly newSession: (options?: Partial<SessionOptions>) => Session;
 }
 
-/** Runs `use` with three nodes that have the default settings and a leader. It must not wait for anything real. */
-export async function inVirtualTime(use: (scene: VirtualCluster) => Promise<void>): Promise<void> {
-  const plan = drawWholePlan(1, { nodes: 3, faults: [] });
+/** Runs `use` with nodes that have the default settings and a leader. It must not wait for anything real. */
+export async function inVirtualTime(use: (scene: VirtualCluster) => Promise<void>, nodes = 3): Promise<void> {
+  const plan = drawWholePlan(1, { nodes, faults: [] });
   const cluster = new WholeCluster({ ...plan, limits: defaultLimits, delayMs: 2, writeMs: 1, turnMs: 0 }, null);
   cluster.sockets.sharesCuts = false;
   const newSession = (options = {}): Session =>

@@ -321,18 +321,19 @@ test("a client is dropped if the unread responses to its writes exceed the limit
     async (cluster) => {
       await cluster.leader();
       await withConnection(cluster.one, async (connection) => {
-        expect((await ask(connection, puts(["large"], "v".repeat(1024 * 1024)))).kind).toBe("done");
+        expect((await ask(connection, puts(["large"], "v".repeat(16 * 1024)))).kind).toBe("done");
         const writer = new ByteWriter();
         writeTxnQuery(writer, gets(["large"]).body);
         writeTxn(writer, { compare: [], then: writer.take(), else: new Uint8Array() });
         const deaf = await deafSocket(cluster.one.service.port);
-        for (let i = 0; i < 50; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
+        for (let i = 0; i < 1500; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
         await until(() => cluster.one.service.counters.slowClientsClosed > 0);
         deaf.destroy();
         expect((await ask(connection, puts(["after"]))).kind).toBe("done");
       });
     },
-    { unreadBytesMax: 2 * 1024 * 1024 },
+    // Below the backlog at which the node stops reading, so that it does not matter how the frames arrive.
+    { unreadBytesMax: 32 * 1024 },
   ));
 
 test("a read request can contain a range query", () =>
