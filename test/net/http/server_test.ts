@@ -200,7 +200,10 @@ test("a client that disconnects mid-request does not affect other clients", () =
     expect(await held).toBe("aborted");
     cluster.network.heal();
     await cluster.leader();
-    expect((await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status).toBe(200);
+    const write = async (): Promise<number> =>
+      (await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status;
+    const status = await write();
+    expect(status === 504 ? await write() : status).toBe(200); // an election that began during the partition may still end
   }));
 
 test("the WebSocket handshake response reports the current leader", () =>

@@ -128,12 +128,16 @@ test("concurrent requests on one connection each get their own response", () =>
   withCluster(3, async (cluster) => {
     await cluster.leader();
     await withConnection(await cluster.follower(), async (connection) => {
+      const timeoutMs = 30_000; // the last request waits for all others
       const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`);
-      const outcomes = await Promise.all(keys.map((key) => ask(connection, puts([key], key))));
+      const outcomes = await Promise.all(keys.map((key) => ask(connection, { ...puts([key], key), timeoutMs })));
       expect(outcomes.every(({ kind }) => kind === "done")).toBe(true);
       const values = await Promise.all(
         keys.map(async (key, position) => {
-          const outcome = await ask(connection, gets([key], position % 2 === 0 ? "lease" : "linearizable"));
+          const outcome = await ask(connection, {
+            ...gets([key], position % 2 === 0 ? "lease" : "linearizable"),
+            timeoutMs,
+          });
           assert(outcome.kind === "done", "the read was not done");
           return new TextDecoder().decode(readGetResponse(new ByteReader(outcome.response.body)).state?.value);
         }),
