@@ -18,7 +18,7 @@ export const transientCodes: ReadonlySet<ErrorCode> = new Set([
 
 /** The failure of an endpoint that serves plain HTTP but no WebSocket. */
 export const upgradeFailed: EndpointFailure = { reason: "HTTP works, but the WebSocket upgrade failed" };
-export const leaderUnknown: EndpointFailure = { reason: "it knows no leader" };
+export const leaderUnknown: EndpointFailure = { reason: "it knows no leader", isLeaderless: true };
 
 const statusHint = "see which nodes serve: proa cluster status";
 

@@ -12,6 +12,7 @@ export interface EndpointFailure {
   /** The connection was refused, or the host is unknown. */
   readonly isDown?: boolean;
   readonly isTimeout?: boolean | undefined;
+  readonly isLeaderless?: boolean;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly rejection?: ProaError | undefined;
   /** A retry would fail in the same way. */
@@ -67,8 +68,12 @@ export class Discovery {
     return this.allFailures(({ isDown, isPermanent, isTimeout }) => [isDown, isPermanent, isTimeout].includes(true));
   }
 
+  /** A node that is cut off may not know the current users. It counts as absent if more nodes reject this client. */
   private allFailures(holds: (failure: EndpointFailure) => boolean): boolean {
-    return this.endpoints.every((endpoint) => holds(this.failures.get(endpoint) ?? { reason: "not tried" }));
+    const failures = this.endpoints.map((endpoint) => this.failures.get(endpoint) ?? { reason: "not tried" });
+    const others = failures.filter((failure) => !holds(failure));
+    const rejections = failures.filter(({ isPermanent }) => isPermanent === true).length;
+    return others.length === 0 || (others.length < rejections && others.every(({ isLeaderless }) => isLeaderless));
   }
 
   /** The error of the last endpoint that gave one. */

@@ -112,6 +112,49 @@ test("the library reports a denial although one host is switched off", () =>
     );
   }));
 
+test("the library reports a denial although one node is cut off and knows no users", () =>
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    const { admin } = newSession().library;
+    await admin.addUser({ name: "root", password: "root", roles: ["root"] });
+    cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+    await cluster.until(() => follower.node?.view(0).leader === null, 5000);
+    await newSession().http(cluster.leader, { method: "POST", path: "/v1/auth", body: '{"enabled":true}' });
+    expect(await outcomeOf(newSession().library.get("k"))).toBe("UNAUTHORIZED, applied: no");
+  }));
+
+test("a write to a new space waits for a host that is cut off and does not know the space yet", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const heal = cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+    await newSession().http(leader, {
+      method: "POST",
+      path: "/v1/spaces",
+      body: `{"name":"s","voters":[${follower.id}]}`,
+    });
+    const write = outcomeOf(newSession({ space: "s" }).http(leader, put));
+    await cluster.sleep(3000);
+    heal();
+    expect(await write).toBe("ok");
+  }));
+
+test("a watch that was refused for a long time still notices a silent connection soon", () =>
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
+    const [writer, watcher] = [newSession({ space: "s" }), newSession({ space: "s" })];
+    await writer.library.put("other", "1");
+    const event = watcher.library.watch({ key: "k" }, { from: 3 }).next();
+    await cluster.sleep(1000);
+    const { process } = cluster.clients.at(-1);
+    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [...cluster.ids, process.id]));
+    await cluster.sleep(30_000);
+    unblock();
+    await cluster.sleep(2000);
+    for (const connection of process.connections) connection.isSilent = true;
+    const silentSince = cluster.timeline.now;
+    await writer.library.put("k", "v");
+    await event;
+    expect(cluster.timeline.now - silentSince).toBeLessThan(20_000);
+  }));
+
 test("a space is not moved to its leader and a node that has just crashed", () =>
   inVirtualTime(async ({ cluster, newSession }) => {
     const { admin } = newSession().library;

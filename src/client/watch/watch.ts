@@ -125,11 +125,14 @@ async function fetchChanges(
   const writer = new ByteWriter();
   writeChanges(writer, { ...request, from });
   const query = writer.take();
+  let timeouts = 0;
   for (const attempts = new Attempts(); ;) {
-    // A large response on a slow link needs more time than the latency suggests, so the allowance grows.
-    const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** attempts.count, nodeTimeoutMsMax);
+    // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
+    const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);
+    const startedAt = clock.now();
     const { endpoint, outcome } = await pollNode({ query, timeoutMs, travelMs }, request.signal, router);
     if (outcome.kind === "done") return decodeChanges(outcome.response.body);
+    if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
     router.onFailure(endpoint, { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason });

@@ -178,13 +178,17 @@ class RpcSession implements WebSocketReceiver {
   private async findGroup(request: RpcRequest): Promise<void> {
     const { space, context } = this.options;
     const { spaces, access } = context;
+    const arrivedAt = context.clock.now();
     await access.catchUp();
     const group = this.groupOf(request);
     if (group !== null) return this.take({ ...request, group });
     const caller = this.callerOf(request);
-    const denial = access.freshness.hasCaughtUp(groupZero)
-      ? access.authorizeNeed(caller, "user")
-      : notCaughtUpError("read", context, 0);
+    // The node that forwarded the request knows the space, so this node may be behind without knowing it.
+    const mayBeBehind = request.hops > 0 && !access.freshness.isConfirmedSince(arrivedAt);
+    const denial =
+      access.freshness.hasCaughtUp(groupZero) && !mayBeBehind
+        ? access.authorizeNeed(caller, "user")
+        : notCaughtUpError("read", context, 0);
     const isNamed = space !== null && request.group === groupZero;
     const missing = isNamed
       ? spaces.unknown(space)
