@@ -13,12 +13,12 @@ import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { withConnectionHint } from "./client/suggested_commands.ts";
 import { configureTls } from "./client/security.ts";
 import { withPortDiagnosis } from "./client/replicate_ports.ts";
-import { hideProxyVariables } from "./process/proxy_variables.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
+import { hideProxyVariables } from "../src/runtime/proxy_variables.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {

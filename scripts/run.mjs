@@ -27,8 +27,12 @@ const seldomCompiled = {
   BUN_JSC_thresholdForOptimizeAfterWarmUp: "10000",
   BUN_JSC_thresholdForFTLOptimizeAfterWarmUp: "1000000",
 };
-/** An exception that a node would only log and count fails the test. */
-const testEnvironment = { ...seldomCompiled, TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1" };
+/** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */
+const testEnvironment = {
+  ...seldomCompiled,
+  TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
+  AWS_EC2_METADATA_DISABLED: "true",
+};
 /** `npm test` leaves these to `npm run test:long`: the tests of the executable, and files that take many seconds. */
 const longTests = `
   long/ e2e/ conformance/pairwise fuzz/ deploy/alerts readme examples raft_examples tidy sim/seeds sim/command cli/process

@@ -1,4 +1,4 @@
-/** Bugs of the layers above the core. They need `proa sim --whole`. All but the last two have really occurred. */
+/** Bugs of the layers above the core. They need `proa sim --whole`. Most have really occurred. */
 import type { Edit, Mutant } from "./mutant.ts";
 
 function mutant(name: string, ...edits: readonly Edit[]): Mutant {
@@ -19,6 +19,11 @@ export const wholeNodeMutants: readonly Mutant[] = [
       replace: "await awaitApplied(inDefaultSpace(call));",
     },
   ),
+  mutant("retention deletes the last verified backup", {
+    file: "src/service/backup/backup_run.ts",
+    find: "if (!this.isCurrent || isProtected(name)) continue;",
+    replace: "if (!this.isCurrent) continue;",
+  }),
   mutant("a new member serves an empty store", {
     file: "src/driver/catch_up.ts",
     find: 'if (this.isDone) return "current";',

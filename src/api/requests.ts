@@ -55,6 +55,20 @@ export const joinRequest = z.strictObject({
   service: joinAddress,
 });
 
+export const caRotation = z.strictObject({
+  replace: text
+    .regex(/^[0-9a-f]{64}$/)
+    .describe("the fingerprint of the CA to end, which makes a repeated request harmless"),
+  overlap_ms: number
+    .max(3650 * 86_400_000)
+    .optional()
+    .describe("how long from now both CAs stay trusted, at least"),
+  force: z
+    .boolean()
+    .optional()
+    .describe("ends the old CA once a majority has new certificates, instead of all members"),
+});
+
 export const joinTokenRequest = z.strictObject({
   ttl_ms: number.max(3650 * 86_400_000).optional(),
   token: text.optional(),

@@ -44,12 +44,20 @@ export const backupStatus = z.object({
   to: text.nullable(),
   interval_ms: z.number().nullable(),
   keep: z.int().nullable(),
+  keep_daily: z.int().nullable(),
+  keep_weekly: z.int().nullable(),
+  recipients: z.array(text).describe("the public keys that backups are encrypted to"),
   age_ms: z
     .number()
     .nullable()
     .describe("of the last complete backup; before the first, the time since backup_to was set"),
   last: z.object({ at: text, address: text, bytes: z.int(), node: z.int() }).nullable(),
+  last_run: z
+    .object({ at: text, written: z.boolean(), verified: z.boolean().nullable(), pruned: z.boolean().nullable() })
+    .nullable()
+    .describe("the outcome of each step; null for a step that was not attempted"),
   error: text.nullable().describe("why the last run failed"),
+  warning: text.nullable().describe("set if a node had to create the directory"),
 });
 
 export const transferResult = z.object({
@@ -70,7 +78,12 @@ export const members = z.object({
   servers: z.array(servers.element.extend({ name: text.optional().describe("if the member was started with one") })),
   spaces: z.array(z.object({ id: z.int(), voters: ids })).optional(),
 });
-export const memberChangeResult = z.object({ changed: z.boolean(), before: memberSets, after: memberSets });
+export const memberChangeResult = z.object({
+  changed: z.boolean(),
+  before: memberSets,
+  after: memberSets,
+  needs_ca_rotation: z.boolean().optional().describe("set if a removed member still has the key of the cluster's CA"),
+});
 
 export const status = z.object({
   cluster_id: z.string().regex(/^[0-9a-f]{32}$/),
@@ -245,6 +258,13 @@ export const document = z.looseObject({ openapi: text, info: z.looseObject({ tit
 const cluster = { cluster: text, cluster_id: text, servers };
 
 /** An offer is not trusted until the token has confirmed `ca`. */
+export const caStatus = z.object({
+  ca: text.describe("the certificates of the trusted CAs in PEM, the newest first"),
+  fingerprint: text.describe("the SHA-256 of the certificate of the CA that signs"),
+  previous: z.object({ fingerprint: text, ends_at: text }).nullable().describe("the CA that a rotation is replacing"),
+  waiting_for: ids.describe("the members that have not yet applied the last step of a rotation"),
+});
+
 export const joinOffer = z.object({
   ca: text,
   /** Authenticates `ca` to the holder of the token; null if the cluster does not know the token. */

@@ -54,7 +54,13 @@ export const spaceRoutes = {
     summary: "A backup of the whole cluster, or of the space that the path names, for proa snapshot restore",
     needs: "root", // it has the digests of all passwords
     needsReplica: true,
-    query: { consistency: consistency("linearizable", "stale") },
+    query: {
+      consistency: consistency("linearizable", "stale"),
+      encryption: {
+        description: "none: ignores the setting backup_recipients, for a client that encrypts the file itself",
+        schema: { type: "string", enum: ["none"] },
+      },
+    },
     response: "bytes",
     errors: [503],
   },
@@ -209,6 +215,21 @@ export const apiRoutes = {
     needs: "root",
     response: "revokedJoinToken",
     errors: [404, 503],
+  },
+  "GET /v1/ca": {
+    summary: "Get the cluster's own CA and the state of its rotation",
+    needs: "root",
+    response: "caStatus",
+    errors: [503],
+  },
+  "POST /v1/ca/rotation": {
+    summary: "Start to replace the cluster's own CA, or change when the old CA ends",
+    needs: "root",
+    action: "rotate the CA",
+    example: '{"replace":"FINGERPRINT","overlap_ms":86400000}',
+    body: "caRotation",
+    response: "caStatus",
+    errors: [413, 503],
   },
   "POST /v1/level": {
     summary: "Raise the feature level if every member supports it; older versions cannot take part afterwards",

@@ -25,6 +25,9 @@ export const backupSettings = z
       .refine((text) => text.length < 12 && (durationMs(text) ?? 0) >= 1000)
       .describe("a duration of at least 1s, such as 30m, 6h or 1d"),
     backup_keep: z.int().min(1).max(100_000).describe("a number of backups from 1 to 100000"),
+    backup_keep_daily: z.int().min(0).max(100_000).describe("a number of days from 0 to 100000"),
+    backup_keep_weekly: z.int().min(0).max(100_000).describe("a number of weeks from 0 to 100000"),
+    backup_recipients: z.string().max(40_000).describe("public keys of age, separated by commas, or none"),
   })
   .partial();
 

@@ -1,4 +1,4 @@
-/** The administration client: members, spaces, users, roles, settings, backups and join tokens. */
+/** The administration client: members, spaces, users, roles, settings, backups, join tokens and the CA. */
 import type { Json, RouteInput, ResponseBody } from "../api/types.ts";
 import type { HttpClient } from "./http/client.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -206,8 +206,8 @@ export class Admin {
   }
 
   /**
-   * Passes a backup of the whole cluster, or of the client's space if that is not `default`, to `write`. The timeout
-   * covers only the start of the transfer. If the call rejects, discard the bytes.
+   * Passes a backup of the whole cluster, or of the client's space if that is not `default`, to `write`. The file is
+   * encrypted if the cluster has `backup_recipients`. The timeout covers only the start of the transfer. If the call rejects, discard the bytes.
    */
   async saveBackup(
     write: (bytes: Uint8Array) => unknown,
@@ -250,6 +250,16 @@ export class Admin {
 
   revokeJoinToken(id: string, options?: Options): Promise<Json<"revokedJoinToken">> {
     return this.call("DELETE /v1/join/tokens/{name}", { name: id }, "revoke the join token", options);
+  }
+
+  /** The CA of a cluster that was created with `--init`, and the state of its rotation. */
+  ca(options?: Options): Promise<Json<"caStatus">> {
+    return this.call("GET /v1/ca", {}, "show the CA", options);
+  }
+
+  /** Starts a rotation, which the cluster completes by itself. Follow it with {@link ca}. */
+  rotateCa(body: Json<"caRotation">, options?: Options): Promise<Json<"caStatus">> {
+    return this.call("POST /v1/ca/rotation", { body }, "rotate the CA", options);
   }
 
   private async call<R extends RouteName>(

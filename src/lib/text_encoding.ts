@@ -51,12 +51,14 @@ const unsupportedFormats: readonly (readonly [string, readonly number[]])[] = [
   ["it is in UTF-32: save it as UTF-8", [0x00, 0x00, 0xfe, 0xff]],
 ];
 
+const ageMagic = [...new TextEncoder().encode("age-encryption.org/")];
 /** At offset 16 of a bbolt database, as written by `etcdctl snapshot save`. */
 const boltMagic = [0xed, 0xda, 0x0c, 0xed];
 
 /** The binary formats that a snapshot file may have, apart from proa's own. */
-export function binaryFormatOf(head: Uint8Array): "bbolt" | "gzip" | "zstd" | null {
+export function binaryFormatOf(head: Uint8Array): "age" | "bbolt" | "gzip" | "zstd" | null {
   if (startsWith(head.subarray(16), boltMagic)) return "bbolt";
+  if (startsWith(head, ageMagic)) return "age";
   if (startsWith(head, [0x1f, 0x8b])) return "gzip";
   return startsWith(head, [0x28, 0xb5, 0x2f, 0xfd]) ? "zstd" : null;
 }
@@ -66,6 +68,7 @@ export function unsupportedFormatReason(head: Uint8Array): string | null {
   const format = binaryFormatOf(head);
   if (format === "bbolt")
     return "it is a snapshot of etcd: use proa snapshot restore, or import the output of etcdctl get -w json";
+  if (format === "age") return "it is encrypted: decrypt it with age -d";
   if (format !== null) return `it is compressed with ${format}: unpack it with ${format} -d`;
   return unsupportedFormats.find(([, magic]) => startsWith(head, magic))?.[0] ?? null;
 }

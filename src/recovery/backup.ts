@@ -14,13 +14,20 @@ import {
 import { AtomicFile } from "../host/atomic_file.ts";
 import { spaceFileName } from "./backup_location.ts";
 import { defaultSpace } from "../wire/mod.ts";
+import { binaryFormatOf } from "../lib/text_encoding.ts";
+import { encrypt } from "../service/backup/encryption.ts";
+
+/** `bytes` is valid until the promise settles. */
+export type OnChunk = (bytes: Uint8Array) => Promise<void>;
 
 /** Where spaces are read from: a running cluster, or the directory of a stopped node. */
 export interface SnapshotSource {
   /** The names of the spaces other than `default`. */
   otherSpaces(): Promise<readonly string[]>;
+  /** The cluster's setting `backup_recipients`. Known once `read` has passed its first chunk. */
+  recipients(): readonly string[];
   /** Passes the saved snapshot of `space` to `onChunk`. Rejects with a `ProaError` unless all of it was passed. */
-  read(space: string, onChunk: (bytes: Uint8Array) => void): Promise<ReadReport | null>;
+  read(space: string, onChunk: OnChunk): Promise<ReadReport | null>;
 }
 
 /** The source's report on a space that it has read. */
@@ -49,6 +56,8 @@ export interface SaveOptions {
   readonly space: string | null;
   /** Receives the backup instead of the file. */
   readonly stream: { append(bytes: Uint8Array): void } | null;
+  /** Replaces the recipients of the source. */
+  readonly recipients: readonly string[] | null;
   readonly note: (text: string) => void;
 }
 
@@ -56,14 +65,15 @@ export interface SaveOptions {
 export async function saveToFile(
   file: string,
   source: SnapshotSource,
-  { space: only, stream, note }: SaveOptions,
+  { space: only, stream, recipients, note }: SaveOptions,
 ): Promise<SavedBackup> {
   const target = stream ?? new AtomicFile(file);
+  const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
   const encoder = new BackupEncoder();
   const save = async (space: string): Promise<SavedSpace> => {
     const saved = await readSpace(source, space, (bytes) => {
-      target.append(bytes);
       encoder.update(bytes);
+      return output.append(bytes);
     });
     encoder.endSpace(space);
     return saved;
@@ -73,7 +83,8 @@ export async function saveToFile(
       only === null
         ? await saveSpaces(source, save, note, encoder)
         : { saved: [await save(only)], missing: [], previous: [] };
-    target.append(encoder.finish());
+    await output.append(encoder.finish());
+    await output.end();
     if (!(target instanceof AtomicFile)) return outcome;
     outcome.previous.push(...keepIfMoreComplete(file, outcome));
     target.commit();
@@ -87,14 +98,16 @@ export async function saveToFile(
 export async function saveToDirectory(
   directory: string,
   source: SnapshotSource,
-  note: SaveOptions["note"],
+  { recipients, note }: Pick<SaveOptions, "recipients" | "note">,
 ): Promise<SavedBackup> {
   mkdirSync(directory, { recursive: true });
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const save = async (space: string): Promise<SavedSpace> => {
     const target = new AtomicFile(fileOf(space));
     try {
-      const saved = await readSpace(source, space, (bytes) => target.append(bytes));
+      const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
+      const saved = await readSpace(source, space, (bytes) => output.append(bytes));
+      await output.end();
       target.commit();
       return saved;
     } finally {
@@ -134,15 +147,11 @@ async function saveSpaces(
   return outcome;
 }
 
-async function readSpace(
-  source: SnapshotSource,
-  space: string,
-  onChunk: (bytes: Uint8Array) => void,
-): Promise<SavedSpace> {
+async function readSpace(source: SnapshotSource, space: string, onChunk: OnChunk): Promise<SavedSpace> {
   const headAndTail = new HeadAndTailBuffer();
   const report = await source.read(space, (bytes) => {
-    onChunk(bytes);
     headAndTail.append(bytes);
+    return onChunk(bytes);
   });
   const snapshot = new SavedSnapshot(headAndTail);
   snapshot.close();
@@ -157,8 +166,9 @@ function keepIfMoreComplete(file: string, { saved, missing }: SavedBackup): read
   if (missing.length === 0 || !existsSync(file)) return [];
   const bytes = openRandomAccessFile(file);
   try {
-    const before = [...new BackupFile(bytes).others.keys()];
-    if (before.every((name) => saved.some(({ space }) => space === name))) return [];
+    const isEncrypted = binaryFormatOf(bytes.read({ position: 0, length: Math.min(bytes.size, 32) })) === "age";
+    const before = isEncrypted ? null : [...new BackupFile(bytes).others.keys()];
+    if (before?.every((name) => saved.some(({ space }) => space === name)) === true) return [];
   } catch (error) {
     if (error instanceof CorruptError) return [];
     throw error;
@@ -180,6 +190,42 @@ function renameToOld(path: string): string {
   const kept = unusedPath(`${path}.old`);
   renameSync(path, kept);
   return kept;
+}
+
+/** Encrypts what is appended if there are recipients, which it asks for at the first chunk. */
+class EncryptingOutput {
+  /** Null without recipients. */
+  private pipe:
+    | { readonly writer: WritableStreamDefaultWriter<Uint8Array>; readonly copied: Promise<void> }
+    | null
+    | undefined;
+
+  constructor(
+    private readonly target: { append(bytes: Uint8Array): void },
+    private readonly recipients: () => readonly string[],
+  ) {}
+
+  async append(bytes: Uint8Array): Promise<void> {
+    if (this.pipe === undefined) this.pipe = await this.open();
+    if (this.pipe === null) return this.target.append(bytes);
+    const { writer, copied } = this.pipe;
+    await writer.write(new Uint8Array(bytes)).catch(() => copied); // `copied` has the cause
+  }
+
+  async end(): Promise<void> {
+    await this.pipe?.writer.close().catch(() => undefined);
+    await this.pipe?.copied;
+  }
+
+  private async open(): Promise<NonNullable<EncryptingOutput["pipe"]> | null> {
+    const recipients = this.recipients();
+    if (recipients.length === 0) return null;
+    const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+    const encrypted = await encrypt(readable, recipients);
+    const copied = encrypted.pipeTo(new WritableStream({ write: (chunk) => this.target.append(chunk) }));
+    copied.catch(() => undefined); // reported by the next call
+    return { writer: writable.getWriter(), copied };
+  }
 }
 
 /** Exceeds the header of any snapshot, including the member list. */

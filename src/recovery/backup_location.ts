@@ -1,84 +1,96 @@
 /** Finds the backup that an address stands for: a file, a directory, or an S3 address. */
-import { statSync, existsSync, rmSync, mkdtempSync, appendFileSync } from "node:fs";
+import { statSync, existsSync } from "node:fs";
 import { join, posix } from "node:path";
-import { tmpdir } from "node:os";
+import { type BackupSource, withCopy } from "./plain_file.ts";
 import { isS3Address, parseS3Address } from "../service/backup/s3_address.ts";
 import { openTarget } from "../service/backup/open_target.ts";
 import { ProaError } from "../lib/errors.ts";
-import { errorCode } from "../lib/system_errors.ts";
-import { type BackupTarget, listBackups } from "../service/backup/target.ts";
+import { requireIdentity } from "../service/backup/encryption.ts";
+import type { BackupTarget } from "../service/backup/target.ts";
+import { listBackups, type StoredBackup } from "../service/backup/listing.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
 
 export interface BackupAccess {
   /** Has the S3 credentials. */
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly timeoutMs: number;
+  /** The secret keys for encrypted backups. */
+  readonly identities: readonly string[];
   /** Receives remarks for the operator. */
   readonly note: (text: string) => void;
 }
 
+/** What to do if an address holds the backups of several clusters. */
+type Ambiguity = "reject" | "note";
+
 /**
- * Calls `work` with a local path for `address`, and with the address of the chosen file. For a target of scheduled
- * backups, the newest backup is chosen. A file in S3 is downloaded to a temporary directory.
+ * Calls `work` with a local file or directory for `address`. For a target of scheduled backups, the newest backup is
+ * chosen. A file in S3 is downloaded to a temporary directory.
  */
 export async function withLocalBackup<T>(
   address: string,
-  access: BackupAccess,
-  work: (path: string, chosen: string) => Promise<T>,
+  access: BackupAccess & { readonly ambiguity: Ambiguity },
+  work: (source: BackupSource) => Promise<T>,
 ): Promise<T> {
-  if (isS3Address(address)) return withDownload(address, access, work);
-  const isDirectory = statSync(address, { throwIfNoEntry: false })?.isDirectory() === true;
-  if (!isDirectory || existsSync(join(address, spaceFileName("default")))) return work(address, address);
-  const name = await newestIn(await openTarget(address, access), access);
-  const path = name === null ? address : join(address, name);
-  return work(path, path);
-}
-
-async function withDownload<T>(
-  address: string,
-  access: BackupAccess,
-  work: (path: string, chosen: string) => Promise<T>,
-): Promise<T> {
+  const { identities } = access;
+  if (!isS3Address(address)) {
+    const isDirectory = statSync(address, { throwIfNoEntry: false })?.isDirectory() === true;
+    const isTarget = isDirectory && !existsSync(join(address, spaceFileName("default")));
+    const newest = isTarget ? await newestIn(await openTarget(address, access), access) : null;
+    const path = newest === null ? address : join(address, newest);
+    return work({ path, name: path, identities });
+  }
   const { bucket, path, query } = parseS3Address(address);
   const { dir, base } = posix.parse(path);
-  const isFile = /\.(snapshot|db|gz|zst)$/.test(base);
+  const isFile = /\.(snapshot|db|gz|zst|age)$/.test(base);
   const target = await openTarget(isFile ? `s3://${bucket}/${dir}${query}` : address, access);
-  const name = isFile ? base : await newestIn(target, access);
-  if (name === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
-  let directory: string | null = null;
-  const remove = (): void => {
-    if (directory !== null) rmSync(directory, { recursive: true, force: true });
-  };
-  process.once("exit", remove); // a signal skips the finally block
-  try {
-    directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));
-    const file = join(directory, name);
-    for await (const chunk of target.read(name)) appendFileSync(file, chunk, { mode: 0o600 });
-    return await work(file, target.addressOf(name));
-  } catch (cause) {
-    const code = errorCode(cause);
-    if (cause instanceof ProaError || code === null) throw cause;
-    const hint = "set TMPDIR to a writable directory with enough room";
-    throw new ProaError("LOCAL_RESOURCE", `Cannot download ${name} to ${tmpdir()}: ${code}`, { hint, cause });
-  } finally {
-    remove();
-    process.off("exit", remove);
-  }
+  const file = isFile ? base : await newestIn(target, access);
+  if (file === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
+  const name = target.addressOf(file);
+  if (file.endsWith(".age")) requireIdentity(identities, name);
+  return withCopy(name, [target.read(file)], (copy) => work({ path: copy, name, identities }));
 }
 
-async function newestIn(target: BackupTarget, { note }: BackupAccess): Promise<string | null> {
-  const backups = await listBackups(target);
-  const newest = backups.at(-1);
+async function newestIn(
+  target: BackupTarget,
+  { note, ambiguity }: BackupAccess & { readonly ambiguity: Ambiguity },
+): Promise<string | null> {
+  const all = await listBackups(target);
+  const newest = all.at(-1);
   if (newest === undefined) return null;
+  const addressOf = ({ name }: StoredBackup): string => quoteWord(target.addressOf(name));
+  const clusters = new Map(all.map((backup) => [backup.cluster, backup]));
+  if (clusters.size > 1 && ambiguity === "reject") {
+    throw new ProaError("USAGE", `Cannot choose a backup: the address holds backups of ${clusters.size} clusters`, {
+      hint: `name the file; the newest of each cluster are ${[...clusters.values()].map(addressOf).join(" and ")}`,
+    });
+  }
+  const own = all.filter(({ cluster }) => cluster === newest.cluster);
+  const unread = own.findLast(({ index, at }) => index === null && at > newest.at);
+  if (unread !== undefined) {
+    throw new ProaError(
+      "DATA_CORRUPT",
+      `Cannot choose a backup: ${unread.name} may be the newest, but is corrupt or unreadable`,
+      {
+        hint: `name the file; the newest readable backup is ${addressOf(newest)}`,
+      },
+    );
+  }
   note(`using the newest backup: ${target.addressOf(newest.name)}`);
-  const complete = backups.findLast((backup) => backup.complete);
+  const complete = own.findLast((backup) => backup.complete);
   if (complete !== undefined && complete !== newest)
     note(`it is partial; the newest complete backup is ${target.addressOf(complete.name)}`);
-  if (backups.some(({ cluster }) => cluster !== newest.cluster))
-    note("the address also holds backups with another cluster id: see proa snapshot ls");
+  if (clusters.size > 1) note("the address also holds backups with another cluster id: see proa snapshot ls");
   return newest.name;
 }
 
 /** The file of a space in a directory that `snapshot save --all` writes. */
 export function spaceFileName(space: string): string {
   return `${space}.snapshot`;
+}
+
+/** That file, where `directory` is such a directory. */
+export function spaceFileIn(directory: BackupSource, space: string): BackupSource {
+  const path = join(directory.path, spaceFileName(space));
+  return { ...directory, path, name: path };
 }

@@ -1,7 +1,6 @@
 /** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
 import { statSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
-import { withDecompressedFile } from "./decompressed_file.ts";
 import { Store } from "../store/mod.ts";
 import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
 import {
@@ -11,6 +10,7 @@ import {
   openRandomAccessFile,
   type SavedSnapshot,
 } from "../storage/mod.ts";
+import { type BackupSource, withPlainFile } from "./plain_file.ts";
 
 const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa snapshot save";
 const otherFileHint =
@@ -22,16 +22,17 @@ interface BackupReaders<T> {
   etcd(file: RandomAccessFile): T;
 }
 
-/** Runs `work` on a file, which may be compressed. Throws USAGE or DATA_CORRUPT. */
-export function withBackup<T>(file: string, work: BackupReaders<T>): Promise<T> {
-  const status = statSync(file, { throwIfNoEntry: false });
-  if (status?.isFile() !== true) {
-    const reason = status === undefined ? "there is no such file" : "it is not a regular file"; // must be seekable
+/** Runs `work` on a file, which may be encrypted or compressed. Throws USAGE, UNAUTHORIZED or DATA_CORRUPT. */
+export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Promise<T> {
+  const { path, name: file } = source;
+  const status = path === "-" ? null : statSync(path, { throwIfNoEntry: false });
+  if (status !== null && status?.isFile() !== true && status?.isFIFO() !== true) {
+    const reason = status === undefined ? "there is no such file" : "it is not a regular file";
     throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
       hint: "specify a file that proa snapshot save wrote",
     });
   }
-  return withDecompressedFile(file, (plain) => {
+  return withPlainFile(source, (plain) => {
     const bytes = openRandomAccessFile(plain);
     try {
       if (isBoltFile(bytes)) return work.etcd(bytes);
@@ -71,12 +72,12 @@ export function missingSpaces(
     .map(({ name }) => recorded.find(({ space }) => space === name) ?? { space: name, reason: "it was not saved" });
 }
 
-/** The inverse of {@link storeOf}: passes the image of `store` to `append`, slice by slice. */
-export function copyImage(store: Store, append: (slice: Uint8Array) => void): void {
+/** The inverse of {@link storeOf}. A slice is valid until the next one is requested. */
+export function* imageSlices(store: Store): Iterable<Uint8Array> {
   const sliceBytes = 256 * 1024;
   const image = store.image();
   try {
-    for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) append(slice);
+    for (let slice = image.next(sliceBytes); slice !== null; slice = image.next(sliceBytes)) yield slice;
   } finally {
     image.close();
   }

@@ -4,7 +4,7 @@ import { classifyFetchFailure } from "../client/http/fetch_failure.ts";
 import { ProaError } from "../lib/errors.ts";
 import { DigestCheck } from "../storage/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
-import type { SnapshotSource } from "./backup.ts";
+import type { SnapshotSource, OnChunk } from "./backup.ts";
 import { requestOf } from "../api/build_request.ts";
 
 const operationName = "save a snapshot";
@@ -21,23 +21,34 @@ export function clusterSource(
   consistency: "linearizable" | "stale",
   { clientFor: client, timeoutMs: idleTimeoutMs }: ClusterAccess,
 ): SnapshotSource {
+  let recipients: readonly string[] = [];
+  const download = async (space: string, onChunk: OnChunk): Promise<null> => {
+    const check = new DigestCheck();
+    // Older nodes reject the parameter. They have no recipients.
+    const query = { consistency, ...(recipients.length > 0 && { encryption: "none" }) };
+    await client(space).read({
+      ...requestOf("GET /v1/snapshot", { query }),
+      operationName,
+      take: async (body, endpoint) => {
+        for await (const bytes of chunksOf(body, { endpoint, idleTimeoutMs })) {
+          check.update(bytes);
+          await onChunk(bytes);
+        }
+        if (!check.isIntact()) throw interruptedError(endpoint, "the received data does not match its digest");
+      },
+    });
+    return null;
+  };
   return {
     otherSpaces: () => listSpaces(client(defaultSpace), consistency === "stale" ? consistency : undefined),
-    async read(space, onChunk) {
-      const check = new DigestCheck();
-      await client(space).read({
-        ...requestOf("GET /v1/snapshot", { query: { consistency } }),
-        operationName,
-        take: async (body, endpoint) => {
-          for await (const bytes of chunksOf(body, { endpoint, idleTimeoutMs })) {
-            check.update(bytes);
-            onChunk(bytes);
-          }
-          if (!check.isIntact()) throw interruptedError(endpoint, "the received data does not match its digest");
-        },
-      });
-      return null;
-    },
+    recipients: () => recipients,
+    // The digest can be checked only in plain data, so this process encrypts the file.
+    read: (space, onChunk) =>
+      download(space, onChunk).catch(async (error: unknown) => {
+        if (!(error instanceof ProaError) || error.reason !== "backups_encrypted") throw error;
+        ({ recipients } = await client(defaultSpace).call("GET /v1/backup", {}, operationName));
+        return download(space, onChunk);
+      }),
   };
 }
 
@@ -69,6 +80,7 @@ async function* chunksOf(
       const { done, value } = await reader.read();
       if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${idleTimeoutMs} ms`);
       if (done) return;
+      clearTimeout(timer);
       yield value;
     } catch (error) {
       if (error instanceof ProaError) throw error;

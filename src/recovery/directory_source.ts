@@ -1,13 +1,14 @@
 /** Reads the spaces of a stopped node from its directory. */
 import { resolve } from "node:path";
 import { commitStatusFields, commitStatusText } from "./commit_status.ts";
-import { copyImage } from "./backup_reader.ts";
 import { readSurvivors, type Survivor } from "./survivor.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { GroupId } from "../raft/mod.ts";
 import { SavedSnapshotEncoder, type DirectoryLocation, rejectIncompleteRecovery } from "../storage/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
-import type { SnapshotSource, ReadReport } from "./backup.ts";
+import type { SnapshotSource, ReadReport, OnChunk } from "./backup.ts";
+import { recipientsIn } from "../service/backup/schedule.ts";
+import { imageSlices } from "./backup_reader.ts";
 
 /** Loads the space `only`, or all spaces if that is null. Throws as {@link readSurvivors} does. */
 export function directorySource(
@@ -22,7 +23,8 @@ export function directorySource(
   const hosted = [{ space: { name: defaultSpace, id: 0 }, survivor: found.survivor }, ...found.spaces];
   return {
     otherSpaces: () => Promise.resolve(names),
-    read(name, onChunk) {
+    recipients: () => recipientsIn(found.survivor.store.records),
+    async read(name, onChunk) {
       const match = hosted.find(({ space }) => space.name === name);
       if (match === undefined) {
         throw new ProaError("NO_SPACE", `Cannot save ${data}: its node did not host the space ${name}`, {
@@ -32,8 +34,8 @@ export function directorySource(
         });
       }
       const report = reportOf(data, match.survivor);
-      encode(match.space, match.survivor, version, onChunk);
-      return Promise.resolve(report);
+      await encode(match.space, match.survivor, version, onChunk);
+      return report;
     },
   };
 }
@@ -62,12 +64,12 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
   });
 }
 
-function encode(
+async function encode(
   space: { readonly name: string; readonly id: GroupId },
   { store, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
   version: string,
-  onChunk: (bytes: Uint8Array) => void,
-): void {
+  onChunk: OnChunk,
+): Promise<void> {
   const metadata = {
     clusterId,
     cluster,
@@ -80,7 +82,14 @@ function encode(
     otherSpaces: store.spaces.list.length,
     users: store.rules.users.size,
   };
-  const encoder = new SavedSnapshotEncoder(metadata, { group: space.id, ...last, membership }, onChunk);
-  copyImage(store, (slice) => encoder.append(slice));
+  const encoded: Uint8Array[] = [];
+  const encoder = new SavedSnapshotEncoder(metadata, { group: space.id, ...last, membership }, (bytes) =>
+    encoded.push(new Uint8Array(bytes)),
+  );
+  for (const slice of imageSlices(store)) {
+    encoder.append(slice);
+    for (const bytes of encoded.splice(0)) await onChunk(bytes);
+  }
   encoder.finish();
+  for (const bytes of encoded) await onChunk(bytes);
 }

@@ -1,6 +1,7 @@
 /** Replaces the data of a diverged or rolled-back node by the data of the healthy majority. */
+import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import { appendFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import {
   type DirectoryLocation,
   type Identity,
@@ -128,7 +129,7 @@ async function download(
   { space, source, repair }: { readonly space: string; readonly source: RepairSource; readonly repair: ReplicaRepair },
 ): Promise<void> {
   const path = join(job.directory, "repair.tmp");
-  const append = (bytes: Uint8Array): void => appendFileSync(path, bytes, { mode: 0o600 });
+  const append = (bytes: Uint8Array): Promise<void> => appendFile(path, bytes, { mode: 0o600 });
   for (let attempt = 0; attempt < 3; attempt++) {
     rmSync(path, { force: true });
     await clusterSource("linearizable", job).read(space, append);

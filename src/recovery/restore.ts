@@ -1,8 +1,7 @@
 /** Creates the data directory of one node of a new cluster from a backup. */
 import { statSync, existsSync } from "node:fs";
-import { join } from "node:path";
 import { createHash } from "node:crypto";
-import { type BackupAccess, withLocalBackup, spaceFileName } from "./backup_location.ts";
+import { type BackupAccess, withLocalBackup, spaceFileIn } from "./backup_location.ts";
 import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
 import {
   type RestoreOptions,
@@ -15,8 +14,9 @@ import {
 } from "../storage/mod.ts";
 import type { Store } from "../store/mod.ts";
 import { type Space, defaultSpace } from "../wire/mod.ts";
-import { missingSpaces, copyImage, storeOf, withBackup } from "./backup_reader.ts";
+import { missingSpaces, storeOf, withBackup, imageSlices } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
+import type { BackupSource } from "./plain_file.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -62,8 +62,10 @@ interface LoadedBackup {
 export function restoreBackup(location: DirectoryLocation, request: RestoreRequest): Promise<Restored> {
   for (const path of [request.file, location.directory]) rejectEtcdDirectory(path);
   return restoreDirectory(location, async () => {
-    const backup = await withLocalBackup(request.file, request, (path) =>
-      statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? loadDirectory(path) : loadFile(path, request),
+    const backup = await withLocalBackup(request.file, { ...request, ambiguity: "reject" }, (source) =>
+      statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true
+        ? loadDirectory(source)
+        : loadFile(source, request),
     );
     return newCluster(backup, request);
   });
@@ -113,10 +115,13 @@ export function restoredGroup(
   { index, term }: EntryId,
   membership: Membership,
 ): RestoredGroup {
-  return { group, index, term, membership, copyImage: (append) => copyImage(store, append) };
+  const copyImage: RestoredGroup["copyImage"] = (append) => {
+    for (const slice of imageSlices(store)) append(slice);
+  };
+  return { group, index, term, membership, copyImage };
 }
 
-function loadFile(file: string, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
+function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
   const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
   return withBackup<LoadedBackup>(file, {
     proa: ({ main, others, missing }, digest) => ({
@@ -135,13 +140,13 @@ function loadFile(file: string, { skipHashCheck = false } = {}): Promise<LoadedB
 /**
  * Loads one file per space. `default.snapshot` may itself hold several spaces; the other files add to or replace them.
  */
-async function loadDirectory(directory: string): Promise<LoadedBackup> {
-  const first = await loadFile(join(directory, spaceFileName(defaultSpace)));
+async function loadDirectory(directory: BackupSource): Promise<LoadedBackup> {
+  const first = await loadFile(spaceFileIn(directory, defaultSpace));
   const others = new Map(first.others);
   const digests = [first.digest];
   for (const { name } of first.main.store.spaces.list) {
-    const file = join(directory, spaceFileName(name));
-    if (!existsSync(file)) continue;
+    const file = spaceFileIn(directory, name);
+    if (!existsSync(file.path)) continue;
     const { main, digest } = await loadFile(file);
     others.set(name, main);
     digests.push(digest);

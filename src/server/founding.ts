@@ -13,8 +13,11 @@ import { writeStateFile } from "../storage/mod.ts";
 import type { Node } from "../store/groups/mod.ts";
 import { groupZero } from "../service/group.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { writeLevel, supportedLevel } from "../wire/mod.ts";
+import { writeLevel, supportedLevel, featureLevels } from "../wire/mod.ts";
 import { parseHost } from "../lib/hosts.ts";
+import type { PeerApi, PeerResult } from "../service/routing/peer_api.ts";
+import type { NodeReport } from "../api/node_status.ts";
+import { detach } from "../net/http/failure_boundary.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
@@ -93,13 +96,27 @@ export function memberRecorder(
 
 /**
  * Starts a new cluster at this build's feature level, without waiting for late members. Only a founding member that
- * started with an empty log does so, and only if it leads before any command was written. Returns a stop function.
+ * started with an empty log does so, and only if it leads before any command was written. If a peer responds with an
+ * older build, the level is that of version 0.2.0. Returns a stop function.
  */
-export function foundAtCurrentLevel(node: Node): () => void {
+export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => void {
   const { log, isVoter } = node.inspect(groupZero);
   if (log.lastIndex > 0 || !isVoter) return () => undefined;
-  const writer = new ByteWriter(16);
-  writeLevel(writer, supportedLevel);
+  const propose = (level: number): void => {
+    const writer = new ByteWriter(16);
+    writeLevel(writer, level);
+    node.write(groupZero, { commands: writer.take(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
+  };
+  const found = async (): Promise<void> => {
+    const others = node.servers.filter(({ id }) => id !== node.id);
+    if (others.length === 0) return propose(supportedLevel);
+    propose(featureLevels.origins);
+    const api = await peers;
+    const reports = await Promise.all(others.map((peer) => api.statusOf(peer, { timeoutMs: connectTimeoutMs })));
+    const isCurrent = ({ value, error }: PeerResult<NodeReport>): boolean =>
+      value === null ? error === null : (value.level?.known ?? 0) >= supportedLevel;
+    if (reports.every(isCurrent)) propose(supportedLevel);
+  };
   let term = 0;
   const check = (): void => {
     const view = node.view(groupZero);
@@ -107,7 +124,7 @@ export function foundAtCurrentLevel(node: Node): () => void {
     // Entries of earlier leaders may hold commands. Once they are applied, this runs again.
     if (node.inspect(groupZero).log.termAt(1) !== view.term && !node.isEstablishedLeader(groupZero)) return;
     ({ term } = view);
-    node.write(groupZero, { commands: writer.peek(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
+    detach(found());
   };
   return node.onChange(() => queueMicrotask(check));
 }

@@ -41,6 +41,7 @@ export function secureNode(
     tls,
     peers: new PeerTls({
       credentials,
+      connections: tls.connections,
       paths: tls.settings,
       restrictions: settings.restrictions,
       acceptsPlain,

@@ -49,6 +49,7 @@ import { containedClock } from "./node_boundary.ts";
 import type { Json } from "../api/types.ts";
 import { pathInSpaces } from "../client/space_path.ts";
 import type { ServicePlatform } from "../service/platform.ts";
+import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -94,6 +95,8 @@ export interface Service {
   /** Responds to every waiting request, then closes every connection. Stop the node afterwards. */
   stop(): Promise<void>;
 }
+
+const backupStopMsMax = 6000;
 
 /** Starts listening. Rejects with a {@link ProaError} (PORT_BUSY) if the port is in use. */
 export async function createService(options: ServiceOptions): Promise<Service> {
@@ -207,9 +210,10 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       watches.stop();
       spaces.stop();
       events.stop();
-      backups.stop();
+      const backupEnded = backups.stop();
       snapshots.stop();
-      await server.stop();
+      // A hanging network mount must not keep the node from stopping.
+      await Promise.all([server.stop(), withTimeoutOrNull(backupEnded, clock, backupStopMsMax)]);
     },
   };
 }

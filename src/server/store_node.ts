@@ -23,6 +23,7 @@ import { formatHostPort, addressesOf } from "../api/server_list.ts";
 import { localAddressOf } from "../api/listen_address.ts";
 import { memberOf } from "./member.ts";
 import { drain } from "./drain.ts";
+import type { PeerApi } from "../service/routing/peer_api.ts";
 
 export interface StoreNode {
   readonly node: Node;
@@ -46,10 +47,7 @@ export async function startStoreNode(
     });
   } catch (error) {
     if (!(error instanceof StartAgain)) throw error;
-    return startStoreNode(
-      { ...options, ...(options.managed && { managed: { ...options.managed, newCa: false } }) },
-      environment,
-    );
+    return startStoreNode(options, environment);
   }
 }
 
@@ -82,26 +80,28 @@ async function attachStore(
   });
   running.defer(() => node.stop());
   running.defer(monitorHealth(node, settings, { storage, transport, logger }));
-  running.defer(foundAtCurrentLevel(node));
+  const peers = Promise.withResolvers<PeerApi>();
+  running.defer(foundAtCurrentLevel(node, peers.promise));
   if (logger.wantsDebug === true) logEvents(node, logger);
   faultInjection?.listen((links) => node.emit({ kind: "faults-set", facts: { links } }));
   return {
     member: memberOf(node),
     async beforeListening(self) {
       nodeConfig.etcd = etcdAddressOf(self, settings);
-      await managed.beforeListening(node, settings);
+      await managed.beforeListening(node, settings, secure);
       if (settings.insecure !== true) await rejectOpenPeerPort(node, running);
       if (settings.etcdMember !== undefined) lockOutEtcd(data);
     },
     async listen(ports) {
       const service = await openClientPorts(settings, { ...ports, node, secure, faultInjection, running }, environment);
       const { context } = service;
+      peers.resolve(context.router.http);
       faultInjection?.control.reload(); // apply faults that were set before the port was open
       const onServing = (): StoreNode => {
         publish(settings, ports, logger);
         running.defer(() => removeNodeFile(data));
         running.defer(() => drain(node, service));
-        for (const task of [rootResetTask(data, logger), ...managed.onServing(node, settings, running)])
+        for (const task of [rootResetTask(data, logger), ...managed.onServing(node, settings, { secure, running })])
           running.defer(startTask(task, context, logger));
         const reload = (): void => {
           secure?.tls.credentials.reload();

@@ -2,14 +2,15 @@
 import { type PasswordHasher, scryptHasher } from "../auth/passwords.ts";
 import { type Platform, systemPlatform } from "../runtime/platform.ts";
 import { openTarget } from "./backup/open_target.ts";
-import type { BackupTarget } from "./backup/target.ts";
+import type { BackupTarget, TargetOptions } from "./backup/target.ts";
 import { resolveHost } from "./join/host_lookup.ts";
+import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
 
 export interface ServicePlatform extends Platform {
   readonly passwords: PasswordHasher;
   residentBytes(): number;
   readonly resolveHost: typeof resolveHost;
-  openBackupTarget(address: string, options: { timeoutMs: number; signal: AbortSignal }): Promise<BackupTarget>;
+  openBackupTarget(address: string, options: TargetOptions): Promise<BackupTarget>;
 }
 
 export const systemServicePlatform: ServicePlatform = {
@@ -17,5 +18,5 @@ export const systemServicePlatform: ServicePlatform = {
   passwords: scryptHasher,
   residentBytes: () => process.memoryUsage.rss(),
   resolveHost,
-  openBackupTarget: (address, options) => openTarget(address, { ...options, env: process.env }),
+  openBackupTarget: (address, options) => openTarget(address, { ...options, env: inheritedEnvironment() }),
 };

@@ -16,7 +16,7 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { RandomAccessFile } from "./files.ts";
-import { paddingAfter, paddingTrailerBytes, sectorBytes } from "./padded_snapshot.ts";
+import { paddingAfter, paddingTrailerBytes, sectorBytes, withoutFiller } from "./padded_snapshot.ts";
 import { digestBytes, SavedSnapshot, verifyDigest } from "./saved_snapshot.ts";
 
 /** A space of the cluster that a backup does not contain. */
@@ -94,6 +94,7 @@ export class BackupFile {
   readonly missing: readonly MissingSpace[];
 
   constructor(private readonly file: RandomAccessFile) {
+    this.file = file = withoutFiller(file);
     const manifest = readManifest(file);
     const [first = { offset: 0, length: file.size }, ...others] = manifest?.spaces ?? [];
     this.main = new SavedSnapshot(slice(file, first));

@@ -36,7 +36,14 @@ export {
   type RestoredGroup,
   type RestoreOptions,
 } from "./restored_directory.ts";
-export { DigestCheck, SavedSnapshot, SavedSnapshotEncoder, type SavedSnapshotMetadata } from "./saved_snapshot.ts";
+export {
+  DigestCheck,
+  headBytesMax,
+  metadataIn,
+  SavedSnapshot,
+  SavedSnapshotEncoder,
+  type SavedSnapshotMetadata,
+} from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
 export { DiskSpace } from "./disk_space.ts";

@@ -35,3 +35,28 @@ export function withoutPadding(file: RandomAccessFile): RandomAccessFile {
   const size = file.size - trailer.u32();
   return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
 }
+
+/** "prfl". */
+const fillerMagic = 0x7072666c;
+
+/**
+ * The bytes to append to a backup of `plainBytes` before it is encrypted, so that the encrypted file has a length that
+ * etcd's tools accept: zeros, u32 magic, u32 length of the filler.
+ */
+export function fillerAfter(plainBytes: number, encryptedBytesOf: (plainBytes: number) => number): Uint8Array {
+  let length = paddingTrailerBytes;
+  while (encryptedBytesOf(plainBytes + length) % sectorBytes !== digestBytes) length++;
+  const writer = new ByteWriter(length);
+  writer.bytes(new Uint8Array(length - paddingTrailerBytes));
+  writer.u32(fillerMagic);
+  writer.u32(length);
+  return writer.take();
+}
+
+/** The backup in `file`, whether a filler follows it or not. */
+export function withoutFiller(file: RandomAccessFile): RandomAccessFile {
+  if (file.size < paddingTrailerBytes) return file;
+  const trailer = new ByteReader(file.read({ position: file.size - paddingTrailerBytes, length: paddingTrailerBytes }));
+  const size = trailer.u32() === fillerMagic ? file.size - trailer.u32() : -1;
+  return size < 0 ? file : { size, read: (range) => file.read(range), close: () => file.close() };
+}

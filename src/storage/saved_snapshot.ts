@@ -46,6 +46,8 @@ const fixedHeadBytes = 3 * 4;
 const metadataBytesMax = 4096;
 /** The length of the digest, which ends the file. */
 export const digestBytes = 32;
+/** The first bytes of a file that {@link metadataIn} needs. */
+export const headBytesMax = 2 * metadataBytesMax;
 /** The read size for computing the digest. */
 const readBytes = 1024 * 1024;
 
@@ -167,6 +169,12 @@ export class DigestCheck {
   }
 }
 
+/** The metadata of the file that begins with `head`. Throws {@link CorruptError}. */
+export function metadataIn(head: Uint8Array): SavedSnapshotMetadata {
+  return readHead({ size: head.length, read: ({ position, length }) => head.subarray(position, position + length) })
+    .facts;
+}
+
 function encodeHead(facts: SavedSnapshotMetadata): Uint8Array {
   const text = utf8.encode(JSON.stringify(facts));
   const writer = new ByteWriter();
@@ -179,7 +187,10 @@ function encodeHead(facts: SavedSnapshotMetadata): Uint8Array {
 }
 
 /** The metadata and the size of the header. */
-function readHead(file: RandomAccessFile): { readonly facts: SavedSnapshotMetadata; readonly bytes: number } {
+function readHead(file: Omit<RandomAccessFile, "close">): {
+  readonly facts: SavedSnapshotMetadata;
+  readonly bytes: number;
+} {
   const fixed = new ByteReader(file.read({ position: 0, length: Math.min(fixedHeadBytes, file.size) }));
   if (fixed.remaining < fixedHeadBytes || fixed.u32() !== magic) throw new CorruptError("it is not a proa backup");
   const found = fixed.u32();

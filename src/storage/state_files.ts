@@ -1,8 +1,9 @@
 /** Reads and writes the small files that a node keeps in its data directory besides the log and the snapshots. */
 import { dirname } from "node:path";
+import { renameSync } from "node:fs";
 import { ProaError } from "../lib/errors.ts";
 import { parseJson } from "../lib/json.ts";
-import { wrapFileErrors, readTextFile, createDirectory, replaceFileDurably } from "./files.ts";
+import { wrapFileErrors, readTextFile, createDirectory, replaceFileDurably, syncDirectory } from "./files.ts";
 
 /** Null if the file does not exist. */
 export function readStateFile(path: string): string | null {
@@ -29,6 +30,16 @@ export function writeStateFile(path: string, text: string): void {
     if (readTextFile(path) === text) return;
     createDirectory(dirname(path));
     replaceFileDurably(dirname(path), path, text);
+  });
+}
+
+/** Replaces files of one directory that belong together. Readers can see a mixture only between two renames. */
+export function writeStateFiles(texts: Readonly<Record<string, string>>): void {
+  const paths = Object.keys(texts);
+  for (const [path, text] of Object.entries(texts)) writeStateFile(`${path}.new`, text);
+  wrapFileErrors(`write ${paths.join(" and ")}`, () => {
+    for (const path of paths) renameSync(`${path}.new`, path);
+    syncDirectory(dirname(paths[0] ?? ""));
   });
 }
 

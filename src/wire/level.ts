@@ -25,6 +25,10 @@ export const featureLevels = {
   etcd: 4,
   /** Requests with an id that carry their fingerprint and their owner in a field. */
   origins: 4,
+  /** Backup settings that an older leader would ignore: recipients, and daily and weekly retention. */
+  encryption: 5,
+  /** The records of a CA rotation. */
+  rotation: 5,
 } as const;
 
 /** The level of this build. */
@@ -36,6 +40,7 @@ const descriptions = [
   "spaces",
   "transactions that compare ranges",
   "join tokens, scheduled backups, etcd's leases, compaction and member names, and request ids that belong to a user",
+  "encrypted backups, daily and weekly retention, and CA rotation",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

@@ -24,6 +24,7 @@ export const proaCommand: readonly [string, ...string[]] = onBun
 export const cleanEnvironment: Readonly<Record<string, string | undefined>> = {
   PATH: process.env["PATH"],
   DENO_DIR: process.env["DENO_DIR"],
+  AWS_EC2_METADATA_DISABLED: "true",
   XDG_STATE_HOME: "/nonexistent",
 };
 

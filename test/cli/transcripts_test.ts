@@ -38,6 +38,7 @@ const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>
   "node repair": ["../long/alarms_test.ts", "proa node repair"],
   "node recover": ["recover_test.ts", "proa node recover"],
   "node reset-password": ["provisioning_test.ts", "proa node reset-password"],
+  "cert rotate": ["ca_rotation_test.ts", "proa cert rotate"],
   "token create": ["provisioning_test.ts", "proa token create"],
   "token ls": ["provisioning_test.ts", "proa token ls"],
   "token revoke": ["provisioning_test.ts", "proa token revoke"],

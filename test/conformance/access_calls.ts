@@ -102,6 +102,8 @@ const clusterSamples = (backups: string) =>
     "GET /v1/join/tokens": root(),
     "POST /v1/join/tokens": change({ body: {} }),
     "DELETE /v1/join/tokens/{name}": change({ path: "/v1/join/tokens/abc" }),
+    "GET /v1/ca": root(),
+    "POST /v1/ca/rotation": change({ body: { replace: "0".repeat(64) } }),
     "POST /v1/level": local("root", { body: { level: 4 } }),
     "GET /v1/machine": local("user"),
     "GET /v1/openapi.json": local("user"),

@@ -1,7 +1,7 @@
 /** Backups of the executable: to a real S3 server, with etcdctl, with a space that is down, and on a mount point. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { jsonObject, proa } from "../cli/proa.ts";
@@ -13,6 +13,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { RealCluster, withCluster, withLogs } from "./cluster.ts";
+import { withS3Mock } from "../helpers/s3_mock.ts";
 
 /** A backup with the space team-a, as version 0.2.0 wrote it. */
 const sample = fileURLToPath(new URL("../released/backup_with_spaces.snapshot", import.meta.url));
@@ -146,3 +147,41 @@ test.skipIf(noWeed !== null)(
     }),
   120_000,
 );
+
+test("a node sends its backups through HTTP_PROXY", () =>
+  withS3Mock(async (proxy) => {
+    const variables = Object.entries({ ...credentials, HTTP_PROXY: proxy.endpoint }).map((pair) => pair.join("="));
+    const cluster = await RealCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
+    await withLogs(cluster, async () => {
+      await must(cluster, "cluster set backup_to=s3://bucket?endpoint=http://127.0.0.2:1");
+      await until("the backup has ended", () => Promise.resolve(/backup (written|failed)/.test(cluster.log(1))));
+      expect(proxy.objects.size).toBe(1);
+    }).finally(() => cluster.stop());
+  }));
+
+test("S3 credentials come from a role or a profile, and their absence is explained", () =>
+  withS3Mock((mock) =>
+    inTempDirectory(async (home) => {
+      // The same mock serves as the instance metadata service and as the credentials endpoint of a container.
+      mock.fault = (_, { url = "" }, response) => {
+        const Expiration = new Date(Date.now() + 3_600_000).toISOString();
+        const role = JSON.stringify({ AccessKeyId: "role", SecretAccessKey: "secret", Token: "token", Expiration });
+        return url.startsWith("/latest/") && Boolean(response.end(url.endsWith("/name") ? role : "name"));
+      };
+      const keyUsedWith = async (env: Readonly<Record<string, string>>): Promise<string> => {
+        const { stderr } = await proa(["snapshot", "ls", `s3://bucket?endpoint=${mock.endpoint}`], {
+          env: { HOME: home, ...env },
+        });
+        return (
+          stderr || (/Credential=(\w+)/.exec(mock.requests.at(-1)?.request.headers.authorization ?? "")?.[1] ?? "")
+        );
+      };
+      expect(await keyUsedWith({})).toContain("no credentials were found");
+      const metadata = { AWS_EC2_METADATA_SERVICE_ENDPOINT: mock.endpoint, AWS_EC2_METADATA_DISABLED: "false" };
+      expect(await keyUsedWith(metadata)).toBe("role");
+      expect(await keyUsedWith({ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${mock.endpoint}/latest/name` })).toBe("role");
+      const file = join(home, "credentials");
+      writeFileSync(file, "[backup]\naws_access_key_id = profile\naws_secret_access_key = secret\n");
+      expect(await keyUsedWith({ AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: "backup" })).toBe("profile");
+    }),
+  ));

@@ -1,14 +1,16 @@
 /** A machine as an operator sees it: a home directory, a shell with `proa`, and at most one running node. */
+import process from "node:process";
 import { expect } from "bun:test";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
-import { dirname } from "node:path";
-import process from "node:process";
+import { dirname, join } from "node:path";
 import { crashVariable } from "../../src/net/http/failure_boundary.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { freePorts } from "../helpers/free_port.ts";
 
 const PATH = `${dirname(proaBinary())}:${process.env["PATH"] ?? ""}`;
 
@@ -24,7 +26,10 @@ export class Host {
     private readonly enter: readonly string[] = [],
   ) {
     mkdirSync(home, { recursive: true });
-    this.options = { cwd: home, env: { PATH, HOME: home, PROA_TIMEOUT: "30s", [crashVariable]: "1" } };
+    this.options = {
+      cwd: home,
+      env: { PATH, HOME: home, PROA_TIMEOUT: "30s", AWS_EC2_METADATA_DISABLED: "true", [crashVariable]: "1" },
+    };
   }
 
   run(line: string): Promise<Finished> {
@@ -62,8 +67,8 @@ export class Host {
 
   /** The join token that the node has printed. */
   async token(): Promise<string> {
-    await this.logs("--token ");
-    return /--token (\S+)/.exec(this.log)?.[1] ?? "";
+    await this.logs("PROA_JOIN_TOKEN=");
+    return /PROA_JOIN_TOKEN=(\S+)/.exec(this.log)?.[1] ?? "";
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -82,4 +87,22 @@ export class Host {
     rmSync(this.home, { recursive: true });
     mkdirSync(this.home);
   }
+}
+
+/** A host on loopback. `at` is its pair of addresses. */
+export type LocalHost = Host & { readonly peer: string; readonly service: string; readonly at: string };
+
+export const pki = ".local/state/proa/node/pki";
+
+export function withHosts(body: (a: LocalHost, b: LocalHost, c: LocalHost) => Promise<void>): () => Promise<void> {
+  return () =>
+    inTempDirectory(async (directory) => {
+      const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
+      const host = (name: string): LocalHost => {
+        const [peer = "", service = ""] = addresses.splice(0, 2);
+        return Object.assign(new Host(join(directory, name)), { peer, service, at: `${peer},${service}` });
+      };
+      const hosts = [host("a"), host("b"), host("c")] as const;
+      await body(...hosts).finally(() => Promise.all(hosts.map((each) => each.kill())));
+    });
 }

@@ -3,29 +3,9 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { freePorts } from "../helpers/free_port.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { Host } from "./host.ts";
-
-/** A host on loopback. `at` is its pair of addresses. */
-type LocalHost = Host & { readonly peer: string; readonly service: string; readonly at: string };
-
-const pki = ".local/state/proa/node/pki";
-
-function withHosts(body: (a: LocalHost, b: LocalHost, c: LocalHost) => Promise<void>): () => Promise<void> {
-  return () =>
-    inTempDirectory(async (directory) => {
-      const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
-      const host = (name: string): LocalHost => {
-        const [peer = "", service = ""] = addresses.splice(0, 2);
-        return Object.assign(new Host(join(directory, name)), { peer, service, at: `${peer},${service}` });
-      };
-      const hosts = [host("a"), host("b"), host("c")] as const;
-      await body(...hosts).finally(() => Promise.all(hosts.map((each) => each.kill())));
-    });
-}
+import { type LocalHost, pki, withHosts } from "./host.ts";
 
 test(
   "a plain node grows into a secure cluster that outlives its first host",

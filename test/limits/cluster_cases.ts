@@ -66,6 +66,8 @@ export const clusterCases: Table = {
   "GET /v1/join/tokens": asRoot(),
   "POST /v1/join/tokens": asRoot(() => padded({ ttl_ms: 60_000 }, 16 * KiB), { fails: "400" }),
   "DELETE /v1/join/tokens/{name}": asRoot(() => ({ name: "none" }), { fails: "404" }),
+  "GET /v1/ca": asRoot(undefined, { fails: "400" }),
+  "POST /v1/ca/rotation": asRoot(() => padded({ replace: "0".repeat(64) }), { fails: "400" }),
   "GET /v1/faults": asRoot(withSecret),
   "POST /v1/faults": asRoot(withSecret),
   // Only the nodes of `proa demo` have this route. Its command has at most 200 characters.

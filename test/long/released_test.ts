@@ -7,6 +7,10 @@ import { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
+import { withBackup, storeOf } from "../../src/recovery/backup_reader.ts";
+import { Store } from "../../src/store/mod.ts";
+import { recipientsIn, scheduleIn } from "../../src/service/backup/schedule.ts";
+import { rotationIn, authorityIn } from "../../src/service/join/join_records.ts";
 
 proaBinary();
 
@@ -154,6 +158,22 @@ test(
   }),
   60_000,
 );
+
+// etcdctl saved the sample from a cluster with recipients and daily retention, in the middle of a CA rotation.
+test("an encrypted backup of feature level 5 has its records", async () => {
+  const folder = join(import.meta.dirname, "..", "released", "level_5");
+  const identities = readFileSync(join(folder, "identity.txt"), "utf8").match(/^AGE.*/gm) ?? [];
+  const source = { path: join(folder, "store.snapshot.age"), name: "the sample", identities };
+  const { level, keyCount, records } = await withBackup(source, {
+    proa: ({ main }) => storeOf(main),
+    etcd: () => new Store(),
+  });
+  expect([level, keyCount, recipientsIn(records).length, scheduleIn(records)?.keepDaily]).toEqual([5, 1, 1, 7]);
+  expect([rotationIn(records)?.isForced, authorityIn(records)?.previous?.crossCert]).toEqual([
+    false,
+    expect.stringContaining("CERTIFICATE"),
+  ]);
+});
 
 // The sample is a single node of 33df7d8 after one put and an etcd UserDelete with a name of 70,000 bytes.
 test(

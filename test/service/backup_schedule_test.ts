@@ -1,15 +1,13 @@
-/** Scheduled backups to a directory: settings, status, retention and verification. */
+/** Scheduled backups to a directory: settings, status, and the outcome of each step. */
 import { expect, test } from "bun:test";
-import { createHash } from "node:crypto";
-import { readdirSync, statSync, writeFileSync } from "node:fs";
+import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
 import { backupStatus } from "../../src/service/backup/schedule.ts";
-import { applyRetention, storeBackup } from "../../src/service/backup/store_backup.ts";
-import { backupName } from "../../src/service/backup/target.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
 import { until, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
+import { shiftWallClock } from "../../src/sim/whole/faults.ts";
 
 test(
   "the leader writes backups, every node reports them, and the next leader continues",
@@ -56,36 +54,94 @@ test(
   30_000,
 );
 
-test("retention keeps unrelated files, other clusters' backups and the last complete backups", () =>
-  inTempDirectory(async (directory) => {
-    const own = (at: number, complete = true): string => backupName(new Date(at), "aaaaaaaa", complete);
-    const foreign = ["notes.txt", backupName(new Date(0), "bbbbbbbb", true)];
-    for (const name of foreign) writeFileSync(join(directory, name), "");
-    const after = async (...names: readonly string[]): Promise<readonly string[]> => {
-      for (const name of names) {
-        writeFileSync(join(directory, name), "");
-        await applyRetention(new DirectoryTarget(directory), name, 2);
-      }
-      return readdirSync(directory).sort();
-    };
-    expect(await after(own(1), own(2), own(3))).toEqual([...foreign, own(2), own(3)]);
-    const partial = [4, 5, 6].map((at) => own(at, false));
-    expect(await after(...partial)).toEqual([...foreign, own(2), own(3), ...partial.slice(1)]);
-    expect(await after(own(7), own(8))).toEqual([...foreign, own(7), own(8)]);
-    expect(await after(own(1))).toEqual([...foreign, own(1), own(8)]); // the clock has gone back
+test("a directory that had to be created is reported until it is set again", () =>
+  inTempDirectory((directory) =>
+    withCluster(1, async (cluster) => {
+      const { url, node } = await cluster.leader();
+      const warningAfterSetting = async (): Promise<string | null> => {
+        await send(url, "PATCH /v1/settings", { body: { backup_to: join(directory, "mount") } });
+        await until(() => backupStatus(node, Date.now()).state === "ok");
+        return backupStatus(node, Date.now()).warning;
+      };
+      expect(await warningAfterSetting()).toContain("had to create the directory");
+      expect(await warningAfterSetting()).toBe(null);
+    }),
+  ));
+
+/** Schedules backups to a target in memory. */
+async function schedule({ cluster, newSession }: VirtualCluster, interval: string, keep: number) {
+  const { admin } = newSession().library;
+  await admin.changeSettings({ backup_to: "/backups", backup_interval: interval, backup_keep: keep });
+  return { files: () => [...cluster.backupsAt("/backups").keys()], status: () => admin.backupStatus() };
+}
+
+for (const [fault, outcome] of [
+  ["read", { state: "failing", last_run: { written: true, verified: false, pruned: true } }],
+  ["lost-response", { state: "ok", last_run: { written: true, verified: true, pruned: true } }],
+] as const) {
+  test(`a target with the fault "${fault}" gets one backup in each interval, also from a new leader`, () =>
+    inVirtualTime(async (scene) => {
+      const { cluster, leader } = scene;
+      cluster.targetFaults.add(fault);
+      const { files, status } = await schedule(scene, "1h", 2);
+      await cluster.sleep(40_000);
+      cluster.kill(leader);
+      await cluster.sleep(40_000);
+      expect(files().length).toBe(1);
+      expect(await status()).toMatchObject(outcome);
+    }));
+}
+
+test("a failed verification is repeated for the same file", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster } = scene;
+    cluster.targetFaults.add("read");
+    const { files, status } = await schedule(scene, "1h", 2);
+    await cluster.sleep(5000);
+    const written = files();
+    cluster.targetFaults.clear();
+    await cluster.sleep(20_000);
+    expect(await status()).toMatchObject({ state: "ok", last: { address: `/backups/${written[0]}` } });
+    expect(files()).toEqual(written);
   }));
 
-test("a backup that does not match its digest is deleted", () =>
-  inTempDirectory(async (directory) => {
-    const digest = new Uint8Array(createHash("sha256").update("good").digest());
-    const store = (text: string): Promise<number> =>
-      storeBackup(new DirectoryTarget(directory), text, {
-        fileName: text,
-        missing: [],
-        stream: () => new Blob([text, digest]).stream(),
-        close: () => undefined,
-      });
-    expect(await store("good")).toBe(36);
-    await expect(store("bad")).rejects.toThrow("did not match its digest");
-    expect(readdirSync(directory)).toEqual(["good"]);
+test("retries of a failed write back off, and a corrupt file is deleted", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster } = scene;
+    cluster.targetFaults.add("corruption");
+    const { files, status } = await schedule(scene, "1h", 2);
+    const starts = new Set<number>();
+    for (let second = 0; second < 110; second += 5) {
+      await cluster.sleep(5000);
+      starts.add(Date.parse((await status()).last_run?.at ?? ""));
+    }
+    const gaps = [...starts].slice(1).map((at, before) => Math.round((at - ([...starts][before] ?? 0)) / 15_000));
+    expect(gaps.slice(0, 2)).toEqual([1, 2]);
+    expect(starts.size).toBeLessThan(5);
+    expect([files(), (await status()).error]).toEqual([[], expect.stringContaining("did not match its digest")]);
+  }));
+
+test("unverified backups are pruned, and the last verified backup stays", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster } = scene;
+    const { files, status } = await schedule(scene, "2s", 2);
+    await cluster.sleep(5000);
+    cluster.targetFaults.add("read");
+    await cluster.sleep(10_000);
+    cluster.kill(scene.leader);
+    await cluster.sleep(10_000);
+    await cluster.until(() => files().length === 3, 3000);
+    expect([files().length, `/backups/${files()[0]}`]).toEqual([3, (await status()).last?.address]);
+  }));
+
+test("backups from a clock that was ahead expire like any other", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, leader } = scene;
+    const correct = shiftWallClock(cluster, leader, 40 * 86_400_000);
+    const { files } = await schedule(scene, "2s", 2);
+    await cluster.sleep(5000);
+    const early = files();
+    correct();
+    await cluster.sleep(10_000);
+    expect([early.length > 0, files().filter((name) => early.includes(name))]).toEqual([true, []]);
   }));

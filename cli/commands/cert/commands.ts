@@ -1,7 +1,7 @@
-/** The definitions of the `proa cert` commands, which issue and inspect node and client certificates. */
+/** The definitions of the `proa cert` commands, which issue and inspect certificates, and rotate a cluster's CA. */
 import { command, flag, option, optionOr, required, rest } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { text, integer } from "../../parser/values.ts";
+import { text, integer, duration } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
 
 /** The maximum validity of a certificate. No CA in a system trust store is valid for longer. */
@@ -94,4 +94,29 @@ const show = command({
     (await import("./show.ts")).showCertificates(args.certificates, options, context),
 });
 
-export const certCommands = [ca, node, client, show] as const;
+const rotate = command({
+  path: ["cert", "rotate"],
+  summary: "Replace the CA of a running cluster that was created with --init",
+  description:
+    "All nodes get new keys and certificates while they serve. Then the old CA ends, and with it all client certificates, join tokens and access tokens. " +
+    "Passwords stay valid, and the contexts on the nodes' hosts keep working. Other clients need the new ca.crt: use --overlap to have time for that. " +
+    "The cluster completes a rotation by itself. Run the command again to wait for it, or to end an overlap early. --timeout defaults to 1m.",
+  args: {},
+  options: {
+    overlap: option(
+      "duration",
+      duration,
+      "keep trusting the old CA for this long, and return once all nodes have the new one",
+    ),
+    force: flag("end the old CA even if a minority of the nodes is down; they must be brought back by hand"),
+    yes: flag("do not ask for confirmation at a terminal"),
+  },
+  timeLimit: "step",
+  examples: [
+    { command: "proa cert rotate", description: "after a host was removed, or a backup has leaked" },
+    { command: "proa cert rotate --overlap 24h", description: "with a day to update the clients" },
+  ],
+  run: async ({ options }, context) => (await import("./rotate.ts")).rotate(options, context),
+});
+
+export const certCommands = [ca, node, client, show, rotate] as const;

@@ -131,7 +131,8 @@ const set = command({
     "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
     "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. backup_to: an " +
     "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
-    "them (1h). backup_keep: how many to keep (24).",
+    "them (1h). backup_keep: how many to keep (24). backup_keep_daily, backup_keep_weekly: for how many days and weeks " +
+    "to keep one more (0). backup_recipients: the public keys of age that all backups are encrypted to, or none.",
   args: {
     settings: rest(text, "nodes such as 1,2,4 or host-a,host-b, or NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
   },

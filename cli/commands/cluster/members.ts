@@ -138,6 +138,8 @@ function unlessDone(
 
 function printChange(context: Context, change: Change, text: string): void {
   context.output.confirmation(change, text);
+  if (change.needs_ca_rotation === true)
+    context.output.note("a removed host keeps the CA key, and with it full access, until you run: proa cert rotate");
 }
 
 function showPlan(change: Change, context: Context): void {

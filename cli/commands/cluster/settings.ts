@@ -20,7 +20,7 @@ export async function set(assignments: readonly string[], context: Context): Pro
 }
 
 function parseAssignment(text: string): readonly [string, number | string] {
-  const [, textual, value = ""] = /^(backup_to|backup_interval)=(.*)$/s.exec(text) ?? [];
+  const [, textual, value = ""] = /^(backup_to|backup_interval|backup_recipients)=(.*)$/s.exec(text) ?? [];
   if (textual !== undefined) return [textual, value];
   const [, name, digits, unit] = /^([a-z_]+)=(\d{1,15})(|KiB|MiB|GiB)$/.exec(text) ?? [];
   const factor = bytesOfUnit[unit ?? ""];

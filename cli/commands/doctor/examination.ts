@@ -34,6 +34,8 @@ export interface Examination {
   readonly hasUsers: boolean | null;
   /** Undefined without a leader, without the role root, and for older builds. */
   readonly backup?: BackupStatus | undefined;
+  /** Undefined as `backup` is, and for a cluster without its own CA. */
+  readonly ca?: Json<"caStatus"> | undefined;
   /** The id of the local machine; null if the system does not provide one. */
   readonly here: string | null;
   /** The doctor's client certificate; null if it has none. */
@@ -108,6 +110,8 @@ export async function examine(context: Context): Promise<Examination> {
       leader === null
         ? undefined
         : ((await client.tryCall(endpoint, "GET /v1/backup", {}, reportTimeoutMs)) ?? undefined),
+    ca:
+      leader === null ? undefined : ((await client.tryCall(endpoint, "GET /v1/ca", {}, reportTimeoutMs)) ?? undefined),
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,

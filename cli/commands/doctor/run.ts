@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { withConnection } from "../../client/suggested_commands.ts";
 import { agreementFindings, levelFindings } from "./checks/agreement.ts";
 import { backupFindings } from "./checks/backups.ts";
-import { certificateFindings } from "./checks/certificates.ts";
+import { certificateFindings, rotationFindings } from "./checks/certificates.ts";
 import { clockFindings } from "./checks/clocks.ts";
 import { followerFindings } from "./checks/followers.ts";
 import { quorumFindings } from "./checks/quorum.ts";
@@ -27,6 +27,7 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   settingFindings,
   clockFindings,
   certificateFindings,
+  rotationFindings,
   backupFindings,
   levelFindings,
 ];

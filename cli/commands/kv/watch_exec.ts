@@ -11,7 +11,7 @@ import { HandlerProcesses, variableBytesMax } from "../../process/handler_proces
 import { displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { inheritedEnvironment } from "../../process/proxy_variables.ts";
+import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 
 export interface ExecRequest {
   readonly command: string;

@@ -12,7 +12,7 @@ import type { Lock } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
-import { inheritedEnvironment } from "../../process/proxy_variables.ts";
+import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 
 export interface LockRequest {
   readonly name: string;

@@ -33,7 +33,8 @@ export function managedOptions(
     onInitialized({ text, id, caFingerprint }, endpoint) {
       logger.log("info", "cluster initialized with TLS and users", { token_id: id });
       if (caFingerprint === null) return; // the operator has the pre-shared token already
-      const join = `proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))} --token ${text}`;
+      // Other users of a host can read the arguments of a process, but not its environment.
+      const join = `PROA_JOIN_TOKEN=${text} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`;
       output.result(
         { token: text, token_id: id, endpoint },
         () => `To add a host within the next 24 hours, run there:\n\n  ${join}\n\n`,

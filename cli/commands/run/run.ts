@@ -9,12 +9,12 @@ import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { HandlerProcesses, type HandlerStart, variableBytesMax } from "../../process/handler_processes.ts";
 import { shellLine, exitStatusOf, startedPid } from "../../process/process_group.ts";
-import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
+import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 
 interface RunRequest extends NamingOptions {
   readonly cmd: readonly string[];

@@ -6,12 +6,12 @@ import { connectionVariables } from "../../client/connection_options.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { readLines } from "../../input/line_reader.ts";
-import { inheritedEnvironment } from "../../process/proxy_variables.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { processAuthorization } from "../../../src/client/credentials.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
+import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 
 export async function shell(context: Context): Promise<void> {
   const { commands, runtime, globals, output } = context;

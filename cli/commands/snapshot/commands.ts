@@ -2,7 +2,13 @@
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { choice, integer, text } from "../../parser/values.ts";
+import { choice, integer, text, list } from "../../parser/values.ts";
+
+const identity = option(
+  "file",
+  pathText,
+  "the secret key for an encrypted backup, as age-keygen writes it; - is stdin",
+);
 
 const save = command({
   path: ["snapshot", "save"],
@@ -27,6 +33,9 @@ const save = command({
     data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
     config: option("file", text, "like --data, with the directory from the file that the node is started with"),
     all: flag("save each space to its own file in the directory FILE"),
+    recipient: option("keys", list(",", text), "encrypt to these public keys of age, or none", {
+      defaultText: "the cluster's setting backup_recipients",
+    }),
   },
   timeLimit: "step",
   examples: [
@@ -57,14 +66,18 @@ const info = command({
     "with 9. FILE may also be a directory that save --all wrote.",
   timeLimit: "step",
   args: {
-    file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
+    file: required(
+      text,
+      "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
+    ),
   },
-  options: {},
+  options: { identity },
   examples: [
     { command: "proa snapshot info backup.snapshot", description: "verify a file" },
+    { command: "proa snapshot info /mnt/backups --identity identity.txt", description: "the newest encrypted backup" },
     { command: "proa snapshot info backup.snapshot --json | jq .revision", description: "for a script" },
   ],
-  run: async ({ args }, context) => (await import("./info.ts")).showSnapshot(args, context),
+  run: async ({ args, options }, context) => (await import("./info.ts")).showSnapshot({ ...args, ...options }, context),
 });
 
 const { id, servers, members, observers, data, cluster } = nodeSettingFlags;
@@ -76,10 +89,13 @@ const restore = command({
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
     "and the users and settings. It reports spaces that are missing from the backup. The new cluster's id is derived from the file, the name, the members and --token, " +
     "so use a different --token to restore the same file for the same members again. " +
-    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup.",
+    "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster.",
   timeLimit: "step",
   args: {
-    file: required(text, "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd"),
+    file: required(
+      text,
+      "a backup of proa or a snapshot of etcd 3.4 to 3.6, also compressed with gzip or zstd; - is stdin",
+    ),
   },
   options: {
     id,
@@ -88,6 +104,7 @@ const restore = command({
     observers,
     data,
     cluster,
+    identity,
     token: optionOr(
       "text",
       text,
@@ -168,13 +185,19 @@ const ls = command({
   path: ["snapshot", "ls"],
   summary: "List the scheduled backups in a directory or an S3 bucket",
   description:
-    "Needs no running cluster. snapshot info and snapshot restore accept the same address, and use its newest backup. " +
-    "S3 credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
-  args: { address: required(text, "a directory, or s3://BUCKET/PREFIX with optional ?endpoint=URL&region=NAME") },
+    "With an address, it needs no running cluster. snapshot info and snapshot restore accept the same address, and use its newest backup. " +
+    "This command reads the target itself, and finds S3 credentials as the AWS CLI does.",
+  args: {
+    address: optional(
+      text,
+      "a directory, or s3://BUCKET/PREFIX with optional ?endpoint=URL&region=NAME; default: the cluster's backup_to",
+    ),
+  },
   options: {},
   timeLimit: "step",
   examples: [
-    { command: "proa snapshot ls /mnt/backups", description: "oldest first" },
+    { command: "proa snapshot ls", description: "the backups of this cluster, oldest first" },
+    { command: "proa snapshot ls /mnt/backups", description: "without a cluster" },
     { command: "proa snapshot ls s3://backups/prod --json", description: "with the address of each file" },
   ],
   run: async ({ args }, context) => (await import("./scheduled.ts")).listAt(args, context),

@@ -1,6 +1,5 @@
 /** `proa snapshot info`: verifies a backup and lists its contents. */
 import { existsSync } from "node:fs";
-import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "../../../src/recovery/backup_reader.ts";
 import { readEtcdSnapshot } from "../../../src/recovery/etcd_snapshot.ts";
@@ -9,8 +8,9 @@ import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
 import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
-import { withLocalBackup, spaceFileName } from "../../../src/recovery/backup_location.ts";
+import { withLocalBackup, spaceFileIn } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
+import type { BackupSource } from "../../../src/recovery/plain_file.ts";
 
 interface Description {
   readonly info: object;
@@ -27,18 +27,22 @@ interface Contents {
   readonly digest: string;
 }
 
-export async function showSnapshot({ file }: { readonly file: string }, context: Context): Promise<void> {
-  await withLocalBackup(file, backupAccessOf(context), (path, chosen) => showFile(path, chosen, context));
+export async function showSnapshot(
+  { file, identity }: { readonly file: string; readonly identity?: string | undefined },
+  context: Context,
+): Promise<void> {
+  const access = { ...backupAccessOf(context, identity), ambiguity: "note" } as const;
+  await withLocalBackup(file, access, (source) => showFile(source, context));
 }
 
-async function showFile(path: string, file: string, { output }: Context): Promise<void> {
-  const { info, rows } = existsSync(join(path, spaceFileName(defaultSpace)))
-    ? describeBackup(await readDirectory(path))
-    : await withBackup(path, {
+async function showFile(source: BackupSource, { output }: Context): Promise<void> {
+  const { info, rows } = existsSync(spaceFileIn(source, defaultSpace).path)
+    ? describeBackup(await readDirectory(source))
+    : await withBackup(source, {
         proa: (backup, digest) => describeBackup(contentsOf(backup, digest)),
         etcd: describeEtcdSnapshot,
       });
-  output.result({ file, ok: true, ...info }, () =>
+  output.result({ file: source.name, ok: true, ...info }, () =>
     rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
   );
 }
@@ -63,20 +67,22 @@ function contentsOf({ main, others, missing }: BackupFile, digest: string): Cont
 }
 
 /** Verifies the files of a directory from `save --all` that a restore would read. */
-async function readDirectory(directory: string): Promise<Contents> {
-  const read = (file: string): Promise<Contents> =>
+async function readDirectory(directory: BackupSource): Promise<Contents> {
+  const read = (file: BackupSource): Promise<Contents> =>
     withBackup(file, {
       proa: contentsOf,
       etcd() {
-        throw new ProaError("USAGE", `${file} is a snapshot of etcd`, { hint: "specify that file, not its directory" });
+        throw new ProaError("USAGE", `${file.name} is a snapshot of etcd`, {
+          hint: "specify that file, not its directory",
+        });
       },
     });
-  const first = await read(join(directory, spaceFileName(defaultSpace)));
+  const first = await read(spaceFileIn(directory, defaultSpace));
   const others = new Map(first.others);
   const digests = [first.digest];
   for (const { name } of first.store?.spaces.list ?? []) {
-    const file = join(directory, spaceFileName(name));
-    if (!existsSync(file)) continue;
+    const file = spaceFileIn(directory, name);
+    if (!existsSync(file.path)) continue;
     const { main, digest } = await read(file);
     others.set(name, main);
     digests.push(digest);

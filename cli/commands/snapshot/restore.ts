@@ -22,6 +22,7 @@ export interface RestoreFlags
     Partial<NodeSettingValues>,
     Pick<RestoreRequest, "file" | "token" | "withoutAuth" | "bumpRevision" | "markCompacted" | "skipHashCheck"> {
   readonly config: string | undefined;
+  readonly identity: string | undefined;
   /** Whether the node will be started with `proa etcd`. */
   readonly isEtcdMember: boolean;
 }
@@ -34,7 +35,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
   const directory = resolve(values.data);
   const request = {
     ...flags,
-    ...backupAccessOf(context),
+    ...backupAccessOf(context, flags.identity),
     id,
     cluster,
     membership: membershipOf(values, flags),

@@ -16,8 +16,10 @@ import {
   saveToFile,
   saveToDirectory,
   type SavedSpace,
+  type SaveOptions,
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
+import { parseRecipients } from "../../../src/service/backup/encryption.ts";
 
 export interface SaveRequest {
   readonly file: string;
@@ -27,6 +29,8 @@ export interface SaveRequest {
   readonly config: string | undefined;
   /** Whether `file` is a directory that gets one file per space. */
   readonly all: boolean;
+  /** Replaces the cluster's setting `backup_recipients`. */
+  readonly recipient: readonly string[] | undefined;
 }
 
 export async function saveSnapshot({ file, consistency, all, ...flags }: SaveRequest, context: Context): Promise<void> {
@@ -43,12 +47,15 @@ export async function saveSnapshot({ file, consistency, all, ...flags }: SaveReq
       },
     );
   }
+  const recipients = flags.recipient === undefined ? null : await parseRecipients(flags.recipient.join());
   const only = all ? null : space;
   const source =
     data === undefined
       ? clusterSource(consistency, clusterAccessOf(context))
       : directorySource(context.runtime, data, only, productVersion);
-  const { saved, missing } = await (all ? saveAll(file, source, context) : saveOne(file, source, context));
+  const { saved, missing } = await (all ? saveAll : saveOne)(file, source, recipients, context);
+  const { length } = recipients ?? source.recipients();
+  if (length > 0) context.output.note(`encrypted to ${length === 1 ? "1 recipient" : `${length} recipients`}`);
   const corruption = saved.find(({ report }) => report?.corruption)?.report?.corruption;
   if (corruption) throw corruption;
   if (missing.length === 0) return;
@@ -63,12 +70,16 @@ export async function saveSnapshot({ file, consistency, all, ...flags }: SaveReq
 async function saveOne(
   file: string,
   source: SnapshotSource,
+  recipients: SaveOptions["recipients"],
   { output, globals: { space }, deadline }: Context,
 ): Promise<SavedBackup> {
   const stream = await OutputStream.open(file, deadline);
-  const backup = await saveToFile(file, source, { space, stream, note: (text) => output.note(text) }).finally(() =>
-    stream?.close(),
-  );
+  const backup = await saveToFile(file, source, {
+    space,
+    stream,
+    recipients,
+    note: (text) => output.note(text),
+  }).finally(() => stream?.close());
   const {
     saved,
     missing,
@@ -82,7 +93,7 @@ async function saveOne(
     ...others.map((entry) => savedText(entry, ` of the space ${entry.space}`)),
     ...(users === undefined || users === 0 ? [] : [`saved ${users} users, their roles, and the settings`]),
     ...backup.previous.map(
-      (path) => `kept the previous file as ${path}: it has a space that is missing from the new file`,
+      (path) => `kept the previous file as ${path}: it may have a space that is missing from the new file`,
     ),
   ].join("\n");
   if (space !== null)
@@ -93,8 +104,13 @@ async function saveOne(
   return backup;
 }
 
-async function saveAll(directory: string, source: SnapshotSource, { output }: Context): Promise<SavedBackup> {
-  const backup = await saveToDirectory(directory, source, (text) => output.note(text));
+async function saveAll(
+  directory: string,
+  source: SnapshotSource,
+  recipients: SaveOptions["recipients"],
+  { output }: Context,
+): Promise<SavedBackup> {
+  const backup = await saveToDirectory(directory, source, { recipients, note: (text) => output.note(text) });
   const { saved, missing, previous } = backup;
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
   const spaces = saved.map((entry) => ({ space: entry.space, file: fileOf(entry.space), ...fieldsOf(entry) }));

@@ -7,20 +7,32 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
-import { listBackups } from "../../../src/service/backup/target.ts";
 import { adminOf } from "../../client/client.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { listBackups } from "../../../src/service/backup/listing.ts";
+import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
+import { readText } from "../../input/text_file.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function showStatus(context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
-  const { state, to, interval_ms: intervalMs, keep, last, error } = status;
+  const { state, to, interval_ms: intervalMs, keep, keep_daily: daily, keep_weekly: weekly, last, error } = status;
+  const { recipients = [], last_run: run = null, warning = null } = status as Partial<typeof status>; // older nodes omit them
+  const kept = [String(keep), ...(daily ? [`${daily} daily`] : []), ...(weekly ? [`${weekly} weekly`] : [])];
+  const steps = (["written", "verified", "pruned"] as const).flatMap((step) =>
+    run?.[step] === true ? [step] : run?.[step] === false ? [`not ${step}`] : [],
+  );
   const rows = {
     state,
     to,
-    schedule: intervalMs === null ? null : `every ${durationText(intervalMs)}, keeping ${String(keep)}`,
+    schedule: intervalMs === null ? null : `every ${durationText(intervalMs)}, keeping ${kept.join(", ")}`,
+    encrypted: recipients.length === 0 ? null : `to ${recipients.join(", ")}`,
+    run: run && `${run.at}: ${steps.join(", ")}`,
     last: last && `${last.at}, ${bytesText(last.bytes)}, by node ${last.node}`,
     file: last?.address ?? null,
     error,
+    warning,
   };
   context.output.result(status, () =>
     Object.entries(rows)
@@ -41,9 +53,17 @@ export function notePausedBackups({ records }: Store, output: Context["output"])
   return { backups_paused: true };
 }
 
-export async function listAt({ address }: { readonly address: string }, context: Context): Promise<void> {
-  const target = await openTarget(address, backupAccessOf(context));
-  const backups = (await listBackups(target)).map((backup) => ({ ...backup, address: target.addressOf(backup.name) }));
+export async function listAt({ address }: { readonly address: string | undefined }, context: Context): Promise<void> {
+  const to = address ?? (await adminOf(context).backupStatus()).to;
+  if (to === null)
+    throw usageError("snapshot ls", "this cluster schedules no backups", "name a directory or an S3 address");
+  if (address === undefined) context.output.note(`backups in ${to}`);
+  const target = await openTarget(to, backupAccessOf(context));
+  const backups = (await listBackups(target)).map((backup) => ({
+    ...backup,
+    at: new Date(backup.at).toISOString(),
+    address: target.addressOf(backup.name),
+  }));
   context.output.result({ backups }, () =>
     table(
       [{ title: "NAME" }, { title: "SIZE", align: "right" }],
@@ -52,6 +72,28 @@ export async function listAt({ address }: { readonly address: string }, context:
   );
 }
 
-export function backupAccessOf({ env, globals, output }: Context): BackupAccess {
-  return { env, timeoutMs: globals.timeoutMs ?? 60_000, note: (text) => output.note(text) };
+export function backupAccessOf({ env, globals, output }: Context, identityFile?: string): BackupAccess {
+  return {
+    env: { ...inheritedEnvironment(), ...env },
+    timeoutMs: globals.timeoutMs ?? 60_000,
+    identities: identityFile === undefined ? [] : readIdentities(identityFile),
+    note: (text) => output.note(text),
+  };
+}
+
+/** The secret keys in a file as `age-keygen` writes it. */
+function readIdentities(file: string): readonly string[] {
+  const text = readText(file, { what: `the identity file ${file}`, bytesMax: 1024 * 1024 });
+  const identities = text
+    .replace(/^\s*#.*$/gm, "")
+    .toUpperCase()
+    .match(/AGE-SECRET-KEY-[0-9A-Z-]+/g);
+  if (identities !== null) return identities;
+  throw new ProaError(
+    "USAGE",
+    `Cannot use the identity file ${file}: it has no line that begins with AGE-SECRET-KEY-`,
+    {
+      hint: "specify the file that age-keygen wrote; SSH keys and plugins need age -d",
+    },
+  );
 }

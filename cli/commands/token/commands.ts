@@ -20,7 +20,7 @@ const create = command({
     fromFile: option("file", pathText, "register the pre-shared token in this file; - is stdin"),
   },
   examples: [
-    { command: "proa token create --ttl 1h", description: "for proa node start --join HOST --token TOKEN" },
+    { command: "proa token create --ttl 1h", description: "for PROA_JOIN_TOKEN=TOKEN proa node start --join HOST" },
     { command: "proa token create --from-file token.txt --ttl 0", description: "register a token of your own" },
   ],
   run: async ({ options }, context) => (await import("./subcommands.ts")).create(options, context),

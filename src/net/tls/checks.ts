@@ -34,7 +34,7 @@ function throwIfError(error: ProaError | null): void {
 }
 
 /** Checks that `certificate` is within its validity period. */
-function validityError(certificate: X509Certificate, path: string): ProaError | null {
+export function validityError(certificate: X509Certificate, path: string): ProaError | null {
   const { name, from, until, isCa } = certificateDetails(certificate);
   const now = Date.now();
   const reason =
@@ -77,14 +77,19 @@ function issuerError(
     current = next;
   }
   const { name } = certificateDetails(certificate);
-  const { issuer } = certificateDetails(current);
-  const trusted = known.cas.map((caCert) => certificateDetails(caCert).name).join(", ");
-  return tlsError(
-    `Cannot use ${cert}: the certificate of ${name} was signed by ${issuer}, but ${ca} contains ${trusted}`,
-    {
-      hint: "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client",
-    },
-  );
+  return tlsError(`Cannot use ${cert}: the certificate of ${name} ${issuerMismatch(current, known.cas, ca ?? "")}`, {
+    hint: "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client",
+  });
+}
+
+/** Completes "the certificate of NAME …" for a certificate that none of `cas` in the file `path` has signed. */
+export function issuerMismatch(certificate: X509Certificate, cas: readonly X509Certificate[], path: string): string {
+  const { issuer } = certificateDetails(certificate);
+  const trusted = cas.map(certificateDetails);
+  const namesake = trusted.find(({ name }) => name === issuer);
+  if (namesake === undefined)
+    return `was signed by ${issuer}, but ${path} contains ${trusted.map(({ name }) => name).join(", ")}`;
+  return `was signed by a CA named ${issuer}, but ${path} contains a different CA with the same name (SHA-256 ${namesake.fingerprint.slice(0, 16)}…)`;
 }
 
 /** Whether `issuer` has signed `certificate`. */

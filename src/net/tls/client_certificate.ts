@@ -43,6 +43,6 @@ function describeVerifyError({ raw }: PeerCertificate, reason: string): string {
     return `the certificate of ${name} is not valid yet: its validity begins ${formatInstant(from)}`;
   if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
   if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(reason))
-    return `the certificate of ${name} was signed by ${issuer}, which this node does not trust`;
+    return `the certificate of ${name} was signed by ${issuer}, which this node does not trust, even if its own CA has the same name`;
   return `the certificate of ${name} is refused: ${reason}`;
 }

@@ -25,6 +25,7 @@ export class ClientFiles {
       this.fileMaterial = readMaterial(this.paths);
       this.material = withSystemTrust(this.fileMaterial);
       this.lastFingerprint = state;
+      if (fingerprintFiles(this.paths) !== state) return this.materialFor(); // the key may not match the certificate
     } catch (error) {
       if (this.lastFingerprint === "") throw error; // otherwise a rotation is in progress, so keep the old files
     }

@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { ProaError } from "../../lib/errors.ts";
-import { checkMaterial, hasSigned } from "./checks.ts";
+import { checkMaterial, hasSigned, issuerMismatch } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate } from "./inspect.ts";
@@ -128,13 +128,8 @@ function verificationError(
       "specify the cluster's CA: --ca ca.crt",
     );
   const cas = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
-  if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate))) {
-    const trusted = cas.map((caCert) => certificateDetails(caCert).name).join(", ");
-    return trustError(
-      `was signed by ${issuer}, but ${path ?? "--ca"} contains ${trusted}`,
-      "specify this cluster's CA with --ca",
-    );
-  }
+  if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate)))
+    return trustError(issuerMismatch(certificate, cas, path ?? "--ca"), "specify this cluster's current CA with --ca");
   if (identityError !== undefined) {
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return trustError(

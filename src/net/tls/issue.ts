@@ -12,6 +12,7 @@ import {
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
+  type X509CertificateCreateParamsName,
   X509CertificateGenerator,
   X509Crl,
 } from "@peculiar/x509";
@@ -43,13 +44,34 @@ export async function createCa(name: string, validity: Validity): Promise<KeyPai
     notAfter: validity.until,
     signingAlgorithm: signingAlgorithm,
     keys,
-    extensions: [
-      new BasicConstraintsExtension(true, undefined, true),
-      new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
-      await SubjectKeyIdentifierExtension.create(keys.publicKey),
-    ],
+    extensions: await caExtensions(keys.publicKey),
   });
   return pemOf(certificate, keys.privateKey);
+}
+
+/** Creates the CA of a cluster. */
+export function newAuthority(name: string): Promise<KeyPair> {
+  return createCa(name, authorityValidity());
+}
+
+/** A certificate for the name and key of the CA `cert`, signed by `ca`. Self-signed if that is the same CA. */
+export async function signAuthority(ca: KeyPair, cert: string, validity = authorityValidity()): Promise<string> {
+  const { subjectName: subject, publicKey } = new X509Certificate(cert);
+  return sign(ca, { subject, publicKey, validity, extensions: await caExtensions(publicKey) });
+}
+
+/** Twenty years, and valid today even if the clock is ahead or was reset. */
+function authorityValidity(): Validity {
+  const now = Math.max(Date.now(), Date.UTC(2026, 0, 1));
+  return { from: new Date(Date.UTC(1970, 0, 1)), until: new Date(now + 20 * 365 * 86_400_000) };
+}
+
+async function caExtensions(publicKey: PublicKey | CryptoKey): Promise<Extension[]> {
+  return [
+    new BasicConstraintsExtension(true, undefined, true),
+    new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
+    await SubjectKeyIdentifierExtension.create(publicKey),
+  ];
 }
 
 /** The subject of a certificate. */
@@ -79,11 +101,7 @@ export async function signPublicKey(
   publicKeyPem: string,
   { kind, subject, validity }: CertificateRequest,
 ): Promise<string> {
-  const issuer = new X509Certificate(ca.cert);
-  const signer = await signerOf(createPrivateKey(ca.key));
   const publicKey = new PublicKey(publicKeyPem);
-  // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
-  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
   const { commonName, organizations = [], hosts = [] } = subject;
   const { clientAuth, serverAuth } = ExtendedKeyUsage;
   const extensions: Extension[] = [
@@ -91,24 +109,41 @@ export async function signPublicKey(
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
     new ExtendedKeyUsageExtension(kind === "node" ? [serverAuth, clientAuth] : [clientAuth]),
     await SubjectKeyIdentifierExtension.create(publicKey),
-    issuerKeyId === undefined
-      ? await AuthorityKeyIdentifierExtension.create(issuer.publicKey)
-      : new AuthorityKeyIdentifierExtension(issuerKeyId),
   ];
   if (hosts.length > 0) {
     const names = hosts.map((host) => ({ type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const), value: host }));
     extensions.push(new SubjectAlternativeNameExtension(names));
   }
+  const name = [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
+  return sign(ca, { subject: name, publicKey, validity, extensions });
+}
+
+interface UnsignedCertificate {
+  readonly subject: X509CertificateCreateParamsName;
+  readonly publicKey: PublicKey;
+  readonly validity: Validity;
+  readonly extensions: readonly Extension[];
+}
+
+async function sign(ca: KeyPair, { subject, publicKey, validity, extensions }: UnsignedCertificate): Promise<string> {
+  const issuer = new X509Certificate(ca.cert);
+  const signer = await signerOf(createPrivateKey(ca.key));
+  // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
+  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
+  const issuerKey =
+    issuerKeyId === undefined
+      ? await AuthorityKeyIdentifierExtension.create(issuer.publicKey)
+      : new AuthorityKeyIdentifierExtension(issuerKeyId);
   const certificate = await X509CertificateGenerator.create({
     serialNumber: newSerialNumber(),
-    subject: [...organizations.map((name) => ({ O: [name] })), { CN: [commonName] }],
+    subject,
     issuer: issuer.subjectName,
     notBefore: validity.from,
     notAfter: validity.until,
     signingAlgorithm: signer.algorithm,
     publicKey,
     signingKey: signer.key,
-    extensions,
+    extensions: [...extensions, issuerKey],
   });
   return `${certificate.toString("pem").trim()}\n`;
 }

@@ -11,6 +11,7 @@ import { listenWithTls } from "./listener.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
+import { OpenConnections } from "./open_connections.ts";
 
 export interface NodeTlsSettings extends TlsPaths {
   /** `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS. */
@@ -34,6 +35,7 @@ export interface UsedCertificate {
 export class NodeTls {
   readonly settings: NodeTlsSettings;
   readonly credentials: WatchedFiles<TlsMaterial>;
+  readonly connections: OpenConnections;
   private readonly logger: Logger;
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
@@ -50,6 +52,7 @@ export class NodeTls {
         requireCompleteMaterial(material, hasPeers() || settings.clientCertificates === "required"),
       logger,
     });
+    this.connections = new OpenConnections(this.credentials);
   }
 
   /**
@@ -61,6 +64,7 @@ export class NodeTls {
     const acceptsPlain = options.respondsToPlain || this.settings.mode === "both";
     return listenWithTls({
       credentials,
+      connections: this.connections,
       acceptsPlain,
       protocols: options.protocols,
       restrictions: this.settings.restrictions,

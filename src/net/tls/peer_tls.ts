@@ -11,6 +11,7 @@ import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
 import { hasAlternativeName, type TlsRestrictions } from "./restrictions.ts";
 import { handshakeTimeoutMs, TlsTerminator } from "./terminator.ts";
+import type { OpenConnections } from "./open_connections.ts";
 
 export interface PeerTlsOptions {
   readonly credentials: TlsCredentials;
@@ -20,6 +21,7 @@ export interface PeerTlsOptions {
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
   readonly verifyMember?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
+  readonly connections?: OpenConnections | undefined;
   readonly logger: Logger;
 }
 
@@ -45,7 +47,9 @@ export class PeerTls {
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
   connect({ host, port }: PeerAddress): Socket {
     const socket = connect({ host, port, ...this.options.credentials.current(), minVersion: "TLSv1.2" });
+    const track = this.options.connections?.add(socket);
     return socket.once("secureConnect", () => {
+      track?.(socket);
       const endpoint = endpointOf({ host, port });
       if (hasAlternativeName(socket.getPeerCertificate(), host)) this.namedByCommonName.delete(endpoint);
       else this.namedByCommonName.add(endpoint);

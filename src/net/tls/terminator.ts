@@ -14,6 +14,7 @@ import type { TlsCredentials, TlsMaterial } from "./credentials.ts";
 import { parseCertificate, usagesIn } from "./inspect.ts";
 import { splitPem } from "./pem.ts";
 import { applyRestrictions, type TlsRestrictions } from "./restrictions.ts";
+import type { OpenConnections } from "./open_connections.ts";
 
 export interface TlsServerOptions {
   readonly credentials: TlsCredentials;
@@ -22,11 +23,14 @@ export interface TlsServerOptions {
   /** The ALPN protocols in order of preference, such as `h2`. If omitted, no protocol is negotiated. */
   readonly protocols?: readonly string[] | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
+  readonly connections?: OpenConnections | undefined;
   readonly logger: Logger;
 }
 
 /** Takes over the connection. `socket` carries the plaintext, and is paused. */
 export type ConnectionCallback = (socket: Socket, client: ClientConnection) => void;
+
+type SecureCallback = (socket: TLSSocket, client: ClientConnection) => void;
 
 /** The first byte of a TLS connection, which marks a handshake record. No HTTP method or proa frame begins with it. */
 const handshakeRecord = 0x16;
@@ -36,7 +40,7 @@ export const handshakeTimeoutMs = 20_000;
 export class TlsTerminator {
   private cachedServer: { readonly material: TlsMaterial; readonly server: Server } | null = null;
   /** Connections whose handshake is in progress, by {@link connectionKey}. */
-  private readonly pendingHandshakes = new Map<string, ConnectionCallback>();
+  private readonly pendingHandshakes = new Map<string, SecureCallback>();
 
   constructor(private readonly options: TlsServerOptions) {}
 
@@ -56,8 +60,10 @@ export class TlsTerminator {
   private startHandshake(raw: Socket, done: ConnectionCallback): void {
     const key = connectionKey(raw);
     let secure: Socket | null = null;
-    const onSecure: ConnectionCallback = (socket, client) => {
+    const track = this.options.connections?.add(raw);
+    const onSecure: SecureCallback = (socket, client) => {
       secure = socket;
+      track?.(socket);
       done(socket, client);
     };
     this.pendingHandshakes.set(key, onSecure);

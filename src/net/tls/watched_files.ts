@@ -57,6 +57,10 @@ export class WatchedFiles<M extends ClientMaterial> implements TlsCredentials<M>
   /** Reads the files now, even if they appear unchanged. */
   reload(): void {
     this.lastFingerprint = "";
+    this.reloadIfChanged();
+  }
+
+  reloadIfChanged(): void {
     this.lastCheckMs = -Infinity;
     this.current();
   }

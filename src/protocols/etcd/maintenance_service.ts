@@ -1,11 +1,11 @@
 /** The parts of etcd's Maintenance service that apply to an in-memory store. */
-import type { NodeMetrics } from "../../store/groups/mod.ts";
 import { createHash } from "node:crypto";
+import type { NodeMetrics } from "../../store/groups/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { openBackup } from "../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../service/cluster/snapshots.ts";
-import { paddingAfter, sectorBytes } from "../../storage/padded_snapshot.ts";
+import { paddingAfter, sectorBytes, fillerAfter } from "../../storage/padded_snapshot.ts";
 import { tryToCatchUp } from "./catch_up.ts";
 import { compactedRevision } from "./commands.ts";
 import type { Compactions } from "./compactions.ts";
@@ -35,6 +35,8 @@ import { asDiagnostic, type Rpc, type Sink, streaming, type StreamReceiver, unar
 import { ProaError } from "../../lib/errors.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
 import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
+import { recipientsIn } from "../../service/backup/schedule.ts";
+import { encrypt } from "../../service/backup/encryption.ts";
 
 /** The etcd version whose API is implemented. Clients check it before they use newer features. */
 export const etcdVersion = "3.6.5";
@@ -239,13 +241,13 @@ class SnapshotSender implements StreamReceiver<unknown> {
       sentBytes += blob.length;
       this.sink.send({ header: headerOf(this.context), blob, remaining_bytes, version: etcdClusterVersion });
     };
-    const stream = snapshot.stream().getReader();
+    const stream = (await encryptedForEtcd(snapshot.stream(), recipientsIn(node.records))).getReader();
     for (let next = await stream.read(); !next.done; next = await stream.read()) {
       send(next.value, 1); // the total size is unknown
       while (this.sink.unreadBytes > unreadBytesMax && !this.isCancelled) await this.waitForDrain();
       if (this.isCancelled) return stream.cancel();
     }
-    const isPadded = sentBytes % sectorBytes === 32; // a backup of several spaces already ends as etcdctl expects
+    const isPadded = sentBytes % sectorBytes === 32; // an encrypted backup, or one of several spaces, already ends as etcdctl expects
     if (!isPadded) send(paddingAfter(sentBytes), 1);
     const blob = isPadded ? new Uint8Array(0) : hash.digest();
     this.sink.send({ header: headerOf(this.context), blob, remaining_bytes: 0, version: etcdClusterVersion });
@@ -259,4 +261,22 @@ class SnapshotSender implements StreamReceiver<unknown> {
   private waitForDrain(): Promise<void> {
     return new Promise((resolve) => (this.wake = resolve));
   }
+}
+
+/** Nothing may follow an encrypted file, so its contents are filled up to the length that etcdctl expects. */
+async function encryptedForEtcd(
+  plain: ReadableStream<Uint8Array>,
+  recipients: readonly string[],
+): Promise<ReadableStream<Uint8Array>> {
+  if (recipients.length === 0) return plain;
+  let plainBytes = 0;
+  const filling = new TransformStream<Uint8Array, Uint8Array>({
+    transform(chunk, controller) {
+      plainBytes += chunk.length;
+      controller.enqueue(chunk);
+    },
+    flush: async (controller): Promise<void> => controller.enqueue(fillerAfter(plainBytes, (await encrypted).size)),
+  });
+  const encrypted = encrypt(plain.pipeThrough(filling), recipients);
+  return encrypted;
 }

@@ -55,6 +55,11 @@ export class Capacity {
     return available > this.bytesOf([group, ...this.node.snapshottingGroups], keySnapshotBytes) + mebibyte;
   }
 
+  /** The threshold of the disk alarm, and room for the log and one more snapshot to grow. */
+  diskReserveBytes(): number {
+    return 2 * this.bytesOf(this.node.hostedGroups, keySnapshotBytes) + 1.5 * this.marginBytes;
+  }
+
   /** When the disk is close to its alarm, replaces the log by snapshots and shrinks the log file. Not within a turn. */
   reclaimDisk(): void {
     const { node, resources } = this;

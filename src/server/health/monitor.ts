@@ -118,6 +118,10 @@ export class HealthMonitor implements NodeHealth {
     if (this.capacity.measure()) this.update();
   }
 
+  diskReserveBytes(): number {
+    return this.capacity.diskReserveBytes();
+  }
+
   hasRoomForSnapshot(group: GroupId): boolean {
     return this.capacity.hasRoomForSnapshot(group);
   }

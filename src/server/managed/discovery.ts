@@ -15,7 +15,6 @@ import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { parseCertificate } from "../../net/tls/inspect.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
-import { newAuthority } from "./pki_directory.ts";
 import type { Json } from "../../api/types.ts";
 
 export type Discovery =
@@ -106,7 +105,7 @@ export async function announceEmpty(
   advertised: string,
   token: JoinToken,
 ): Promise<() => Promise<void>> {
-  const { issueCertificate } = await import("../../net/tls/issue.ts");
+  const { issueCertificate, newAuthority } = await import("../../net/tls/issue.ts");
   const subject = { commonName: "a node that waits to join" };
   const pair = await issueCertificate(await newAuthority("temporary"), {
     kind: "node",

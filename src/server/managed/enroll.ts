@@ -27,7 +27,7 @@ import { listenAddresses } from "../addresses.ts";
 import { waitForName } from "../reachability.ts";
 import type { NodeSettings, ManagedOptions } from "../settings.ts";
 import { announceEmpty, bind, discover } from "./discovery.ts";
-import { newAuthority, type PkiDirectory } from "./pki_directory.ts";
+import type { PkiDirectory } from "./pki_directory.ts";
 import { wrapFileErrors } from "../../storage/mod.ts";
 import type { Json } from "../../api/types.ts";
 
@@ -150,7 +150,7 @@ async function requestAdmission(
 
 async function newCluster({ cluster, advertise }: NodeSettings): Promise<Enrollment> {
   assert(advertise !== undefined, "a cluster is created without an advertised address");
-  const { cert, key } = await newAuthority(cluster);
+  const { cert, key } = await (await import("../../net/tls/issue.ts")).newAuthority(cluster);
   const self = addressesOf({ id: 1, ...advertise });
   const clusterId = randomBytes(16).toString("hex");
   return [

@@ -35,7 +35,7 @@ export async function initializeCluster(
   writeLevel(writer, featureLevels.records);
   writeRecordChanges(writer, [
     ...node.records.list("join/").map(({ name }) => ({ name, value: null })),
-    { name: caRecord, value: JSON.stringify(authority) },
+    { name: caRecord, value: JSON.stringify({ cert: authority.cert, key: authority.key }) },
     { name: initializedRecord, value: clusterId },
     tokenChange({ ...token, clusterId, expiresAt }),
   ]);

@@ -1,21 +1,22 @@
 /** The steps that a cluster with its own CA adds to the startup sequence: enrolling, certificates and `--init`. */
 import { resolve } from "node:path";
 import { CertificatePolicy } from "./certificate_policy.ts";
-import { type MemberFile, PkiDirectory, managedMember, isManaged, newAuthority } from "./pki_directory.ts";
+import { type MemberFile, PkiDirectory, managedMember, isManaged } from "./pki_directory.ts";
 import { PkiMaintenance } from "./pki_maintenance.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import { type JoinToken, fingerprintOf } from "../../auth/join_token.ts";
+import type { JoinToken } from "../../auth/join_token.ts";
 import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
 import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { assert } from "../../lib/assert.ts";
-import { authorityIn, initializedRecord } from "../../service/join/join_records.ts";
-import type { Disposals } from "../../lib/disposals.ts";
+import { authorityIn, initializedRecord, requireAuthority } from "../../service/join/join_records.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import { waitUntilLeading, initializeCluster } from "./initialize.ts";
 import { membersOf } from "../../raft/mod.ts";
 import { addressesOf } from "../../api/server_list.ts";
+import type { NodeSecurity } from "../secure_node.ts";
+import type { NodeParts } from "../startup.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -64,13 +65,21 @@ export class ManagedNode {
     return settings;
   }
 
-  async beforeListening(node: Node, settings: NodeSettings): Promise<void> {
+  async beforeListening(node: Node, settings: NodeSettings, secure: NodeSecurity | null): Promise<void> {
     const { data, managed, tls, insecure } = settings;
     this.node = node;
     if (this.state !== null) {
       rejectEarlyMove(node, this.state.member);
-      if (managed?.newCa === true) await createPki(node, settings);
-      if (isSoleMember(node)) this.token = await initializeIfNeeded(node, new PkiDirectory(data), managed);
+      if (managed?.newCa === true && !isSoleMember(node)) {
+        throw new ProaError("USAGE", "Cannot use --new-ca: the cluster has more than one member", {
+          hint: "start the nodes without it, and run proa cert rotate",
+        });
+      }
+      if (!isSoleMember(node)) return;
+      this.token = await initializeIfNeeded(node, new PkiDirectory(data), managed);
+      if (this.token === null) return;
+      await this.state.maintenance.follow(requireAuthority(node.records));
+      secure?.tls.credentials.reloadIfChanged();
       return;
     }
     const isRestored = authorityIn(node.records) !== null && tls === null && insecure !== true;
@@ -83,8 +92,12 @@ export class ManagedNode {
   }
 
   /** Returns the background tasks of the node. */
-  onServing(node: Node, { managed, listenService }: NodeSettings, running: Disposals): readonly BackgroundTask[] {
-    if (this.state === null) return [];
+  onServing(
+    node: Node,
+    { managed, listenService }: NodeSettings,
+    { secure, running }: Pick<NodeParts, "secure" | "running">,
+  ): readonly BackgroundTask[] {
+    if (this.state === null || secure === null) return [];
     const { member, maintenance } = this.state;
     maintenance.recordMove(node);
     running.defer(node.onChange(() => maintenance.recordMove(node)));
@@ -92,6 +105,7 @@ export class ManagedNode {
     running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
     if (this.token !== null) managed?.onInitialized(this.token, member.self.service);
     return [
+      maintenance.rotationTask(secure.tls),
       maintenance.joinTask(),
       maintenance.renewalTask(),
       maintenance.removalTask(),
@@ -103,14 +117,14 @@ export class ManagedNode {
 /** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
 async function createPki(node: Node, settings: NodeSettings): Promise<never> {
   if (isSoleMember(node)) await waitUntilLeading(node);
-  const stored = settings.managed?.newCa === true ? null : authorityIn(node.records);
+  const stored = authorityIn(node.records);
   if (stored === null && !isSoleMember(node)) {
     throw new ProaError("USAGE", "Cannot create a CA: the cluster has more than one member", {
       hint: "restore a backup to one node and use --init there, or configure TLS by hand: see docs/operating/tls.md",
     });
   }
   const { cluster, cluster_id: clusterId } = node.status(0);
-  const { cert, key } = stored ?? (await newAuthority(cluster));
+  const { cert, key } = stored ?? (await (await import("../../net/tls/issue.ts")).newAuthority(cluster));
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
   throw new StartAgain();
@@ -160,10 +174,13 @@ async function initializeIfNeeded(
 ): Promise<JoinToken | null> {
   await waitUntilLeading(node);
   const stored = authorityIn(node.records);
-  const authority = pki.authority() ?? stored;
-  assert(authority !== null, "the only member of a cluster has no CA key");
   const isRestored = node.records.get(initializedRecord)?.value !== node.clusterId;
-  if (stored?.key === authority.key && !(options?.init === true && isRestored)) return null;
+  const isReplaced = stored !== null && options?.newCa === true;
+  if (stored !== null && !isReplaced && !(options?.init === true && isRestored)) return null;
+  const authority = isReplaced
+    ? await (await import("../../net/tls/issue.ts")).newAuthority(node.status(0).cluster)
+    : (stored ?? pki.authority());
+  assert(authority !== null, "the only member of a cluster has no CA key");
   const token = options?.token?.();
   return initializeCluster(node, authority, token?.caFingerprint === null ? token : null);
 }
@@ -176,8 +193,7 @@ function rejectForeignToken(pki: PkiDirectory, options: ManagedOptions): void {
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
   }
-  const ca = pki.authority()?.cert;
-  if (pinned === null || ca === undefined || pinned === fingerprintOf(ca)) return;
+  if (pinned === null || pki.history().includes(pinned)) return;
   throw new ProaError("DATA_FOREIGN", `The join token is for a cluster with another CA than ${pki.path("ca.crt")}`, {
     hint: "join with an empty --data directory, or omit the token to restart the existing node",
   });

@@ -2,21 +2,28 @@
  * The directory `pki` in the data directory of a managed node, that is, a member of a cluster that has its own CA.
  *
  *     ca.crt, ca.key       the cluster's CA. A joining node receives the key through the log
+ *     cross.crt            during a rotation: the new CA, signed by the old one
+ *     ca.history           the fingerprints of all CAs that this node has had
  *     node.crt, node.key   this node
  *     root.crt, root.key   the administrator on this host
  *     member.json          the node's id and addresses. Written last: without it the other files do not count
  */
+import type { X509Certificate } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProaError } from "../../lib/errors.ts";
-import { certificateDetails, parseCertificate } from "../../net/tls/inspect.ts";
-import type { CertificateRequest, KeyPair, Subject } from "../../net/tls/issue.ts";
+import { certificateDetails, parseCertificate, parseKey } from "../../net/tls/inspect.ts";
+import type { KeyPair, Subject } from "../../net/tls/issue.ts";
 import { newPrivateKey, publicKeyOf } from "../../net/tls/keys.ts";
 import { validFor } from "../../net/tls/member_certificate.ts";
-import { readStateFile, readStateJson, writeStateFile, readIdentity } from "../../storage/mod.ts";
+import { readStateFile, readStateJson, writeStateFile, readIdentity, writeStateFiles } from "../../storage/mod.ts";
 import type { StartOptions } from "../settings.ts";
+import { splitPem } from "../../net/tls/pem.ts";
+import type { Authority } from "../../service/join/join_records.ts";
+import { fingerprintOf } from "../../auth/join_token.ts";
+import { hasSigned } from "../../net/tls/checks.ts";
 
 const server = z.object({ id: z.int().positive(), replicate: z.string(), service: z.string() });
 const memberFile = z.object({
@@ -32,14 +39,7 @@ const memberFile = z.object({
 
 export type MemberFile = Omit<z.infer<typeof memberFile>, "format">;
 const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key", "root.crt", "root.key"] as const;
-type PkiFile = (typeof managedFiles)[number] | "README";
-
-const caLifetimeMs = 20 * 365 * 86_400_000;
-
-export async function newAuthority(cluster: string): Promise<KeyPair> {
-  const { createCa } = await import("../../net/tls/issue.ts");
-  return createCa(cluster, validFor(caLifetimeMs));
-}
+type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history";
 
 /** Methods that write require the lock of the data directory. */
 export class PkiDirectory {
@@ -65,7 +65,7 @@ export class PkiDirectory {
   create(member: MemberFile, files: Partial<Record<PkiFile, string>>): void {
     this.rejectForeignFiles();
     this.write("README", "proa manages the files in this directory. See docs/operating/security.md.\n");
-    for (const file of managedFiles) rmSync(this.path(file), { force: true });
+    for (const file of [...managedFiles, "cross.crt"] as const) rmSync(this.path(file), { force: true });
     for (const [file, text] of Object.entries(files)) writeStateFile(join(this.data, "pki", file), text);
     this.writeMember(member);
   }
@@ -83,39 +83,77 @@ export class PkiDirectory {
 
   /** Null until this node has the key of the CA. */
   authority(): KeyPair | null {
-    const [cert, key] = [readStateFile(this.path("ca.crt")), readStateFile(this.path("ca.key"))];
-    return cert === null || key === null ? null : { cert, key };
+    const key = readStateFile(this.path("ca.key"));
+    const cert = key === null ? undefined : this.trusted().find((pem) => isKeyOf(key, pem, this.path("ca.crt")));
+    return key === null || cert === undefined ? null : { cert, key };
+  }
+
+  /** The certificates in `ca.crt`. */
+  trusted(): readonly string[] {
+    return splitPem(readStateFile(this.path("ca.crt")) ?? "");
   }
 
   /**
-   * Issues the certificate if it is missing, lacks a name, or has passed half of its lifetime. Returns whether it did.
-   * The key is kept, so that a reader never sees a certificate and a key that do not match.
+   * Starts to sign with `authority`, and keeps trusting the present CAs until {@link trustOnly}. A crash at any point leaves
+   * files that a node can start with.
+   */
+  adopt({ cert, key, previous }: Authority): void {
+    if (previous === undefined) rmSync(this.path("cross.crt"), { force: true });
+    else this.write("cross.crt", previous.crossCert);
+    if (this.authority()?.key === key) return;
+    this.trustOnly([cert, ...this.trusted()]);
+    this.write("ca.key", key);
+  }
+
+  trustOnly(certs: readonly string[]): void {
+    this.write("ca.history", [...new Set([...this.history(), ...certs.map(fingerprintOf)])].join("\n") + "\n");
+    this.write("ca.crt", certs.join(""));
+  }
+
+  /** The fingerprints of the present and former CAs. */
+  history(): readonly string[] {
+    const former = readStateFile(this.path("ca.history"))?.match(/\w+/g) ?? [];
+    return [...former, ...this.trusted().map(fingerprintOf)];
+  }
+
+  /**
+   * Issues the certificate if it is missing, lacks a name, comes from another CA, or has passed half of its lifetime.
+   * Returns whether it did. The key is replaced only with the CA, because it may have leaked together with that.
    */
   async renew(name: "node" | "root", subject: Subject, lifetimeMs: number): Promise<boolean> {
     const authority = this.authority();
     if (authority === null) return false;
-    const [path, existingKey] = [this.path(`${name}.crt`), readStateFile(this.path(`${name}.key`))];
-    if (existingKey !== null && isCurrent(path, subject, lifetimeMs)) return false;
-    const key = existingKey ?? newPrivateKey();
-    if (existingKey === null) {
-      rmSync(path, { force: true });
-      this.write(`${name}.key`, key);
+    const [path, keyPath] = [this.path(`${name}.crt`), this.path(`${name}.key`)];
+    const [[leaf], existingKey] = [splitPem(readStateFile(path) ?? ""), readStateFile(keyPath)];
+    const cross = readStateFile(this.path("cross.crt")) ?? "";
+    const chain = cross !== "" && isKeyOf(authority.key, cross, this.path("cross.crt")) ? cross : "";
+    const isUsable =
+      leaf !== undefined &&
+      existingKey !== null &&
+      isKeyOf(existingKey, leaf, path) &&
+      hasSigned(parseCertificate(authority.cert, this.path("ca.crt")), parseCertificate(leaf, path));
+    if (isUsable && isCurrent(parseCertificate(leaf, path), subject, lifetimeMs)) {
+      this.write(`${name}.crt`, leaf + chain);
+      return false;
     }
+    const key = isUsable ? existingKey : newPrivateKey();
     const { signPublicKey } = await import("../../net/tls/issue.ts");
-    const request: CertificateRequest = {
-      kind: name === "node" ? "node" : "client",
-      subject,
-      validity: validFor(lifetimeMs),
-    };
-    this.write(`${name}.crt`, await signPublicKey(authority, publicKeyOf(key), request));
+    const kind = name === "node" ? "node" : "client";
+    const cert = await signPublicKey(authority, publicKeyOf(key), { kind, subject, validity: validFor(lifetimeMs) });
+    writeStateFiles({ [keyPath]: key, [path]: cert + chain });
     return true;
   }
 }
 
-function isCurrent(path: string, { commonName, hosts = [] }: Subject, lifetimeMs: number): boolean {
-  const pem = readStateFile(path);
-  if (pem === null) return false;
-  const { name, until, alternativeNames } = certificateDetails(parseCertificate(pem, path));
+function isKeyOf(key: string, cert: string, path: string): boolean {
+  return parseCertificate(cert, path).checkPrivateKey(
+    parseKey({ path: path.replace(/crt$/, "key"), certificates: [], keys: [key] }),
+  );
+}
+
+function isCurrent(certificate: X509Certificate, { commonName, hosts = [] }: Subject, lifetimeMs: number): boolean {
+  const { name, from, until, alternativeNames } = certificateDetails(certificate);
+  if (from.getTime() > Date.now()) return false;
   const remainingMs = until.getTime() - Date.now();
   // More than a lifetime remains if the setting was lowered or the clock was set back.
   if (name !== commonName || remainingMs < lifetimeMs / 2 || remainingMs > lifetimeMs) return false;

@@ -1,4 +1,4 @@
-/** The background work of a managed node: it becomes a voter, keeps its certificates current, and notices its removal. */
+/** The background work of a managed node: it becomes a voter, keeps its certificates and its CA current, and notices its removal. */
 import { rootRole } from "../../auth/rules.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
@@ -9,18 +9,24 @@ import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
-import { inheritedSpaces, requireAuthority } from "../../service/join/join_records.ts";
+import { inheritedSpaces, requireAuthority, type Authority, caRecord } from "../../service/join/join_records.ts";
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
+import { validityError } from "../../net/tls/checks.ts";
+import { parseCertificate } from "../../net/tls/inspect.ts";
+import type { NodeTls } from "../../net/tls/node_tls.ts";
+import { recordAdoption, finishRotation } from "../../service/join/ca_rotation.ts";
 
 const requestTimeoutMs = 5000;
 
 export class PkiMaintenance {
   private announcedEndpoints = "";
+  /** Changes of the files run one at a time. */
+  private writing: Promise<unknown> = Promise.resolve();
   /** The node's address on loopback, if its advertised address may be unreachable from its own host. */
   private localEndpoints: readonly string[] = [];
 
@@ -34,8 +40,34 @@ export class PkiMaintenance {
   ) {}
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
-  async renewCertificates(): Promise<void> {
+  renewCertificates(): Promise<void> {
+    return this.inTurn(() => this.renew());
+  }
+
+  /** Makes the files follow the CA in the log. Returns whether a CA has ended. */
+  follow(authority: Authority): Promise<boolean> {
+    const { pki, logger } = this;
+    return this.inTurn(async () => {
+      const before = pki.trusted();
+      if (![null, authority.key].includes(pki.authority()?.key ?? null)) logger.log("info", "new CA adopted");
+      pki.adopt(authority);
+      await this.renew();
+      const wanted = [authority.cert, ...(authority.previous === undefined ? [] : [authority.previous.cert])];
+      // A copy that was signed again for this clock is kept.
+      pki.trustOnly(wanted.map((cert) => pki.trusted().find((one) => isSameCa(one, cert)) ?? cert));
+      return before.some((cert) => !wanted.some((one) => isSameCa(one, cert)));
+    });
+  }
+
+  private inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.writing.then(work);
+    this.writing = result.catch(() => undefined);
+    return result;
+  }
+
+  private async renew(): Promise<void> {
     const { pki, member } = this;
+    await this.repairAuthority();
     const { tlsSan = [], certLifetime = certificateLifetimeMsDefault } = this.settings;
     const { id, replicate, service } = parseAddress(member.self);
     const old = parseAddress(this.recorded);
@@ -44,6 +76,52 @@ export class PkiMaintenance {
     const isRenewal = pki.has("node.crt");
     if ((await pki.renew("node", subject, certLifetime)) && isRenewal) this.logger.log("info", "certificate renewed");
     await pki.renew("root", { commonName: rootRole }, certLifetime);
+  }
+
+  /**
+   * Version 0.2.0 dated a CA by the clock of its host. Each node signs such a CA again with the same key, which needs no
+   * other node and keeps all certificates valid.
+   */
+  private async repairAuthority(): Promise<void> {
+    const { pki, logger } = this;
+    const authority = pki.authority();
+    let trusted = pki.trusted();
+    if (authority !== null && validityError(parseCertificate(authority.cert, pki.path("ca.crt")), "") !== null) {
+      const cert = await (await import("../../net/tls/issue.ts")).signAuthority(authority, authority.cert);
+      trusted = trusted.map((one) => (one === authority.cert ? cert : one));
+      const hint = "check the clock; if it is right, replace the CA with proa cert rotate";
+      logger.log("warn", "the CA is not valid at this time, so this node has signed it again", { hint });
+    }
+    pki.trustOnly(trusted);
+  }
+
+  /** Follows the steps of a rotation, and completes it on the leader. */
+  rotationTask(tls: NodeTls): BackgroundTask {
+    let followed: number | undefined;
+    return {
+      failure: "cannot follow the rotation of the CA",
+      intervalMs: 250,
+      run: async (call) => {
+        const { node, router } = call.context;
+        const { removed, ready } = node.view(0);
+        if (removed || !ready) return removed;
+        const revision = node.records.get(caRecord)?.revision;
+        if (revision !== undefined && revision !== followed) {
+          const records = await newestRecords(call); // a node that replays its log must not return to an old CA
+          const hasEnded = await this.follow(requireAuthority(records));
+          tls.credentials.reloadIfChanged();
+          if (hasEnded) {
+            tls.connections.closeUntrusted();
+            router.reconnect();
+            this.logger.log("info", "the old CA has ended");
+          }
+          await recordAdoption(call, records);
+          followed = records.get(caRecord)?.revision;
+        }
+        await finishRotation(call);
+        return false;
+      },
+    };
   }
 
   /** Records the node's addresses once its log has them, so that a mistyped address does not outlast the process. */
@@ -126,8 +204,7 @@ export class PkiMaintenance {
         if (!node.view(0).ready && node.status(0).members.voters.includes(id)) return false; // an ordinary outage
         if (!node.view(0).ready) throw new ProaError("NO_LEADER", `no leader has reached this node at ${replicate}`);
         const records = await newestRecords(call);
-        pki.write("ca.key", requireAuthority(records).key);
-        await this.renewCertificates();
+        if (!pki.has("root.crt")) return false; // the CA key has not arrived yet
         this.announceAdministrator(node);
         if (!member.wantsPromotion) return true;
         if (node.status(0).members.learners.includes(id)) {
@@ -140,4 +217,9 @@ export class PkiMaintenance {
       },
     };
   }
+}
+
+/** Compares the keys, because a CA may have been signed again. */
+function isSameCa(a: string, b: string): boolean {
+  return parseCertificate(a, "ca.crt").publicKey.equals(parseCertificate(b, "ca.crt").publicKey);
 }

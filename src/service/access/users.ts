@@ -107,6 +107,12 @@ export async function disableUsers(call: Call): Promise<void> {
   await changeRules(call, [{ kind: "disable" }]);
 }
 
+/** Replaces the secret that signs access tokens. Without authentication it does nothing, because enabling does that. */
+export async function endAccessTokens(call: Call): Promise<void> {
+  if (!(await newestRules(call)).enabled) return;
+  await change(call, [{ kind: "disable" }, { kind: "enable", secret: call.context.platform.randomBytes(32) }]);
+}
+
 /**
  * The digest of a password. Empty for null, when the user has only a certificate. Throws INVALID_REQUEST for an invalid
  * password.

@@ -1,10 +1,11 @@
 /** Streams a backup of the whole cluster from one node, which fetches the spaces that it does not host from their hosts. */
 import { ProaError } from "../../lib/errors.ts";
 import { BackupEncoder, DigestCheck, type MissingSpace } from "../../storage/mod.ts";
-import { defaultSpace, type Space } from "../../wire/mod.ts";
+import { defaultSpace, type Space, featureLevels } from "../../wire/mod.ts";
 import { type Call, newestRevision, remainingMs, streamGuard } from "../call.ts";
 import { openSnapshot } from "../cluster/snapshots.ts";
 import { nodeTimeoutMs } from "../limits.ts";
+import { groupZero } from "../group.ts";
 
 type Consistency = "linearizable" | "stale";
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -12,6 +13,8 @@ type Chunk = Uint8Array<ArrayBuffer>;
 /** The caller either closes it or reads its stream to the end. */
 export interface BackupStream {
   readonly fileName: string;
+  /** The log index at which `default` is saved. */
+  readonly index: number;
   /** The spaces that are known to be missing so far. Final once the stream has ended. */
   readonly missing: readonly MissingSpace[];
   stream(): ReadableStream<Chunk>;
@@ -24,8 +27,9 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
   const timeoutMs = remainingMs(call);
   const main = await openSnapshot(call, consistency);
   const { list } = node.spaces;
+  const { fileName, index } = main;
   if (list.length === 0)
-    return { fileName: main.fileName, missing: [], stream: () => main.stream(), close: () => main.close() };
+    return { fileName, index, missing: [], stream: () => main.stream(), close: () => main.close() };
 
   const inSpace = ({ name: space, id: group }: Space, withinMs: number): Call => ({
     ...call,
@@ -58,7 +62,8 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
     yield encoder.finish();
   }
   return {
-    fileName: main.fileName,
+    fileName,
+    index,
     missing: encoder.missing,
     stream: () => streamOf(chunks(main.stream()), streamGuard(call, "root"), () => main.close()),
     close: () => main.close(),
@@ -69,7 +74,8 @@ async function openSpace(call: Call, consistency: Consistency): Promise<Readable
   const { context, caller, deadline, forwardedTo } = call;
   const { node, router, group } = context;
   if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
-  const path = `/v1/snapshot?consistency=${consistency}`;
+  const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption; // older nodes reject the parameter
+  const path = `/v1/snapshot?consistency=${consistency}${mayEncrypt ? "&encryption=none" : ""}`;
   const request = { action: "save a snapshot", group, caller, deadline, forwardedTo, method: "GET", path };
   const { body, error } = await router.forward(request);
   if (error !== null) throw error;

@@ -1,40 +1,43 @@
 /** Stores backups in a directory. All I/O is asynchronous, so a hanging network mount does not stall the node. */
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join, sep } from "node:path";
-import { ProaError } from "../../lib/errors.ts";
+import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
 import { hasCode } from "../../lib/system_errors.ts";
-import type { BackupTarget, StoredFile } from "./target.ts";
+import { ProaError } from "../../lib/errors.ts";
 
-/** A temporary file that has not grown for this long was left by a crash. */
-const abandonedMs = 3_600_000;
+const temporarySuffix = ".tmp";
+/** The free space is measured again after this much was written. */
+const measureBytes = 1024 * 1024;
 
 export class DirectoryTarget implements BackupTarget {
-  constructor(private readonly directory: string) {}
+  constructor(
+    private readonly directory: string,
+    private readonly options: Pick<TargetOptions, "dataDisk" | "onCreated"> = {},
+  ) {}
 
   addressOf(name: string): string {
     return join(this.directory, name);
   }
 
-  async list(): Promise<readonly (StoredFile & { readonly modifiedAt: number })[]> {
+  async list(): Promise<readonly StoredFile[]> {
     const files = [];
     for (const name of await readdir(this.directory).catch(this.fail)) {
       const status = await stat(this.addressOf(name)).catch((error: unknown) =>
         hasCode(error, "ENOENT") ? null : this.fail(error),
       );
-      if (status?.isFile() === true) files.push({ name, bytes: status.size, modifiedAt: status.mtimeMs });
+      if (status?.isFile() === true) files.push({ name, bytes: status.size });
     }
     return files;
   }
 
   async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const temporary = this.addressOf(`${name}.tmp`);
+    const temporary = this.addressOf(name + temporarySuffix);
     try {
-      await mkdir(this.directory, { recursive: true, mode: 0o700 });
-      await this.removeAbandoned();
+      if ((await mkdir(this.directory, { recursive: true, mode: 0o700 })) !== undefined) this.options.onCreated?.();
       const file = await open(temporary, "ax", 0o600);
       try {
-        for await (const chunk of chunks) await file.appendFile(chunk);
+        for await (const chunk of this.whileRoomIsLeft(chunks)) await file.appendFile(chunk);
         await file.sync();
       } finally {
         await file.close();
@@ -52,8 +55,10 @@ export class DirectoryTarget implements BackupTarget {
   async *read(name: string): AsyncIterable<Uint8Array> {
     try {
       yield* createReadStream(this.addressOf(name));
-    } catch (error) {
-      this.fail(error);
+    } catch (cause) {
+      if (hasCode(cause, "ENOENT"))
+        throw new ProaError("NOT_FOUND", `${this.addressOf(name)} does not exist`, { cause });
+      this.fail(cause);
     }
   }
 
@@ -61,13 +66,45 @@ export class DirectoryTarget implements BackupTarget {
     return rm(this.addressOf(name), { force: true }).catch(this.fail);
   }
 
-  private async removeAbandoned(): Promise<void> {
-    for (const { name, modifiedAt } of await this.list())
-      if (/^proa-.*\.snapshot\.tmp$/.test(name) && Date.now() - modifiedAt > abandonedMs) await this.remove(name);
+  async removeUnfinished(isAbandoned: (name: string) => boolean): Promise<void> {
+    for (const { name } of await this.list())
+      if (name.endsWith(temporarySuffix) && isAbandoned(name.slice(0, -temporarySuffix.length)))
+        await this.remove(name);
+  }
+
+  /** Throws DISK_FAILED before a chunk would take space that the node's data needs. */
+  private async *whileRoomIsLeft(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+    const { dataDisk } = this.options;
+    const isShared = dataDisk !== undefined && (await isSameDisk(this.directory, dataDisk.directory));
+    let allowedBytes = 0;
+    for await (const chunk of chunks) {
+      if (isShared && chunk.length > allowedBytes) {
+        const { bavail, bsize } = await statfs(this.directory);
+        const reserveBytes = dataDisk.reserveBytes();
+        allowedBytes = Math.max(chunk.length, measureBytes);
+        if (bavail * bsize - allowedBytes < reserveBytes) {
+          const reason = `it is on the disk of the data, where the node needs ${Math.ceil(reserveBytes / 2 ** 20)} MiB free`;
+          throw new ProaError(
+            "DISK_FAILED",
+            `No room in ${this.directory}: ${reason}. Keep fewer backups, or use another disk`,
+          );
+        }
+      }
+      allowedBytes -= chunk.length;
+      yield chunk;
+    }
   }
 
   private readonly fail = (cause: unknown): never => {
     if (cause instanceof ProaError || !(cause instanceof Error)) throw cause;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot use ${this.directory}: ${cause.message}`, { cause });
+    const message = `Cannot use ${this.directory}: ${cause.message}`;
+    const reason = hasCode(cause, "EACCES") ? "unreadable_file" : undefined;
+    throw new ProaError(hasCode(cause, "ENOSPC") ? "DISK_FAILED" : "LOCAL_RESOURCE", message, { cause, reason });
   };
+}
+
+/** Subvolumes and overlays share the space of one disk under different device numbers, but report its size. */
+async function isSameDisk(first: string, second: string): Promise<boolean> {
+  const sizeOf = (path: string): Promise<number> => statfs(path).then(({ blocks, bsize }) => blocks * bsize);
+  return (await stat(first)).dev === (await stat(second)).dev || (await sizeOf(first)) === (await sizeOf(second));
 }

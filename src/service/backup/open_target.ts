@@ -5,7 +5,7 @@ import type { S3Options } from "./s3_target.ts";
 import type { BackupTarget } from "./target.ts";
 
 export async function openTarget(address: string, options: S3Options): Promise<BackupTarget> {
-  if (!isS3Address(address)) return new DirectoryTarget(address);
+  if (!isS3Address(address)) return new DirectoryTarget(address, options);
   const { S3Target } = await import("./s3_target.ts");
   return new S3Target(parseS3Address(address), options);
 }

@@ -14,7 +14,7 @@ export interface S3Address {
 // The messages do not repeat the address: a user may have put a secret into it.
 const invalid = invalidRequestTo(
   "use the S3 address",
-  "write s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME; credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+  "write s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=NAME; credentials come from the environment, as for the AWS CLI",
 );
 
 export function isS3Address(address: string): boolean {

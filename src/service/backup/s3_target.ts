@@ -1,50 +1,76 @@
-/** Stores backups in an S3-compatible bucket. Credentials come from two environment variables and nowhere else. */
-import { S3mini } from "s3mini";
-import { ProaError } from "../../lib/errors.ts";
+/** Stores backups in an S3-compatible bucket, with the AWS SDK. */
+import {
+  AbortMultipartUploadCommand,
+  type CompletedPart,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  DeleteObjectCommand,
+  GetObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  S3Client,
+  S3ServiceException,
+  UploadPartCommand,
+} from "@aws-sdk/client-s3";
+import { createHash } from "node:crypto";
+import type { TargetOptions, BackupTarget, StoredFile } from "./target.ts";
 import type { S3Address } from "./s3_address.ts";
-import type { BackupTarget, StoredFile } from "./target.ts";
+import { S3Transport } from "./s3_transport.ts";
+import { ProaError } from "../../lib/errors.ts";
 
-export interface S3Options {
+export interface S3Options extends TargetOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** The limit for one request, or for a pause in a download. */
-  readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
 }
 
 /** Bounds the memory of an upload. Some stores require parts of equal size; 10,000 parts allow 78 GiB. */
 const partBytes = 8 * 1024 * 1024;
+/** For each request, and for resuming a download at one position. */
+const attemptsMax = 6;
+/** How long aborting an upload may delay a node that stops. */
+const abortTimeoutMs = 5000;
 
 export class S3Target implements BackupTarget {
-  private readonly client: S3mini;
+  private readonly client: S3Client;
   private readonly prefix: string;
-  private readonly endpoint: string;
-  private timeout = new AbortController();
+  private readonly endpoint: string | undefined;
+  private readonly timeoutMs: number;
+  private readonly sendOptions: { readonly abortSignal?: AbortSignal };
 
   constructor(
     private readonly address: S3Address,
-    private readonly options: S3Options,
+    { env, timeoutMs, signal }: S3Options,
   ) {
     const variable = (...names: readonly string[]): string | undefined =>
-      names.map((name) => options.env[name]?.trim()).find((value) => value !== undefined && value !== "");
-    const region = address.region ?? variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1";
+      names.map((name) => env[name]?.trim()).find((value) => value !== undefined && value !== "");
     this.prefix = address.path === "" ? "" : `${address.path}/`;
-    this.endpoint =
-      address.endpoint ?? variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL") ?? `https://s3.${region}.amazonaws.com`;
-    const accessKeyId = variable("AWS_ACCESS_KEY_ID");
-    const secretAccessKey = variable("AWS_SECRET_ACCESS_KEY");
-    if (accessKeyId === undefined || secretAccessKey === undefined)
-      throw this.error("USAGE", "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set");
-    if (variable("AWS_SESSION_TOKEN") !== undefined)
-      throw this.error("USAGE", "AWS_SESSION_TOKEN is set, and temporary credentials are not supported");
-    if (!/^https?:/.test(this.endpoint) || !URL.canParse(this.endpoint))
+    this.timeoutMs = timeoutMs;
+    this.sendOptions = signal === undefined ? {} : { abortSignal: signal };
+    const endpoint = address.endpoint ?? variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    this.endpoint = endpoint;
+    if (endpoint !== undefined && !(/^https?:/.test(endpoint) && URL.canParse(endpoint)))
       throw this.error("USAGE", "the endpoint is not an HTTP or HTTPS URL");
-    // With a custom fetch, the library also takes the same code path on every runtime.
-    const send = (url: string, request: RequestInit): Promise<Response> => {
-      const signal = AbortSignal.any([this.timeout.signal, ...(options.signal === undefined ? [] : [options.signal])]);
-      return fetch(url, { ...request, signal, redirect: "manual" });
-    };
-    const endpoint = `${this.endpoint.replace(/\/+$/, "")}/${address.bucket}`;
-    this.client = new S3mini({ accessKeyId, secretAccessKey, region, endpoint, fetch: send as typeof fetch });
+    const [accessKeyId, secretAccessKey] = [variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")];
+    const sessionToken = variable("AWS_SESSION_TOKEN");
+    const hasKey = accessKeyId !== undefined && secretAccessKey !== undefined;
+    if (!hasKey && (accessKeyId ?? secretAccessKey) !== undefined)
+      throw this.error("USAGE", "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set");
+    this.client = new S3Client({
+      // Without a region, the SDK would ask the instance metadata service, even for a store elsewhere.
+      region: address.region ?? variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1",
+      followRegionRedirects: true,
+      ...(endpoint !== undefined && { endpoint }),
+      forcePathStyle: true,
+      ...(hasKey && {
+        credentials: { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) },
+      }),
+      maxAttempts: attemptsMax,
+      requestHandler: new S3Transport(variable, timeoutMs),
+      // Many stores reject the SDK's default checksums. All accept Content-MD5, which also satisfies Object Lock.
+      requestChecksumCalculation: "WHEN_REQUIRED",
+      responseChecksumValidation: "WHEN_REQUIRED",
+      expectContinueHeader: false,
+    });
   }
 
   addressOf(name: string): string {
@@ -52,60 +78,151 @@ export class S3Target implements BackupTarget {
   }
 
   async list(): Promise<readonly StoredFile[]> {
-    const objects = await this.guard(this.client.listObjects("/", this.prefix));
-    if (objects === null) throw this.error("NOT_FOUND", "the bucket does not exist");
-    // The library declares Size as a number, but passes on the text of the XML element.
-    return objects.map(({ Key, Size }) => ({ name: Key.slice(this.prefix.length), bytes: parseInt(String(Size), 10) }));
+    const files: StoredFile[] = [];
+    const input = { Bucket: this.address.bucket, Prefix: this.prefix, Delimiter: "/" };
+    let token: string | undefined;
+    do {
+      const command = new ListObjectsV2Command({ ...input, ContinuationToken: token });
+      const page = await this.client.send(command, this.sendOptions).catch(this.fail);
+      for (const { Key = "", Size: bytes = 0 } of page.Contents ?? [])
+        if (Key.startsWith(this.prefix)) files.push({ name: Key.slice(this.prefix.length), bytes });
+      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+    } while (token !== undefined);
+    return files;
   }
 
   async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { client } = this;
-    const key = this.prefix + name;
-    const upload = await this.guard(client.getMultipartUploadId(key));
+    const { client, sendOptions } = this;
+    const object = this.objectOf(name);
+    const parts: CompletedPart[] = [];
+    let UploadId: string | undefined;
     try {
-      const parts: Awaited<ReturnType<S3mini["uploadPart"]>>[] = [];
-      for await (const part of partsOf(chunks))
-        parts.push(await this.guard(client.uploadPart(key, upload, part, parts.length + 1)));
-      await this.guard(client.completeMultipartUpload(key, upload, parts));
+      for await (const Body of partsOf(readingAhead(chunks, this.timeoutMs / 6))) {
+        const content = { ...object, Body, ContentMD5: createHash("md5").update(Body).digest("base64") };
+        if (parts.length === 0 && Body.length < partBytes) {
+          await client.send(new PutObjectCommand(content), sendOptions);
+          return;
+        }
+        UploadId ??= (await client.send(new CreateMultipartUploadCommand(object), sendOptions)).UploadId;
+        const PartNumber = parts.length + 1;
+        const { ETag } = await client.send(new UploadPartCommand({ ...content, UploadId, PartNumber }), sendOptions);
+        parts.push({ ETag, PartNumber });
+      }
+      const complete = new CompleteMultipartUploadCommand({ ...object, UploadId, MultipartUpload: { Parts: parts } });
+      await client.send(complete, sendOptions);
     } catch (error) {
-      await this.guard(client.abortMultipartUpload(key, upload)).catch(() => undefined); // report the first error
-      throw error;
+      if (UploadId !== undefined) await this.abort(name, UploadId).catch(() => undefined); // report the first error
+      this.fail(error);
     }
   }
 
-  async *read(name: string): AsyncIterable<Uint8Array> {
-    const response = await this.guard(this.client.getObjectResponse(this.prefix + name));
-    const body: ReadableStream<Uint8Array> | null = response?.body ?? null;
-    if (body === null) throw this.error("NOT_FOUND", `${name} does not exist`);
-    const reader = body.getReader();
-    for (let next = await this.guard(reader.read()); !next.done; next = await this.guard(reader.read()))
-      yield next.value;
+  /** Resumes an interrupted download at its position. */
+  async *read(name: string, bytesMax?: number): AsyncIterable<Uint8Array> {
+    let position = 0;
+    for (let failures = 0; ;) {
+      const end = bytesMax === undefined ? "" : String(bytesMax - 1);
+      const Range = position === 0 && end === "" ? undefined : `bytes=${position}-${end}`;
+      const {
+        Body,
+        ContentRange,
+        ContentLength = Infinity,
+      } = await this.client
+        .send(new GetObjectCommand({ ...this.objectOf(name), Range }), this.sendOptions)
+        .catch((error: unknown) => this.fail(error, name));
+      let offset = ContentRange === undefined ? 0 : position; // a store may ignore the range
+      const endOffset = offset + ContentLength;
+      try {
+        for await (const chunk of Body as AsyncIterable<Uint8Array>) {
+          const fresh = chunk.subarray(position - offset);
+          offset += chunk.length;
+          if (fresh.length === 0) continue;
+          [position, failures] = [offset, 0];
+          yield fresh;
+        }
+        return;
+      } catch (error) {
+        if (position >= endOffset) return;
+        if (++failures === attemptsMax || this.sendOptions.abortSignal?.aborted === true) this.fail(error);
+      }
+    }
   }
 
   async remove(name: string): Promise<void> {
-    await this.guard(this.client.deleteObject(this.prefix + name));
+    await this.client.send(new DeleteObjectCommand(this.objectOf(name)), this.sendOptions).catch(this.fail);
   }
 
-  /** Applies the timeout to one step, and translates its errors. */
-  private async guard<T>(step: Promise<T>): Promise<T> {
-    const { timeoutMs } = this.options;
-    const timer = setTimeout(() => {
-      this.timeout.abort(new Error(`no response within ${timeoutMs} ms`));
-      this.timeout = new AbortController();
-    }, timeoutMs);
-    try {
-      return await step;
-    } catch (cause) {
-      if (!(cause instanceof Error)) throw cause;
-      const isDenied = "status" in cause && (cause.status === 401 || cause.status === 403);
-      throw this.error(isDenied ? "FORBIDDEN" : "UNREACHABLE", cause.message);
-    } finally {
-      clearTimeout(timer);
+  async removeUnfinished(isAbandoned: (name: string) => boolean): Promise<void> {
+    const command = new ListMultipartUploadsCommand({ Bucket: this.address.bucket, Prefix: this.prefix });
+    const { Uploads = [] } = await this.client.send(command, this.sendOptions).catch(this.fail);
+    for (const { Key = "", UploadId } of Uploads) {
+      const name = Key.slice(this.prefix.length);
+      if (isAbandoned(name)) await this.abort(name, UploadId).catch(this.fail);
     }
   }
 
-  private error(code: ProaError["code"], reason: string): ProaError {
-    return new ProaError(code, `Cannot use s3://${this.address.bucket}/${this.prefix} at ${this.endpoint}: ${reason}`);
+  /** The store keeps and bills the parts of an upload until it is aborted, so this also runs while the node stops. */
+  private abort(name: string, UploadId: string | undefined): Promise<unknown> {
+    const command = new AbortMultipartUploadCommand({ ...this.objectOf(name), UploadId });
+    return this.client.send(command, { abortSignal: AbortSignal.timeout(abortTimeoutMs) });
+  }
+
+  private objectOf(name: string): { readonly Bucket: string; readonly Key: string } {
+    return { Bucket: this.address.bucket, Key: this.prefix + name };
+  }
+
+  private readonly fail = (cause: unknown, name?: string): never => {
+    if (cause instanceof ProaError || !(cause instanceof Error)) throw cause;
+    const [message = ""] = cause.message.split("\n");
+    if (cause.name === "CredentialsProviderError") {
+      const hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give this host a role";
+      throw this.error("USAGE", `no credentials were found (${message})`, hint);
+    }
+    const { $metadata, $response }: Partial<S3ServiceException> = cause;
+    const status = $metadata?.httpStatusCode;
+    if (status === undefined) throw this.error("UNREACHABLE", message);
+    const isExplained = cause instanceof S3ServiceException && cause.name !== "Unknown";
+    const explanation = isExplained ? `${cause.name}: ${message}` : "without an error in the format of S3";
+    const region = $response?.headers["x-amz-bucket-region"];
+    const where = region !== undefined && status < 403 ? ` (the bucket is in the region ${region})` : "";
+    const code = status === 404 ? "NOT_FOUND" : status === 401 || status === 403 ? "FORBIDDEN" : "UNREACHABLE";
+    throw this.error(code, `${name === undefined ? "" : `${name}: `}status ${status}, ${explanation}${where}`);
+  };
+
+  private error(code: ProaError["code"], reason: string, hint?: string): ProaError {
+    const where = `s3://${this.address.bucket}/${this.prefix}${this.endpoint === undefined ? "" : ` at ${this.endpoint}`}`;
+    return new ProaError(code, `Cannot use ${where}: ${reason.replace(/\p{Cc}+/gu, " ").slice(0, 1000)}`, { hint });
+  }
+}
+
+/**
+ * A node cancels a snapshot whose reader pauses, and one part can take minutes on a slow link. This keeps reading a little
+ * in each interval, up to one part ahead.
+ */
+async function* readingAhead(chunks: AsyncIterable<Uint8Array>, intervalMs: number): AsyncIterable<Uint8Array> {
+  const source = chunks[Symbol.asyncIterator]();
+  const queue: Promise<IteratorResult<Uint8Array>>[] = [];
+  let aheadBytes = 0;
+  const read = async (): Promise<IteratorResult<Uint8Array>> => {
+    const next = await source.next();
+    if (next.done !== true) aheadBytes += next.value.length;
+    return next;
+  };
+  const readAhead = async (): Promise<void> => {
+    for (const goal = Math.min(partBytes, aheadBytes + partBytes / 16); aheadBytes < goal;) {
+      const next = read();
+      queue.push(next);
+      if ((await next).done === true) return clearInterval(timer);
+    }
+  };
+  const timer = setInterval(() => void readAhead().catch(() => undefined), intervalMs); // the queue holds the error
+  try {
+    for (let next = await read(); next.done !== true; next = await (queue.shift() ?? read())) {
+      aheadBytes -= next.value.length;
+      yield next.value;
+    }
+  } finally {
+    clearInterval(timer);
+    await source.return?.();
   }
 }
 

@@ -1,10 +1,12 @@
-/** The backup schedule and the result of its last run. Both are cluster records, so every node can report them. */
+/** The backup schedule, its recipients and the result of its last run. All are cluster records, so every node can report them. */
 import { z } from "zod";
 import { readJsonText } from "../../lib/json.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Json } from "../../api/types.ts";
 
 export const scheduleRecord = "backup/schedule";
+/** The public keys that backups are encrypted to, separated by commas. They also apply without a schedule. */
+export const recipientsRecord = "backup/recipients";
 export const resultRecord = "backup/result";
 
 /** Times are milliseconds since 1970. */
@@ -12,6 +14,8 @@ const scheduleShape = z.object({
   to: z.string(),
   intervalMs: z.number(),
   keep: z.number(),
+  keepDaily: z.number().default(0),
+  keepWeekly: z.number().default(0),
   /** When `to` was set. */
   since: z.number(),
   /** The cluster that set `to`. A restored copy must not write to the original's target until an operator says so. */
@@ -22,8 +26,16 @@ const resultShape = z.object({
   /** The `since` of the schedule that this run belongs to. */
   since: z.number(),
   startedAt: z.number(),
-  /** Whether a verified file was written, complete or not. */
+  /** Whether the run has left a file, complete or not. The next file is then due only after the interval. */
   wrote: z.boolean(),
+  /** This field and the next are null if the step was not attempted. */
+  verified: z.boolean().nullable().default(null),
+  pruned: z.boolean().nullable().default(null),
+  /** The number of consecutive runs that have left no file, and how long after its start the last one failed. */
+  failures: z.number().default(0),
+  durationMs: z.number().default(0),
+  /** Lasts until `to` is set again. */
+  warning: z.string().nullable().default(null),
   error: z.string().nullable(),
   /** The last complete, verified backup. */
   last: z.object({ at: z.number(), address: z.string(), bytes: z.number(), node: z.number() }).nullable(),
@@ -47,24 +59,51 @@ export function resultIn(records: Records): RunResult | null {
   return parseRecord(records, resultRecord, resultShape);
 }
 
+export function recipientsIn(records: Records): readonly string[] {
+  return records.get(recipientsRecord)?.value.split(",") ?? [];
+}
+
 /** As this node has applied it. Needs no quorum. */
 export function backupStatus(node: NodeService, now: number): BackupStatus {
   const schedule = scheduleIn(node.records);
-  if (schedule === null)
-    return { state: "off", to: null, interval_ms: null, keep: null, age_ms: null, last: null, error: null };
-  const { to, intervalMs, keep, since, clusterId } = schedule;
+  const recipients = [...recipientsIn(node.records)];
+  if (schedule === null) {
+    const unset = { to: null, interval_ms: null, keep: null, keep_daily: null, keep_weekly: null };
+    return { state: "off", ...unset, recipients, age_ms: null, last: null, last_run: null, error: null, warning: null };
+  }
+  const { to, intervalMs, keep, keepDaily, keepWeekly, since, clusterId } = schedule;
   const result = resultIn(node.records);
   const last = result?.last ?? null;
-  const error = result?.since === since ? result.error : null;
+  const run = result?.since === since ? result : null;
+  const error = run?.error ?? null;
   const ageMs = Math.max(0, now - (last?.at ?? since));
   const stateOf = (): BackupStatus["state"] => {
     if (clusterId !== node.clusterId) return "paused";
     if (error !== null) return "failing";
     if (ageMs > 2 * intervalMs + graceMs) return "overdue";
-    return result?.since === since ? "ok" : "pending";
+    return run === null ? "pending" : "ok";
   };
-  const lastJson = last && { ...last, at: new Date(last.at).toISOString() };
-  return { state: stateOf(), to, interval_ms: intervalMs, keep, age_ms: ageMs, last: lastJson, error };
+  return {
+    ...{
+      state: stateOf(),
+      to,
+      interval_ms: intervalMs,
+      keep,
+      keep_daily: keepDaily,
+      keep_weekly: keepWeekly,
+      recipients,
+    },
+    age_ms: ageMs,
+    last: last && { ...last, at: new Date(last.at).toISOString() },
+    last_run: run && {
+      at: new Date(run.startedAt).toISOString(),
+      written: run.wrote,
+      verified: run.verified,
+      pruned: run.pruned,
+    },
+    error,
+    warning: run?.warning ?? null,
+  };
 }
 
 function parseRecord<T>(records: Records, name: string, shape: z.ZodType<T>): T | null {

@@ -1,4 +1,4 @@
-/** The cluster settings `backup_to`, `backup_interval` and `backup_keep`. */
+/** The cluster settings whose names begin with `backup_`. */
 import { isAbsolute } from "node:path";
 import type { z } from "zod";
 import { durationMs, durationText } from "../../lib/duration.ts";
@@ -8,15 +8,18 @@ import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { isS3Address, parseS3Address } from "./s3_address.ts";
-import { resultRecord, type Schedule, scheduleIn, scheduleRecord } from "./schedule.ts";
+import { resultRecord, type Schedule, scheduleIn, scheduleRecord, recipientsIn, recipientsRecord } from "./schedule.ts";
 import { backupSettings } from "../../api/schema_parts.ts";
 import type { ServiceContext } from "../context.ts";
+import { parseRecipients } from "./encryption.ts";
+import { type RecordChange, featureLevels } from "../../wire/mod.ts";
+import { agreeOnLevel } from "../cluster/level.ts";
 
 export type BackupSettings = z.infer<typeof backupSettings>;
 
 export const backupSettingNames = backupSettings.keyof().options;
 
-const defaults = { intervalMs: 3_600_000, keep: 24 };
+const defaults = { intervalMs: 3_600_000, keep: 24, keepDaily: 0, keepWeekly: 0 };
 const action = "change settings";
 const invalid = invalidRequestTo(
   action,
@@ -24,7 +27,7 @@ const invalid = invalidRequestTo(
 );
 
 /** The backup settings in `body`; null if it has none. Throws INVALID_REQUEST. */
-export function parseBackupSettings(body: Readonly<Record<string, unknown>>): BackupSettings | null {
+export async function parseBackupSettings(body: Readonly<Record<string, unknown>>): Promise<BackupSettings | null> {
   const { shape } = backupSettings;
   for (const name of backupSettingNames)
     if (!shape[name].safeParse(body[name]).success)
@@ -35,14 +38,25 @@ export function parseBackupSettings(body: Readonly<Record<string, unknown>>): Ba
   if (isS3Address(to)) parseS3Address(to);
   else if (to !== "none" && !isAbsolute(to))
     throw invalid("backup_to must be an absolute directory, s3://BUCKET/PREFIX, or none");
+  if (settings.backup_recipients !== undefined)
+    settings.backup_recipients = (await parseRecipients(settings.backup_recipients)).join() || "none";
   return Object.keys(settings).length === 0 ? null : settings;
 }
 
-/** Empty if no backups are scheduled, for a space other than `default`, and for callers without the role root. */
+/** Omits the settings that are off. Empty for a space other than `default`, and for callers without the role root. */
 export function readBackupSettings({ context: { node, group, access }, caller }: Call): BackupSettings {
-  const schedule = scheduleIn(node.records);
-  if (schedule === null || group !== groupZero || access.authorizeNeed(caller, "root") !== null) return {};
-  return { backup_to: schedule.to, backup_interval: durationText(schedule.intervalMs), backup_keep: schedule.keep };
+  if (group !== groupZero || access.authorizeNeed(caller, "root") !== null) return {};
+  const [schedule, recipients] = [scheduleIn(node.records), recipientsIn(node.records)];
+  return {
+    ...(schedule !== null && {
+      backup_to: schedule.to,
+      backup_interval: durationText(schedule.intervalMs),
+      backup_keep: schedule.keep,
+      ...(schedule.keepDaily > 0 && { backup_keep_daily: schedule.keepDaily }),
+      ...(schedule.keepWeekly > 0 && { backup_keep_weekly: schedule.keepWeekly }),
+    }),
+    ...(recipients.length > 0 && { backup_recipients: recipients.join() }),
+  };
 }
 
 export const changeBackupSettings = operation<BackupSettings>({
@@ -57,13 +71,21 @@ export const changeBackupSettings = operation<BackupSettings>({
         "backup settings apply to the whole cluster, not to one space",
         "add --space default",
       );
+    const { backup_recipients: recipients, ...scheduled } = settings;
     for (;;) {
       const records = await newestRecords(call);
-      const next = scheduleAfter(scheduleIn(records), settings, call.context);
+      const changes: RecordChange[] = [];
+      const next = scheduleAfter(scheduleIn(records), scheduled, call.context);
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
-      if (next === null && ifRevision === 0) return;
-      const change = { name: scheduleRecord, value: next && JSON.stringify(next), ifRevision };
-      if (await changeRecords(call, next === null ? [change, { name: resultRecord, value: null }] : [change])) return;
+      if (next !== null) changes.push({ name: scheduleRecord, value: JSON.stringify(next), ifRevision });
+      else if (ifRevision > 0)
+        changes.push({ name: scheduleRecord, value: null, ifRevision }, { name: resultRecord, value: null });
+      const isEncrypted = recipients !== undefined && recipients !== "none";
+      if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
+        changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
+      if (isEncrypted || (next !== null && next.keepDaily + next.keepWeekly > 0))
+        await agreeOnLevel(call, featureLevels.encryption);
+      if (changes.length === 0 || (await changeRecords(call, changes))) return;
     }
   },
 });
@@ -73,10 +95,16 @@ function scheduleAfter(
   settings: BackupSettings,
   { node, platform }: ServiceContext,
 ): Schedule | null {
-  const { backup_to: to, backup_interval: interval, backup_keep: keep } = settings;
-  if (to === "none" && interval === undefined && keep === undefined) return null;
+  const { backup_to: to, ...others } = settings;
+  if (Object.keys(others).length === 0 && (to === undefined || to === "none")) return to === "none" ? null : current;
   const base =
     to === undefined ? current : { ...defaults, ...current, to, since: platform.wallTime(), clusterId: node.clusterId };
-  if (base === null || to === "none") throw invalid("backup_interval and backup_keep need a target in backup_to");
-  return { ...base, intervalMs: durationMs(interval ?? "") ?? base.intervalMs, keep: keep ?? base.keep };
+  if (base === null || to === "none") throw invalid("the interval and the retention need a target in backup_to");
+  return {
+    ...base,
+    intervalMs: durationMs(others.backup_interval ?? "") ?? base.intervalMs,
+    keep: others.backup_keep ?? base.keep,
+    keepDaily: others.backup_keep_daily ?? base.keepDaily,
+    keepWeekly: others.backup_keep_weekly ?? base.keepWeekly,
+  };
 }

@@ -1,47 +1,56 @@
-/** Writes one backup to a target, verifies it, and deletes the backups that the retention no longer covers. */
+/** Writes one backup to a target, and verifies the stored file. */
+import { createHash } from "node:crypto";
+import { type StoredBackup, type BackupName, backupName } from "./listing.ts";
+import type { BackupTarget } from "./target.ts";
+import type { BackupStream } from "./backup_stream.ts";
+import { encrypt } from "./encryption.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { DigestCheck } from "../../storage/mod.ts";
-import type { BackupStream } from "./backup_stream.ts";
-import { type BackupTarget, listBackups } from "./target.ts";
 
-/** Returns the size of the file. A file that does not read back correctly is deleted. */
-export async function storeBackup(target: BackupTarget, name: string, backup: BackupStream): Promise<number> {
-  const missingAtStart = backup.missing.length;
-  let written = 0;
+export interface WrittenBackup extends StoredBackup {
+  /** The SHA-256 of the stored bytes. */
+  readonly digest: string;
+}
+
+/** Closes `backup`. */
+export async function writeBackup(
+  target: BackupTarget,
+  backup: BackupStream,
+  { recipients, ...parts }: BackupName & { readonly recipients: readonly string[] },
+): Promise<WrittenBackup> {
+  const name = backupName(parts);
+  const hash = createHash("sha256");
+  let bytes = 0;
   async function* chunks(): AsyncIterable<Uint8Array> {
-    for await (const chunk of backup.stream()) {
-      written += chunk.length;
+    const missingAtStart = backup.missing.length;
+    for await (const chunk of await encrypt(backup.stream(), recipients)) {
+      hash.update(chunk);
+      bytes += chunk.length;
       yield chunk;
     }
     const newlyMissing = backup.missing[missingAtStart]; // the name may already promise a complete backup
     if (newlyMissing !== undefined)
       throw new ProaError("UNREACHABLE", `Cannot save the space ${newlyMissing.space}: ${newlyMissing.reason}`);
   }
-  await target.write(name, chunks()).finally(() => backup.close());
-
-  const check = new DigestCheck();
-  let read = 0;
-  for await (const chunk of target.read(name)) {
-    check.update(chunk);
-    read += chunk.length;
+  try {
+    await target.write(name, chunks());
+  } catch (error) {
+    // If only the last response was lost, the file exists, and another attempt would duplicate it.
+    const files = bytes > 0 ? await target.list().catch(() => []) : [];
+    if (!files.some((file) => file.name === name && file.bytes === bytes)) throw error;
+  } finally {
+    backup.close();
   }
-  if (read === written && check.isIntact()) return written;
-  await target.remove(name);
-  throw new ProaError("DATA_CORRUPT", `${name} did not match its digest when it was read back, and was deleted`);
+  return { ...parts, name, bytes, digest: hash.digest("hex") };
 }
 
-/**
- * Keeps `newest` and the most recent others, `keep` in all. A partial backup never displaces a complete one, and the
- * backups of other clusters are never deleted.
- */
-export async function applyRetention(target: BackupTarget, newest: string, keep: number): Promise<void> {
-  const all = await listBackups(target);
-  const own = all.find(({ name }) => name === newest);
-  if (own === undefined) return; // the listing lags; the next run catches up
-  const others = all.filter((one) => one !== own && one.cluster === own.cluster);
-  const sameKind = others.filter(({ complete }) => complete === own.complete);
-  const expired = sameKind.slice(0, Math.max(0, sameKind.length - (keep - 1)));
-  const horizon = own.complete && expired.length > 0 ? (sameKind[expired.length] ?? own).name : "";
-  const oldPartial = others.filter(({ name, complete }) => !complete && name < horizon);
-  for (const { name } of [...expired, ...oldPartial]) await target.remove(name);
+/** Whether the target returns the bytes that were written. An unencrypted file must also match its own digest. */
+export async function isIntact(target: BackupTarget, { name, digest, encrypted }: WrittenBackup): Promise<boolean> {
+  const hash = createHash("sha256");
+  const contents = encrypted ? null : new DigestCheck();
+  for await (const chunk of target.read(name)) {
+    hash.update(chunk);
+    contents?.update(chunk);
+  }
+  return hash.digest("hex") === digest && contents?.isIntact() !== false;
 }

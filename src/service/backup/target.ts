@@ -1,4 +1,4 @@
-/** A place that stores backups, and the names of the files in it. */
+/** A place that stores backups. */
 
 /** Every method rejects with a `ProaError`. */
 export interface BackupTarget {
@@ -7,8 +7,11 @@ export interface BackupTarget {
   list(): Promise<readonly StoredFile[]>;
   /** The file appears only once it is complete and durable. */
   write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  read(name: string): AsyncIterable<Uint8Array>;
+  /** With `bytesMax`, the target may omit the rest of the file. */
+  read(name: string, bytesMax?: number): AsyncIterable<Uint8Array>;
   remove(name: string): Promise<void>;
+  /** Removes what interrupted writes have left of the files that `isAbandoned` selects. */
+  removeUnfinished(isAbandoned: (name: string) => boolean): Promise<void>;
 }
 
 export interface StoredFile {
@@ -16,24 +19,12 @@ export interface StoredFile {
   readonly bytes: number;
 }
 
-export interface StoredBackup extends StoredFile {
-  /** The first digits of the id of the cluster that wrote it. */
-  readonly cluster: string;
-  /** False if a space was unavailable. */
-  readonly complete: boolean;
-}
-
-/** Names sort by time: `proa-20260102T030405.678Z-1a2b3c4d.snapshot`. */
-export function backupName(at: Date, clusterId: string, complete: boolean): string {
-  const time = at.toISOString().replaceAll(/[-:]/g, "");
-  return `proa-${time}-${clusterId.slice(0, 8)}${complete ? "" : ".partial"}.snapshot`;
-}
-
-/** The scheduled backups in `target`, oldest first. Other files are ignored. */
-export async function listBackups(target: BackupTarget): Promise<readonly StoredBackup[]> {
-  const backups = (await target.list()).flatMap((file) => {
-    const [, cluster, partial] = /^proa-\d{8}T\d{6}\.\d{3}Z-([0-9a-f]{8})(\.partial)?\.snapshot$/.exec(file.name) ?? [];
-    return cluster === undefined ? [] : [{ ...file, cluster, complete: partial === undefined }];
-  });
-  return backups.sort((a, b) => (a.name < b.name ? -1 : 1));
+export interface TargetOptions {
+  /** The longest time without progress in a request to S3. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  /** A write fails if it would leave less than `reserveBytes` on the disk of this directory. */
+  readonly dataDisk?: { readonly directory: string; readonly reserveBytes: () => number } | undefined;
+  /** Called if a write had to create the directory. */
+  readonly onCreated?: () => void;
 }

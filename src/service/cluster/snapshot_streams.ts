@@ -62,6 +62,8 @@ export class SnapshotStreams {
 export class SnapshotStream {
   /** The suggested file name. */
   readonly fileName: string;
+  /** The log index at which the space is saved. */
+  readonly index: number;
   /** Runs before each slice. The stream fails with the error that it returns. */
   guard: () => ProaError | null = () => null;
   private readonly image: OpenImage;
@@ -81,6 +83,7 @@ export class SnapshotStream {
     const { cluster, cluster_id: clusterId, node_id: nodeId, version } = node.status(group);
     const { meta, revision, keys } = image;
     this.image = image;
+    this.index = meta.index;
     const name = group === groupZero ? cluster : `${cluster}-${spaceOf({ node, group })}`;
     this.fileName = `${name}-${revision}.snapshot`;
     const contents = {

@@ -102,11 +102,13 @@ async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinT
   const { cluster, cluster_id: clusterId, members } = node.status(groupZero);
   const id = 1 + Math.max(...members.voters, ...members.outgoing, ...members.learners, ...members.retired);
   const { signPublicKey } = await import("../../net/tls/issue.ts");
-  const certificate = await signPublicKey(requireAuthority(node.records), publicKeyOf(request.public_key), {
+  const authority = requireAuthority(node.records);
+  const leaf = await signPublicKey(authority, publicKeyOf(request.public_key), {
     kind: "node",
     subject: memberSubject({ id, clusterId }, [peerHost, serviceHost]),
     validity: validFor(certificateLifetimeMsDefault),
   });
+  const certificate = leaf + (authority.previous?.crossCert ?? "");
   const server = { id, ...addresses };
   await changeMembers(own, { request: { kind: "add", server }, plan: false });
   const servers = [...node.servers.filter((other) => other.id !== id), server];

@@ -1,4 +1,4 @@
-/** The cluster records of a cluster that has its own CA: the CA, join tokens and unfinished replacements. */
+/** The cluster records of a cluster that has its own CA: the CA and its rotation, join tokens and unfinished replacements. */
 import type { JoinToken } from "../../auth/join_token.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
@@ -10,6 +10,10 @@ type Records = NodeService["records"];
 export const caRecord = "join/ca";
 /** Holds the id of the cluster that `--init` has set up. A restored cluster has a different id. */
 export const initializedRecord = "join/initialized";
+/** Exists while two CAs are trusted. Holds a {@link Rotation}. */
+export const rotationRecord = "join/rotation";
+/** Followed by a node id. Holds the revision of {@link caRecord} that the node's certificates and connections follow. */
+export const adoptedRecordPrefix = "join/adopted/";
 export const tokenRecordPrefix = "join/token/";
 /** Followed by a service address. Holds the ids of the spaces that listed the former member there as a voter. */
 export const replacementRecordPrefix = "join/replacing/";
@@ -23,14 +27,34 @@ export interface StoredToken extends Pick<JoinToken, "id" | "verifier"> {
   readonly expiresAt: number | null;
 }
 
+/** The CA that signs the cluster's certificates. */
+export interface Authority extends KeyPair {
+  /** Set if the CA has replaced another one by a rotation. */
+  readonly isRotated?: true;
+  /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
+  readonly previous?: { readonly cert: string; readonly crossCert: string };
+}
+
+export interface Rotation {
+  /** The old CA ends no earlier than this. Milliseconds since 1970. */
+  readonly endsAt: number;
+  /** Whether a quorum suffices, instead of all members. */
+  readonly isForced: boolean;
+}
+
+export function rotationIn(records: Records): Rotation | null {
+  const record = records.get(rotationRecord);
+  return record === null ? null : (JSON.parse(record.value) as Rotation);
+}
+
 /** The cluster's CA; null if the cluster was not created with `--init`. */
-export function authorityIn(records: Records): KeyPair | null {
+export function authorityIn(records: Records): Authority | null {
   const record = records.get(caRecord);
-  return record === null ? null : (JSON.parse(record.value) as KeyPair);
+  return record === null ? null : (JSON.parse(record.value) as Authority);
 }
 
 /** Throws INVALID_REQUEST if the cluster has no CA. */
-export function requireAuthority(records: Records): KeyPair {
+export function requireAuthority(records: Records): Authority {
   const authority = authorityIn(records);
   if (authority !== null) return authority;
   const hint = "add members with proa cluster add, and start them with --id and --join";

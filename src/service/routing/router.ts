@@ -215,6 +215,11 @@ export class Router {
     return this.remoteViews.get(group) ?? { term: 0, leader, revision: 0, appliedIndex: 0 };
   }
 
+  /** Closes the connections to other nodes. The next request verifies their certificates again. */
+  reconnect(): void {
+    for (const { id } of this.options.node.servers) this.connections.disconnect(id);
+  }
+
   get isStopping(): boolean {
     return this.stopping || this.onDrained !== null;
   }

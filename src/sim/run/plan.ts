@@ -53,6 +53,7 @@ export const serviceFaultNames = [
   "slow-links",
   "slow-replays",
   "wall-clocks",
+  "backup-target",
   "alarms",
   "levels",
 ] as const;

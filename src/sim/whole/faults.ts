@@ -7,6 +7,7 @@ import { reportDown } from "../faults/lease_faults.ts";
 import { happens, between, pick } from "../run/random_draws.ts";
 import { linksBetween } from "../world/links.ts";
 import { supportedLevel } from "../../wire/mod.ts";
+import { targetFaults } from "./world/backup_target.ts";
 
 type Context = FaultContext<WholeCluster>;
 
@@ -62,6 +63,15 @@ export function wholeFaults(
       lasting(context, (host) =>
         shiftWallClock(cluster, host, pick(random, [1e3, 1e5, 1e7, 1e10]) * between(random, -1, 1)),
       );
+    },
+    "backup-target": (context) => {
+      const { cluster, random } = context;
+      lasting(context, () => {
+        const fault = pick(random, targetFaults);
+        cluster.trace.note(0, () => `the backup target fails: ${fault}`);
+        cluster.targetFaults.add(fault);
+        return () => cluster.targetFaults.delete(fault);
+      });
     },
     alarms: (context) => {
       const { cluster, random } = context;

@@ -14,6 +14,8 @@ export interface NodeHealth {
   onApplied(group: GroupId, entry: Entry): void;
   /** Whether the disk has room for another snapshot of the group. */
   hasRoomForSnapshot(group: GroupId): boolean;
+  /** The free space that other files must leave on the data disk, so that the node stays clear of its alarm. */
+  diskReserveBytes(): number;
 }
 
 /** For a node that runs without a monitor, as in the simulator. */
@@ -24,4 +26,5 @@ export const noopHealth: NodeHealth = {
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
   hasRoomForSnapshot: () => true,
+  diskReserveBytes: () => 0,
 };

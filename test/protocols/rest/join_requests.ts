@@ -2,12 +2,12 @@
 import { expect } from "bun:test";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { newAuthority } from "../../../src/server/managed/pki_directory.ts";
-import { caRecord } from "../../../src/service/join/join_records.ts";
+import { caRecord, requireAuthority } from "../../../src/service/join/join_records.ts";
 import { parseJoinToken } from "../../../src/auth/join_token.ts";
 import { featureLevels, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
 import type { DescribedApi } from "./described_api.ts";
 import { type ServiceCluster, until } from "../../service/service_cluster.ts";
+import { newAuthority } from "../../../src/net/tls/issue.ts";
 
 const token = "a-pre-shared-token-of-sufficient-length";
 export const joinBody = {
@@ -48,12 +48,20 @@ export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promi
   await ask("POST /v1/join", 200, valid);
   expect(node.status(0).members.learners).toEqual([3]);
   for (const status of [200, 404]) await ask(`DELETE /v1/join/tokens/${parseJoinToken(token).id}`, status);
+
+  const { cert } = requireAuthority(node.records);
+  await ask("POST /v1/ca/rotation", 400, { replace: "short" });
+  await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));
+  await ask("POST /v1/ca/rotation", 200, { replace: "0".repeat(64) }); // a CA that has ended already
+  await ask("GET /v1/ca", 200);
+  expect(requireAuthority(node.records).cert).toBe(cert);
 }
 
 export async function askJoinWithoutLeader(api: DescribedApi, url: string): Promise<void> {
   const headers = { "x-proa-timeout-ms": "60" };
-  for (const call of ["GET /v1/join", "GET /v1/join/tokens", "DELETE /v1/join/tokens/a"])
+  for (const call of ["GET /v1/join", "GET /v1/join/tokens", "DELETE /v1/join/tokens/a", "GET /v1/ca"])
     await api.ask(url, call, { headers });
   await api.ask(url, "POST /v1/join", { headers, body: JSON.stringify(joinBody) });
   await api.ask(url, "POST /v1/join/tokens", { headers, body: "{}" });
+  await api.ask(url, "POST /v1/ca/rotation", { headers, body: JSON.stringify({ replace: "0".repeat(64) }) });
 }

@@ -1,19 +1,26 @@
-/** Scheduled backups that are failing, overdue or paused. */
+/** Scheduled backups that are failing, overdue or paused, that may be on the wrong disk, or that expose the CA key. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { quoteWord } from "../../../../src/lib/shell_quote.ts";
 
-export function backupFindings({ backup }: Examination): readonly Finding[] {
+export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
   const { state, last, error, to } = backup;
+  const { recipients = [], warning = null } = backup as Partial<typeof backup>; // older nodes omit them
   const minutes = Math.floor((backup.age_ms ?? 0) / 60_000);
-  const age = last === null ? "no complete backup is recorded" : `the last complete backup is ${minutes} minutes old`;
-  const finding = (message: string, command = "proa snapshot status"): readonly Finding[] => [
-    { severity: "warning", check: "backups", nodes: [], here: false, message, command },
-  ];
-  if (state === "failing") return finding(`scheduled backups fail, and ${age}: ${error ?? ""}`);
-  if (state === "overdue") return finding(`the scheduled backup is overdue: ${age}`);
-  if (state !== "paused") return [];
-  const resume = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;
-  return finding("scheduled backups are paused, because this cluster was restored or recovered", resume);
+  const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${minutes} minutes old`;
+  const setAgain = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;
+  const findings: Finding[] = [];
+  const add = (message: string, command = "proa snapshot status"): void => {
+    findings.push({ severity: "warning", check: "backups", nodes: [], here: false, message, command });
+  };
+  if (state === "failing") add(`scheduled backups fail, and ${age}: ${error ?? ""}`);
+  if (state === "overdue") add(`the scheduled backup is overdue: ${age}`);
+  if (state === "paused") add("scheduled backups are paused, because this cluster was restored or recovered", setAgain);
+  else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
+  if (isManaged && to !== null && recipients.length === 0) {
+    const command = 'age-keygen -o identity.txt && proa cluster set backup_recipients="$(age-keygen -y identity.txt)"';
+    add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);
+  }
+  return findings;
 }

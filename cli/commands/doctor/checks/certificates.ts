@@ -1,4 +1,4 @@
-/** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. */
+/** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. Also unfinished CA rotations. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
 import { rootRole } from "../../../../src/auth/rules.ts";
@@ -42,7 +42,9 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
         return [expiryFinding(subject, { until, nodes, here: false, command: "grep 'cannot renew' LOG_OF_THE_NODE" })];
       const command = isNode
         ? `proa cert node --servers '${servers?.join(";") ?? "LIST"}', and copy the files to their nodes`
-        : "proa cert ca --renew, and give ca.crt to all nodes and clients";
+        : isManaged
+          ? "proa cert rotate --overlap 24h"
+          : "proa cert ca --renew, and give ca.crt to all nodes and clients";
       return [expiryFinding(subject, { until, nodes, here: false, command })];
     },
   );
@@ -50,6 +52,20 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
   const { name, until } = ownCertificate;
   const subject = `the client certificate ${name}`;
   return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
+}
+
+export function rotationFindings({ ca }: Examination): readonly Finding[] {
+  if (ca === undefined) return [];
+  const { previous, waiting_for: nodes } = ca;
+  const finding = (message: string, command: string): readonly Finding[] => [
+    { severity: "warning", check: "certificates", nodes, here: false, message, command },
+  ];
+  if (previous !== null && nodes.length > 0)
+    return finding(`the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}`, "proa cert rotate");
+  if (previous !== null) return finding(`the old CA stays trusted until ${previous.ends_at}`, "proa cert rotate");
+  if (nodes.length === 0) return [];
+  const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
+  return finding(`${nodesText(nodes)} missed the end of the old CA`, command);
 }
 
 function expiryFinding(

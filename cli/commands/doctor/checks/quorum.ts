@@ -61,7 +61,7 @@ function tooFewVotersFinding(examination: Examination): Finding {
 }
 
 function growCommand({ reports, isManaged, isDemo }: Examination): string {
-  const join = "on a new host: proa node start --join HOST --token TOKEN";
+  const join = "on a new host: PROA_JOIN_TOKEN=TOKEN proa node start --join HOST";
   if (isManaged) return `proa token create; ${join}`;
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";

@@ -13,6 +13,7 @@ import { compactHistory } from "../../../service/keys/compaction.ts";
 import { agreeOnLevel } from "../../../service/cluster/level.ts";
 import { backupStatus } from "../../../service/backup/schedule.ts";
 import type { Json } from "../../../api/types.ts";
+import { authorityIn } from "../../../service/join/join_records.ts";
 
 export const clusterHandlers = jsonHandlers({
   /** The members as this node knows them. A removed node refuses, because its view is outdated. */
@@ -30,7 +31,13 @@ export const clusterHandlers = jsonHandlers({
     const named = servers.map((server) => ({ ...server, name: memberNameOf(node, server.id) }));
     return { leader, ...members, servers: named, spaces };
   },
-  "POST /v1/members": (exchange, { body }) => changeMembers(exchange, memberChangeOf(body)),
+  async "POST /v1/members"(exchange, { body }) {
+    const result = await changeMembers(exchange, memberChangeOf(body));
+    const countOf = ({ voters, learners }: typeof result.after): number => voters.length + learners.length;
+    const hasShrunk = result.changed && countOf(result.after) < countOf(result.before);
+    const isExposed = hasShrunk && authorityIn(exchange.context.node.records) !== null;
+    return isExposed ? { ...result, needs_ca_rotation: true } : result;
+  },
   "POST /v1/leader/transfer": (exchange, { body }) => transferLeadership(exchange, body.to ?? null),
   "POST /v1/compact": (exchange, { body }) => compactHistory(exchange, body.revision),
   async "POST /v1/level"(exchange, { body: { level } }) {

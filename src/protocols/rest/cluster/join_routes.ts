@@ -1,4 +1,4 @@
-/** The routes under `/v1/join`: joining a cluster, and managing join tokens. */
+/** The routes of a cluster with its own CA: joining, join tokens, and rotating the CA. */
 import { jsonHandlers } from "../request/json_handler.ts";
 import { offerJoin, admitHost } from "../../../service/join/admit.ts";
 import { groupZero } from "../../../service/group.ts";
@@ -12,6 +12,7 @@ import type { Server } from "../../../raft/mod.ts";
 import { parseHost, isLoopbackName } from "../../../lib/hosts.ts";
 import type { Exchange } from "../request/exchange.ts";
 import type { Json } from "../../../api/types.ts";
+import { readCa, rotateCa } from "../../../service/join/ca_rotation.ts";
 
 export const joinHandlers = jsonHandlers({
   "GET /v1/join": (exchange) => offerJoin(exchange, exchange.request.headers.get("x-proa-token-id") ?? ""),
@@ -38,6 +39,8 @@ export const joinHandlers = jsonHandlers({
     await revokeToken(exchange, id);
     return { revoked: id };
   },
+  "GET /v1/ca": (exchange) => readCa(exchange),
+  "POST /v1/ca/rotation": (exchange, { body }) => rotateCa(exchange, body),
 });
 
 /**

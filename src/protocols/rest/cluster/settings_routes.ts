@@ -40,7 +40,7 @@ export const patchSettings: Handler = async (exchange) => {
   const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const settings = settingsOf(body);
-  const backup = parseBackupSettings(body);
+  const backup = await parseBackupSettings(body);
   const changesStore = backup === null || Object.keys(settings).length > 0;
   if (changesStore) writeSet(new ByteWriter(), settings); // checks the bounds before either part is applied
   await (backup === null ? changeSettings(exchange, settings) : changeBackupSettings(exchange, backup));

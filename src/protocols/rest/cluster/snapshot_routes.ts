@@ -5,30 +5,46 @@ import { openSnapshot } from "../../../service/cluster/snapshots.ts";
 import type { Handler } from "../request/exchange.ts";
 import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
 import { choiceParameter, parseQuery, parseTarget } from "../request/target.ts";
+import { recipientsIn } from "../../../service/backup/schedule.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { encrypt } from "../../../service/backup/encryption.ts";
 
 /** Keeps the header within the limits of proxies. The file itself lists all missing spaces. */
 const namesMax = 30;
 
 export const getSnapshot: Handler = async (exchange) => {
   const { context, request, target } = exchange;
-  const query = parseQuery(target.query, ["consistency"]);
+  const query = parseQuery(target.query, ["consistency", "encryption"]);
   const requested = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? null;
   const consistency = requested ?? "linearizable";
+  const isPlain = choiceParameter(query, "encryption", ["none"]) === "none";
   // Every released `proa snapshot save` fetches `default` with exactly this combination and expects nothing else.
   const isFromCli = requested !== null && request.headers.has("x-proa-timeout-ms");
   const namesSpace = parseTarget(request.url).path !== target.path;
   const snapshot = await (isFromCli || namesSpace ? openSnapshot : openBackup)(exchange, consistency);
+  const recipients = isPlain ? [] : recipientsIn(context.node.records);
+  if (isFromCli && recipients.length > 0) {
+    snapshot.close();
+    throw new ProaError(
+      "INVALID_REQUEST",
+      "Cannot save a snapshot: this cluster encrypts its backups, and this client cannot",
+      {
+        reason: "backups_encrypted",
+        hint: "use a newer proa, or GET /v1/snapshot without parameters",
+      },
+    );
+  }
   const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
   const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : omitted;
   const headers = {
     ...viewHeaders(context),
     "content-type": "application/octet-stream",
-    "content-disposition": `attachment; filename="${snapshot.fileName}"`,
+    "content-disposition": `attachment; filename="${snapshot.fileName}${recipients.length > 0 ? ".age" : ""}"`,
     "cache-control": "no-store",
     ...(missing.length > 0 && { "x-proa-missing-spaces": missing.slice(0, namesMax).join(",") }),
     ...chunkedHeaders,
   };
   const isHead = request.method === "HEAD";
   if (isHead) snapshot.close();
-  return new ServerResponse(isHead ? null : snapshot.stream(), { status: 200, headers });
+  return new ServerResponse(isHead ? null : await encrypt(snapshot.stream(), recipients), { status: 200, headers });
 };

@@ -5,7 +5,7 @@
 import { type Change, defaultSpace, writeChanges, readChangesResponse } from "../../../wire/mod.ts";
 import type { Store } from "../../../store/mod.ts";
 import { Rules } from "../../../auth/rules.ts";
-import { scheduleIn } from "../../../service/backup/schedule.ts";
+import { scheduleIn, resultIn } from "../../../service/backup/schedule.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
 
 /** The one space besides `default` that a run may create. */
@@ -65,6 +65,7 @@ export class Ledger {
   /** Called when a value, role or backup target appears. Returns the policy floor of the call that it came from. */
   onEffect: (marker: string) => number = () => 0;
   backupTarget: string | null = null;
+  verifiedBackup: string | null = null;
   private readonly spaces = [new SpaceLedger(), new SpaceLedger()] as const;
 
   of(space: string): SpaceLedger {
@@ -91,6 +92,7 @@ export class Ledger {
     const target = group === 0 ? (scheduleIn(store.records)?.to ?? null) : this.backupTarget;
     if (target !== this.backupTarget && target !== null) this.onEffect(target.slice(1));
     this.backupTarget = target;
+    if (group === 0) this.verifiedBackup = resultIn(store.records)?.last?.address ?? null;
     if (store.revision > space.revision) {
       for (const { key, state } of changesSince(store, space.revision)) {
         const value = state.version === 0 ? null : textOfBytes(state.value);

@@ -13,6 +13,8 @@ import { queryCluster } from "../../../server/join.ts";
 import { clusterKey } from "../world/whole_node.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { check } from "../../run/violation.ts";
+import { ownCaller } from "../../../service/access/access.ts";
+import { endAccessTokens } from "../../../service/access/users.ts";
 
 type Step = readonly [description: string, run: () => Promise<unknown>];
 
@@ -37,11 +39,10 @@ export class Operator {
       await this.attempt(["write a large value", () => this.session.library.put("large", "x".repeat(largeBytes))]);
     if (faults.has("spaces"))
       await this.attempt(["create a space", () => admin.createSpace({ name: otherSpace, voters: this.drawVoters() })]);
-    if (happens(random, 0.3))
-      await this.attempt([
-        "schedule backups",
-        () => admin.changeSettings({ backup_to: "/backups", backup_interval: "2s", backup_keep: 2 }),
-      ]);
+    if (faults.has("backup-target") || happens(random, 0.2)) {
+      const schedule = { backup_to: "/backups", backup_interval: "1s", backup_keep: random.integer(1, 2) };
+      await this.attempt(["schedule backups", () => admin.changeSettings(schedule)]);
+    }
     if (!faults.has("rules")) return;
     const rights = [defaultSpace, ...(faults.has("spaces") ? [otherSpace] : [])].map((space) => ({
       space,
@@ -73,6 +74,7 @@ export class Operator {
       calls.revokedFloor = this.firstOfLatest((policy) => policy.enabled);
       return;
     }
+    if (happens(random, 0.15)) return this.endAccessTokens();
     const role = pick(random, ["team", "team", "root"]);
     const hasRole = (policy: Rules): boolean => policy.users.get("alice")?.roles.includes(role) === true;
     if (!users.has("alice")) return;
@@ -80,6 +82,16 @@ export class Operator {
       await this.attempt([`grant ${role}`, () => admin.changeUser("alice", { grant: [role] })]);
     else if ((await this.attempt([`revoke ${role}`, () => admin.changeUser("alice", { revoke: [role] })])) === null)
       calls.revokedFloor = this.firstOfLatest((policy) => !hasRole(policy));
+  }
+
+  /** The step of a CA rotation that clients notice without TLS. */
+  private async endAccessTokens(): Promise<void> {
+    const { cluster, random } = this;
+    const context = cluster.wholeNodeOf(cluster.pickNode(random))?.service?.context;
+    if (context === undefined) return;
+    const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
+    // The call never settles if its node crashes.
+    await Promise.race([this.attempt(["end the access tokens", () => endAccessTokens(call)]), cluster.sleep(4000)]);
   }
 
   async moveSpace(): Promise<void> {

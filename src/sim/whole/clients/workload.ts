@@ -16,7 +16,7 @@ import { LockContest } from "./lock_holders.ts";
 import type { Host } from "../../world/host.ts";
 
 const asRoot = { user: "root", space: defaultSpace, timeoutMs: 3000, usesToken: false } as const;
-/** A backup that has failed is repeated after a minute. */
+/** Leaves time to repeat a backup that has failed. */
 const backupMsMax = 90_000;
 
 export class Workload {
@@ -101,9 +101,12 @@ export class Workload {
       "U7",
       () => `${lagging()?.session.name} has not caught up (U7)`,
     );
-    const hasBackup = (): boolean => cluster.backupsAt(cluster.ledger.backupTarget ?? "").size > 0;
+    const hasBackup = (): boolean => {
+      const { backupTarget: target, verifiedBackup } = cluster.ledger;
+      return [...cluster.backupsAt(target ?? "").keys()].some((name) => verifiedBackup === `${target}/${name}`);
+    };
     if (backupTarget !== null)
-      check(await cluster.until(hasBackup, backupMsMax), "U8", () => `no backup was written to ${backupTarget} (U8)`);
+      check(await cluster.until(hasBackup, backupMsMax), "U8", () => `no backup was verified in ${backupTarget} (U8)`);
   }
 
   private startLockContest(kind: "library" | "etcd"): void {

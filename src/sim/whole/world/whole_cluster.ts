@@ -18,6 +18,7 @@ import { simPlatform } from "./platform.ts";
 import type { WatchedGroup } from "../../checks/watched_groups.ts";
 import type { Store } from "../../../store/mod.ts";
 import { check } from "../../run/violation.ts";
+import type { TargetFault } from "./backup_target.ts";
 
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
@@ -35,6 +36,7 @@ export class WholeCluster extends Cluster {
   readonly clients: ClientMachine[] = [];
   /** The files of each backup target. */
   readonly backups = new Map<string, Map<string, Uint8Array>>();
+  readonly targetFaults = new Set<TargetFault>();
   /** The first exception of asynchronous code, which ends the run. */
   failure: { readonly error: unknown } | null = null;
   /** Called when a node has opened its ports. */

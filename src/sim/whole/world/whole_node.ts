@@ -8,7 +8,7 @@ import type { Floors } from "../checks/calls.ts";
 import { type Service, createService } from "../../../server/service_port.ts";
 import { GuardedTransport, HealthMonitor } from "../../../server/health/mod.ts";
 import { serverOf } from "../../world/incarnation.ts";
-import { simPlatform, simHasher, memoryTarget } from "./platform.ts";
+import { simPlatform, simHasher } from "./platform.ts";
 import type { ServicePlatform } from "../../../service/platform.ts";
 import { check } from "../../run/violation.ts";
 import { foundAtCurrentLevel } from "../../../server/founding.ts";
@@ -22,6 +22,8 @@ import { serviceLimitsFor } from "../../../service/limits.ts";
 import { startEtcdServer } from "../../../protocols/etcd/mod.ts";
 import { AssertionError } from "../../../lib/assert.ts";
 import type { Cluster } from "../../world/cluster.ts";
+import type { PeerApi } from "../../../service/routing/peer_api.ts";
+import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
@@ -38,13 +40,11 @@ export interface MachineState {
 }
 
 /** What a node needs of the simulated cluster. */
-interface NodeWorld extends Pick<Cluster, "plan"> {
+interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   readonly sockets: Sockets;
   stateOf(host: Host): MachineState;
   areConnected(a: number, b: number): boolean;
-  backupsAt(address: string): Map<string, Uint8Array>;
   kill(host: Host, end?: () => void): void;
-  spawn(work: Promise<unknown>): void;
   onListening(host: Host): void;
 }
 
@@ -53,9 +53,10 @@ const gibibyte = 2 ** 30;
 
 export class WholeNode {
   readonly node: Node;
+  private readonly peers = Promise.withResolvers<PeerApi>();
   readonly process: SimProcess;
   /** Null until the ports are open. */
-  private service: Service | null = null;
+  service: Service | null = null;
   private isStopping = false;
 
   constructor(
@@ -81,7 +82,7 @@ export class WholeNode {
       passwords: simHasher(clock),
       residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),
-      openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster.backupsAt(address), clock)),
+      openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
     };
     node.health = new HealthMonitor(node, {
       ...{ transport, logger, clock, autoCompaction: true, process: random.integer(1, 2 ** 30) },
@@ -98,7 +99,7 @@ export class WholeNode {
       saveQuarantine: ({ alarm }) =>
         check(false, "U10", () => `a healthy node was quarantined: ${alarm.message} (U10)`),
     });
-    if (!cluster.plan.faults.has("levels")) foundAtCurrentLevel(node);
+    if (!cluster.plan.faults.has("levels")) foundAtCurrentLevel(node, this.peers.promise);
     const member = memberOf(node);
     for (const server of machine.joined ?? []) member.relocate(server);
     const discovery = new PeerDiscovery({
@@ -146,6 +147,7 @@ export class WholeNode {
     });
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
     discovery.start(context.router.http);
+    this.peers.resolve(context.router.http);
     this.service = service;
     this.cluster.onListening(this.host);
   }

@@ -3,8 +3,8 @@ import { expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import { withDecompressedFile } from "../../src/recovery/decompressed_file.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { withPlainFile } from "../../src/recovery/plain_file.ts";
 
 const content = Buffer.from("a snapshot, ".repeat(10_000));
 
@@ -13,7 +13,10 @@ test("plain and compressed files yield the same bytes, and the temporary copy is
     const file = join(directory, "file");
     for (const bytes of [content, gzipSync(content), zstdCompressSync(content)]) {
       writeFileSync(file, bytes);
-      const { path, read } = await withDecompressedFile(file, (path) => ({ path, read: readFileSync(path) }));
+      const { path, read } = await withPlainFile({ path: file, name: file, identities: [] }, (path) => ({
+        path,
+        read: readFileSync(path),
+      }));
       expect(read.equals(content)).toBe(true);
       expect([path === file, existsSync(path)]).toEqual([bytes === content, bytes === content]);
     }
@@ -24,7 +27,7 @@ test("corrupt files and unsupported compression formats are rejected", () =>
     const file = join(directory, "file");
     const refusal = (bytes: Uint8Array): Promise<unknown> => {
       writeFileSync(file, bytes);
-      return withDecompressedFile(file, () => "read").catch(String);
+      return withPlainFile({ path: file, name: file, identities: [] }, () => "read").catch(String);
     };
     expect(await refusal(gzipSync(content).subarray(0, -10))).toContain("it is corrupt or truncated");
     expect(await refusal(Uint8Array.of(0xfd, 0x37, 0x7a, 0x58, 0x5a, 0x00, 1))).toContain("unpack it with xz -d");

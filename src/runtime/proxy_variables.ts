@@ -1,4 +1,4 @@
-/** Hides HTTP proxies from proa's own requests, but not from the programs that it runs for the user. */
+/** Hides HTTP proxies from requests to nodes, but not from requests to S3 or from the programs that proa runs for the user. */
 
 const names = ["HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY"].flatMap((name) => [name, name.toLowerCase()]);
 const hidden: NodeJS.ProcessEnv = {};

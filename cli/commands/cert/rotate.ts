@@ -1,0 +1,92 @@
+/** `proa cert rotate`: starts the rotation of the cluster's CA, and waits for it. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Json } from "../../../src/api/types.ts";
+import type { Context } from "../../context.ts";
+import { adminOf, clientOf } from "../../client/client.ts";
+import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { splitPem } from "../../../src/net/tls/pem.ts";
+import { nodesText } from "../doctor/finding.ts";
+import { Admin } from "../../../src/client/admin.ts";
+
+type CaStatus = Json<"caStatus">;
+
+interface RotateOptions {
+  readonly overlap: number | undefined;
+  readonly force: boolean;
+  readonly yes: boolean;
+}
+
+const timeoutMsDefault = 60_000;
+const attemptMs = 5000;
+const pollMs = 200;
+const wayBack = "see docs/operating/security.md#a-node-that-missed-a-rotation";
+
+export async function rotate({ overlap = 0, force, yes }: RotateOptions, context: Context): Promise<void> {
+  const { output, globals } = context;
+  const before = await adminOf(context).ca();
+  const replace = (before.previous ?? before).fingerprint;
+  const question = "End the CA, and with it all client certificates, join tokens and access tokens?";
+  if (!yes && isInteractive(output) && !(await askConfirmation(question)))
+    throw new ProaError("USAGE", "The CA was not rotated");
+  const { transport } = await adminOf(context).status();
+  const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
+
+  let status: CaStatus | null = null;
+  let failure: ProaError | null = null;
+  /** The members that were left out when the old CA ended. */
+  let excluded: readonly number[] = [];
+  const isDone = ({ previous, waiting_for: waiting }: CaStatus): boolean =>
+    (previous === null || overlap > 0) && waiting.every((id) => previous === null && force && excluded.includes(id));
+  for (; status === null || !isDone(status); await sleep(pollMs)) {
+    if (performance.now() > deadline)
+      throw status === null && failure !== null ? failure : unfinishedError(status, force);
+    try {
+      // A new client reads the certificate files again.
+      const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
+      status = await (status === null ? admin.rotateCa({ replace, overlap_ms: overlap, force }) : admin.ca());
+      if (status.previous !== null) excluded = status.waiting_for;
+    } catch (error) {
+      if (!(error instanceof ProaError)) throw error;
+      if (status !== null && overlap === 0 && error.exit === 8 && failure?.exit === 8) {
+        output.note(
+          "the old CA has ended, and with it the credentials of this command; check each node with proa doctor",
+        );
+        return report({ ...status, ca: splitPem(status.ca)[0] ?? "", previous: null, waiting_for: [] }, context);
+      }
+      if (status === null && (error.code === "UPGRADE_NEEDED" || ![3, 4].includes(error.exit))) throw error;
+      failure = error;
+      continue;
+    }
+    failure = null;
+  }
+  report(status, context);
+  if (transport.key !== null)
+    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/transports.md");
+}
+
+function report(status: CaStatus, { output }: Context): void {
+  const { fingerprint, previous, waiting_for: waiting } = status;
+  const old = previous === null ? "the old CA has ended" : `the old CA is trusted until ${previous.ends_at}`;
+  output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
+  output.note(
+    "clients on other machines need pki/ca.crt from the data directory of a node, and new certificates if they use any",
+  );
+  if (waiting.length > 0) output.note(`${nodesText(waiting)} missed the rotation: ${wayBack}`);
+}
+
+function unfinishedError(status: CaStatus | null, force: boolean): ProaError {
+  const waiting = status?.waiting_for ?? [];
+  const subject = waiting.length === 0 ? "the cluster" : nodesText(waiting);
+  if (status?.previous === null)
+    return new ProaError("WAIT_TIMEOUT", `The old CA has ended, but ${subject} did not confirm that`, {
+      applied: "yes",
+      hint: "a node that is down drops the old CA when it returns",
+    });
+  return new ProaError("WAIT_TIMEOUT", `The rotation waits for ${subject}, and both CAs are still trusted`, {
+    applied: "yes",
+    hint: force
+      ? "every space needs a majority with new certificates: start the missing nodes, and the rotation continues"
+      : "it continues when all nodes run; otherwise remove the missing nodes, or use proa cert rotate --force",
+  });
+}

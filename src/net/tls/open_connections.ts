@@ -1,0 +1,37 @@
+/** Tracks the TLS connections of a node, so that the end of a CA also ends the connections that it has authenticated. */
+import type { Socket } from "node:net";
+import type { PeerCertificate, TLSSocket } from "node:tls";
+import type { TlsCredentials } from "./credentials.ts";
+import { splitPem } from "./pem.ts";
+import { parseCertificate } from "./inspect.ts";
+import { hasSigned } from "./checks.ts";
+
+export class OpenConnections {
+  /** The TLS socket is null until the handshake is complete. */
+  private readonly sockets = new Map<Socket, TLSSocket | null>();
+
+  constructor(private readonly credentials: TlsCredentials) {}
+
+  /** Call it when the handshake begins, and the returned function when it is complete. */
+  add(raw: Socket): (secure: TLSSocket) => void {
+    this.sockets.set(raw, null);
+    raw.once("close", () => this.sockets.delete(raw));
+    return (secure) => {
+      if (this.sockets.has(raw)) this.sockets.set(raw, secure);
+      secure.once("close", () => this.sockets.delete(raw));
+    };
+  }
+
+  /** Keeps the connections without a certificate, and those whose certificate a current CA has signed itself. */
+  closeUntrusted(): void {
+    const cas = splitPem(this.credentials.current().ca).map((pem) => parseCertificate(pem, "the CA file"));
+    for (const [raw, secure] of this.sockets) {
+      const presented = (secure?.getPeerCertificate() as Partial<PeerCertificate> | null | undefined)?.raw;
+      if (secure !== null && presented === undefined) continue;
+      if (presented !== undefined && cas.some((ca) => hasSigned(ca, parseCertificate(presented, "a connection"))))
+        continue;
+      secure?.destroy();
+      raw.destroy();
+    }
+  }
+}

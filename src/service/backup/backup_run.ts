@@ -1,0 +1,207 @@
+/**
+ * One scheduled backup: write, verify, record the result, prune. Each step has its own outcome. The steps after the write
+ * are repeated for the same file, so that their failures never cause more backups.
+ */
+import type { ServiceContext } from "../context.ts";
+import type { Logger } from "../../lib/logger.ts";
+import { type StoredBackup, shortClusterId, parseBackupName, listBackups } from "./listing.ts";
+import { type WrittenBackup, writeBackup, isIntact } from "./store_backup.ts";
+import { type RunResult, type Schedule, scheduleIn, recipientsIn, resultIn, resultRecord } from "./schedule.ts";
+import { groupZero } from "../group.ts";
+import type { BackupTarget } from "./target.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { openBackup } from "./backup_stream.ts";
+import { expiredBackups } from "./retention.ts";
+import { changeRecords } from "../cluster/records.ts";
+import type { Call } from "../call.ts";
+import { ownCaller } from "../access/access.ts";
+
+export interface RunOptions {
+  readonly context: ServiceContext;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  /** The backups whose headers an earlier run has read. */
+  readonly known: readonly StoredBackup[];
+}
+
+type Step = "write" | "verify" | "prune";
+
+/** The wait after the given number of consecutive failures. */
+export function backoffMs(failures: number): number {
+  return 15_000 * 2 ** Math.min(20, Math.max(0, failures - 1));
+}
+
+export class BackupRun {
+  known: readonly StoredBackup[];
+  private readonly term: number;
+  private readonly startedAt: number;
+  private durationMs = 0;
+  private file: WrittenBackup | null = null;
+  /** The spaces that the file lacks. */
+  private missing: readonly string[] = [];
+  /** Null for a step that has succeeded. */
+  private readonly errors = new Map<Step, string | null>();
+  private warning: string | null;
+  private last: RunResult["last"];
+  private readonly earlierFailures: number;
+  private retries = 0;
+  /** On the monotonic clock. */
+  private retryAt = Infinity;
+  private isOutOfRoom = false;
+
+  constructor(
+    private readonly schedule: Schedule,
+    previous: RunResult | null,
+    private readonly options: RunOptions,
+  ) {
+    const { node, platform } = options.context;
+    const isSameSchedule = previous?.since === schedule.since;
+    this.known = options.known;
+    this.term = node.view(groupZero).term;
+    this.startedAt = platform.wallTime();
+    this.last = previous?.last ?? null;
+    this.warning = isSameSchedule ? previous.warning : null;
+    this.earlierFailures = isSameSchedule ? previous.failures : 0;
+  }
+
+  get result(): RunResult {
+    const { errors, file, missing, startedAt, durationMs, warning, last } = this;
+    const outcomeOf = (step: Step): boolean | null => (errors.has(step) ? errors.get(step) === null : null);
+    const reasons = [
+      ...[...errors].flatMap(([step, error]) => (error === null ? [] : [`${step} failed: ${error.slice(0, 1000)}`])),
+      ...(file === null || missing.length === 0 ? [] : [`${file.name} is missing these spaces: ${missing.join(", ")}`]),
+    ];
+    return {
+      ...{ since: this.schedule.since, startedAt, durationMs, warning, last },
+      ...{ wrote: file !== null, verified: outcomeOf("verify"), pruned: outcomeOf("prune") },
+      failures: file === null ? this.earlierFailures + 1 : 0,
+      error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
+    };
+  }
+
+  /** False once another leader or another target may have taken over. The run then records and deletes nothing. */
+  get isCurrent(): boolean {
+    const { context, signal } = this.options;
+    if (signal.aborted) return false;
+    const { role, term } = context.node.view(groupZero);
+    return role === "leader" && term === this.term && scheduleIn(context.node.records)?.since === this.schedule.since;
+  }
+
+  /** Never rejects: no failure of a backup may stop the node. */
+  async start(): Promise<void> {
+    const { clock } = this.options.context;
+    const begunAt = clock.now();
+    await this.attempt("write", (target) => this.write(target));
+    this.durationMs = Math.round(clock.now() - begunAt);
+    await this.finish();
+  }
+
+  async retryIfDue(): Promise<void> {
+    if (this.options.context.clock.now() >= this.retryAt) await this.finish();
+  }
+
+  private async finish(): Promise<void> {
+    const { context, logger, signal } = this.options;
+    const isDone = (step: Step): boolean => this.errors.get(step) === null;
+    const { file } = this;
+    if (file !== null && !isDone("verify")) await this.attempt("verify", (target) => this.verify(target, file));
+    // The result comes first, so that the next leader knows which backup it must not delete.
+    await this.record();
+    if ((this.file !== null || this.isOutOfRoom) && this.isCurrent)
+      await this.attempt("prune", (target) => this.prune(target));
+    const isRecorded = await this.record();
+    const isFinished = isRecorded && (this.file === null || (isDone("verify") && isDone("prune")));
+    this.retryAt = isFinished ? Infinity : context.clock.now() + backoffMs(++this.retries);
+    if (signal.aborted) return;
+    const { error, last } = this.result;
+    if (error === null) logger.log("info", "backup written and verified", { address: last?.address ?? "" });
+    else logger.log("error", "backup failed", { reason: error });
+  }
+
+  private async attempt(step: Step, work: (target: BackupTarget) => Promise<void>): Promise<void> {
+    const { context, signal, logger } = this.options;
+    const { node, limits, platform, start } = context;
+    const { to } = this.schedule;
+    const onCreated = (): void => {
+      this.warning = `node ${node.id} had to create the directory ${to}, so a mount may be absent`;
+      logger.log("warn", "backup directory created", { directory: to, hint: "check that it is on the intended disk" });
+    };
+    const reserveBytes = (): number => node.health.diskReserveBytes();
+    const dataDisk = start === null ? undefined : { directory: start.directory, reserveBytes };
+    try {
+      await work(
+        await platform.openBackupTarget(to, { timeoutMs: limits.snapshotPauseMsMax, signal, dataDisk, onCreated }),
+      );
+      this.errors.set(step, null);
+    } catch (error) {
+      this.isOutOfRoom ||= error instanceof ProaError && error.code === "DISK_FAILED";
+      this.errors.set(step, error instanceof Error ? error.message : String(error));
+    }
+  }
+
+  private async write(target: BackupTarget): Promise<void> {
+    const { node } = this.options.context;
+    const backup = await openBackup(this.newCall(), "linearizable");
+    const recipients = recipientsIn(node.records);
+    this.missing = backup.missing.map(({ space }) => space);
+    this.file = await writeBackup(target, backup, {
+      ...{ at: this.startedAt, cluster: shortClusterId(node.clusterId), index: backup.index, recipients },
+      ...{ complete: this.missing.length === 0, encrypted: recipients.length > 0 },
+    });
+  }
+
+  private async verify(target: BackupTarget, file: WrittenBackup): Promise<void> {
+    const { name, bytes, complete } = file;
+    if (!(await isIntact(target, file))) {
+      const message = `${name} did not match its digest when it was read back`;
+      await target.remove(name).catch((error: unknown) => {
+        throw new ProaError("DATA_CORRUPT", `${message}, and could not be deleted: ${String(error)}`);
+      });
+      this.file = null;
+      throw new ProaError("DATA_CORRUPT", `${message}, and was deleted`);
+    }
+    const { id } = this.options.context.node;
+    if (complete) this.last = { at: this.startedAt, address: target.addressOf(name), bytes, node: id };
+  }
+
+  /** Never deletes this run's file, the last verified backup, or the backups of another cluster. */
+  private async prune(target: BackupTarget): Promise<void> {
+    const { node } = this.options.context;
+    const { file } = this;
+    const cluster = shortClusterId(node.clusterId);
+    const isOwn = (name: string): boolean => parseBackupName(name)?.cluster === cluster;
+    this.known = await listBackups(target, [...this.known, ...(file === null ? [] : [file])]);
+    const own = this.known.filter((backup) => backup.cluster === cluster && isOwn(backup.name));
+    const isProtected = (name: string): boolean =>
+      name === file?.name ||
+      [this.last, resultIn(node.records)?.last].some((last) => last?.address.includes(name) === true);
+    const failures: unknown[] = [];
+    for (const { name } of expiredBackups(own, scheduleIn(node.records) ?? this.schedule)) {
+      if (!this.isCurrent || isProtected(name)) continue;
+      await target.remove(name).catch((error: unknown) => {
+        // A denial may concern only this file, as under Object Lock.
+        if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+        failures.push(error);
+      });
+    }
+    // Listing unfinished uploads takes a permission that backups do not otherwise need.
+    if (this.isCurrent) await target.removeUnfinished(isOwn).catch(() => undefined);
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** Returns false if the result has to be recorded again. */
+  private async record(): Promise<boolean> {
+    const { context, logger } = this.options;
+    const value = JSON.stringify(this.result);
+    if (!this.isCurrent || context.node.records.get(resultRecord)?.value === value) return true;
+    return changeRecords(this.newCall(), [{ name: resultRecord, value }]).catch((error: unknown) => {
+      logger.log("warn", "backup result not recorded", { reason: String(error) });
+      return false;
+    });
+  }
+
+  private newCall(): Call {
+    const { context } = this.options;
+    return { context, caller: ownCaller, deadline: context.clock.now() + context.limits.timeoutMsDefault };
+  }
+}

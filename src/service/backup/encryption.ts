@@ -1,0 +1,84 @@
+/** Encrypts and decrypts backups in the age format (https://age-encryption.org/v1). Loads the library on first use. */
+import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+import { Readable } from "node:stream";
+
+type Bytes = ReadableStream<Uint8Array>;
+
+const recipientsMax = 16;
+const identityHint = "give snapshot info or snapshot restore the file with the secret key: --identity FILE";
+const keyHint = "create a key with age-keygen -o identity.txt, which prints the public key";
+
+/** Splits a list of public keys. `none` is the empty list. Throws INVALID_REQUEST, without repeating a key. */
+export async function parseRecipients(text: string): Promise<readonly string[]> {
+  if (text.trim() === "none") return [];
+  const invalid = invalidRequestTo("encrypt backups", keyHint);
+  const recipients = [...new Set(text.split(/[\s,]+/).filter((word) => word !== ""))];
+  if (/AGE-SECRET-KEY/i.test(text)) throw invalid("a recipient is a secret key; specify its public key");
+  if (text.includes("ssh-")) throw invalid("SSH keys are not supported");
+  if (recipients.length === 0 || recipients.length > recipientsMax)
+    throw invalid(`specify from 1 to ${recipientsMax} recipients, or none`);
+  const { Encrypter } = await import("age-encryption");
+  for (const [at, recipient] of recipients.entries()) {
+    try {
+      const encrypter = new Encrypter();
+      encrypter.addRecipient(recipient);
+      await encrypter.encrypt("");
+    } catch {
+      throw invalid(`recipient ${at + 1} is not a valid public key, which begins with age1`);
+    }
+  }
+  return recipients;
+}
+
+/** Returns `plain` itself if there are no recipients. `size` maps the length of the input to that of the output. */
+export async function encrypt(
+  plain: Bytes,
+  recipients: readonly string[],
+): Promise<Bytes & { readonly size: (plainBytes: number) => number }> {
+  if (recipients.length === 0) return Object.assign(plain, { size: (plainBytes: number) => plainBytes });
+  const encrypter = new (await import("age-encryption")).Encrypter();
+  for (const recipient of recipients) encrypter.addRecipient(recipient);
+  return encrypter.encrypt(plain);
+}
+
+export function requireIdentity(identities: readonly string[], file: string): void {
+  if (identities.length === 0)
+    throw new ProaError("USAGE", `Cannot read ${file}: it is encrypted`, { hint: identityHint });
+}
+
+/** Yields only authenticated bytes. Throws USAGE, UNAUTHORIZED or DATA_CORRUPT, naming `file`. */
+export async function* decrypt(
+  encrypted: AsyncIterable<Uint8Array>,
+  identities: readonly string[],
+  file: string,
+): AsyncIterable<Uint8Array> {
+  requireIdentity(identities, file);
+  const decrypter = new (await import("age-encryption")).Decrypter();
+  try {
+    for (const identity of identities) decrypter.addIdentity(identity);
+  } catch {
+    throw new ProaError("USAGE", "Cannot use the identity file: a secret key in it is incomplete or mistyped");
+  }
+  // The library tries the identities in order, so this one is reached only if no other matches.
+  decrypter.addIdentity({
+    unwrapFileKey(stanzas) {
+      if (stanzas.some(({ args }) => args[0] === "scrypt" || args[0]?.startsWith("ssh-") === true))
+        throw new ProaError("USAGE", `Cannot read ${file}: it needs a passphrase or an SSH key`, {
+          hint: "decrypt it with age -d",
+        });
+      throw new ProaError("UNAUTHORIZED", `Cannot decrypt ${file}: it was encrypted to other keys`, {
+        hint: identityHint,
+      });
+    },
+  });
+  try {
+    yield* await decrypter.decrypt(Readable.toWeb(Readable.from(encrypted, { objectMode: false })) as unknown as Bytes);
+  } catch (cause) {
+    if (cause instanceof ProaError || errorCode(cause) !== null) throw cause;
+    throw new ProaError("DATA_CORRUPT", `Cannot decrypt ${file}: it is corrupt or truncated`, {
+      hint: "use another copy, or save a new one with proa snapshot save",
+      cause,
+    });
+  }
+}

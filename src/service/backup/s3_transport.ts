@@ -1,0 +1,173 @@
+/**
+ * Sends the requests of the AWS SDK. The SDK's own handler uses neither proxies nor `AWS_CA_BUNDLE`, and its time limits
+ * do not follow the progress of an upload.
+ */
+import { readFileSync } from "node:fs";
+import { type Agent, type IncomingMessage, request as httpRequest } from "node:http";
+import { request as httpsRequest } from "node:https";
+import { BlockList, isIP } from "node:net";
+import { Readable } from "node:stream";
+import { HttpProxyAgent } from "http-proxy-agent";
+import { HttpsProxyAgent } from "https-proxy-agent";
+import { trustOnly } from "../../net/tls/trust.ts";
+import { systemCaCertificates } from "../../runtime/system_trust.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+
+/** Returns the first of these environment variables that is set. */
+type Variable = (...names: readonly string[]) => string | undefined;
+
+interface SdkRequest {
+  readonly protocol: string;
+  readonly hostname: string;
+  readonly port?: number;
+  readonly method: string;
+  readonly path: string;
+  readonly query?: Readonly<Record<string, string | readonly string[] | null>>;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string | Uint8Array;
+}
+
+interface SdkResponse {
+  readonly statusCode: number;
+  readonly headers: IncomingMessage["headers"];
+  readonly body: Readable;
+}
+
+/** An upload makes progress each time that the socket accepts this much. */
+const sliceBytes = 64 * 1024;
+
+export class S3Transport {
+  private ca: string | null | undefined;
+  /** Whether the last request timed out. Only one such request in a row is repeated. */
+  private hasStalled = false;
+
+  constructor(
+    private readonly variable: Variable,
+    /** The longest time without progress. */
+    private readonly timeoutMs: number,
+  ) {}
+
+  handle(
+    { protocol, hostname, port, method, path, query = {}, headers, body = "" }: SdkRequest,
+    { abortSignal }: { readonly abortSignal?: unknown } = {},
+  ): Promise<{ readonly response: SdkResponse }> {
+    return new Promise((resolve, reject) => {
+      const isSecure = protocol === "https:";
+      const host = hostname.replace(/^\[|\]$/g, "");
+      const ca = isSecure ? this.trustedCas() : null;
+      const agent = this.proxyAgent(isSecure, { host, port: port ?? (isSecure ? 443 : 80) });
+      const signal = abortSignal instanceof AbortSignal ? abortSignal : undefined;
+      const options = { host, port, method, path: path + queryText(query), headers, agent, signal };
+      const request = (isSecure ? httpsRequest : httpRequest)({ ...options, ...(ca !== null && trustOnly(ca)) });
+      const onStall = (): void => {
+        const error = this.stallError();
+        request.destroy(error);
+        reject(error);
+      };
+      const timer = setTimeout(onStall, this.timeoutMs);
+      request.on("error", (error) => {
+        clearTimeout(timer);
+        reject(error);
+      });
+      request.on("response", (response) => {
+        clearTimeout(timer);
+        this.hasStalled = false;
+        const { statusCode = 0 } = response;
+        resolve({ response: { statusCode, headers: response.headers, body: Readable.from(this.chunksOf(response)) } });
+      });
+      const bytes = typeof body === "string" ? Buffer.from(body) : body;
+      const sendFrom = (start: number): void => {
+        if (request.destroyed) return;
+        timer.refresh();
+        if (start >= bytes.length) request.end();
+        else request.write(bytes.subarray(start, start + sliceBytes), () => sendFrom(start + sliceBytes));
+      };
+      // The agent for HTTP proxies rewrites the head of the request, and corrupts any bytes that are queued behind it.
+      request.once("socket", () => sendFrom(0));
+    });
+  }
+
+  updateHttpClientConfig(): void {}
+
+  httpHandlerConfigs(): Record<string, never> {
+    return {};
+  }
+
+  /** The time limit runs only while the reader waits. */
+  private async *chunksOf(response: IncomingMessage): AsyncIterable<Uint8Array> {
+    const watch = (): ReturnType<typeof setTimeout> =>
+      setTimeout(() => response.destroy(this.stallError()), this.timeoutMs);
+    let timer = watch();
+    try {
+      for await (const chunk of response as AsyncIterable<Uint8Array>) {
+        clearTimeout(timer);
+        yield chunk;
+        timer = watch();
+      }
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** The SDK repeats a request after an error with the name `TimeoutError`. */
+  private stallError(): Error {
+    const name = this.hasStalled ? "Error" : "TimeoutError";
+    this.hasStalled = true;
+    return Object.assign(new Error(`no progress within ${this.timeoutMs} ms`), { name });
+  }
+
+  /** As in the AWS CLI, `AWS_CA_BUNDLE` replaces the system trust store. */
+  private trustedCas(): string | null {
+    const bundle = this.variable("AWS_CA_BUNDLE");
+    try {
+      return (this.ca ??= bundle === undefined ? systemCaCertificates() : readFileSync(bundle, "latin1"));
+    } catch (cause) {
+      throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${errorCode(cause) ?? ""}`, { cause });
+    }
+  }
+
+  /** False selects a direct connection that ends with the request. */
+  private proxyAgent(isSecure: boolean, server: { readonly host: string; readonly port: number }): Agent | false {
+    const name = isSecure ? "https_proxy" : "http_proxy";
+    const proxy = this.variable(name, name.toUpperCase());
+    if (proxy === undefined || isExempt(server, this.variable("no_proxy", "NO_PROXY") ?? "")) return false;
+    const url = proxy.includes("://") ? proxy : `http://${proxy}`;
+    if (!/^https?:/i.test(url) || !URL.canParse(url))
+      throw new ProaError("USAGE", `${name.toUpperCase()} is not an HTTP or HTTPS URL`); // the value may hold a password
+    return isSecure ? new HttpsProxyAgent(url) : new HttpProxyAgent(url);
+  }
+}
+
+/** Whether `NO_PROXY` lists the server, one of its parent domains, or its network. */
+export function isExempt({ host, port }: { readonly host: string; readonly port: number }, list: string): boolean {
+  const name = host.toLowerCase();
+  return list
+    .toLowerCase()
+    .split(/[\s,]+/)
+    .some((entry) => {
+      const [, network = "", bits] = /^(.+)\/(\d{1,3})$/.exec(entry) ?? [];
+      if (bits !== undefined) return isInNetwork(name, network, Number(bits));
+      const pattern = entry.replace(new RegExp(`:${port}$`), "").replace(/^\*?\.|^\[|\]$/g, "");
+      return entry === "*" || name === pattern || name.endsWith(`.${pattern}`);
+    });
+}
+
+function isInNetwork(address: string, network: string, bits: number): boolean {
+  const version = isIP(address);
+  if (version === 0 || isIP(network) !== version || bits > (version === 4 ? 32 : 128)) return false;
+  const family = version === 4 ? "ipv4" : "ipv6";
+  const networks = new BlockList();
+  networks.addSubnet(network, bits, family);
+  return networks.check(address, family);
+}
+
+/** Escapes as the signature does (RFC 3986). */
+function queryText(query: NonNullable<SdkRequest["query"]>): string {
+  const escape = (text: string): string =>
+    encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+  const pairs = Object.entries(query).flatMap(([name, values]) =>
+    [values ?? ""].flat().map((value) => `${escape(name)}=${escape(value)}`),
+  );
+  return pairs.length === 0 ? "" : `?${pairs.join("&")}`;
+}

@@ -1,0 +1,157 @@
+/**
+ * Replaces the CA of a running cluster in two log entries. The first stores the new CA next to the old one. Each node then
+ * gets new keys and certificates, and records that. The second ends the old CA, and each node then closes the connections
+ * that it had authenticated. All state is in cluster records, so any leader completes a rotation.
+ */
+import { randomBytes } from "node:crypto";
+import { operation } from "../operation.ts";
+import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
+import type { Json } from "../../api/types.ts";
+import { newestRecords, changeRecords } from "../cluster/records.ts";
+import { fingerprintOf } from "../../auth/join_token.ts";
+import { agreeOnLevel } from "../cluster/level.ts";
+import { featureLevels, type RecordChange } from "../../wire/mod.ts";
+import {
+  type Rotation,
+  rotationRecord,
+  rotationIn,
+  requireAuthority,
+  adoptedRecordPrefix,
+  type Authority,
+  authorityIn,
+  tokenRecordPrefix,
+  caRecord,
+} from "./join_records.ts";
+import { groupZero } from "../group.ts";
+import { endAccessTokens } from "../access/users.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import { invalidRequest } from "../../lib/errors.ts";
+import type { NodeId } from "../../raft/mod.ts";
+
+const action = "rotate the CA";
+
+export const readCa = operation({
+  action: "show the CA",
+  need: "root",
+  async run(call) {
+    await catchUp(call);
+    return caStatus(call.context.node);
+  },
+});
+
+/** Starts a rotation, or changes the end of the current one. Does nothing if the CA to replace has ended already. */
+export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
+  action,
+  need: "root",
+  audit: ({ replace, overlap_ms = 0, force = false }) => ({ event: "ca_rotation", replace, overlap_ms, force }),
+  async run(call, { replace, overlap_ms: overlapMs = 0, force: isForced = false }) {
+    const { node, platform } = call.context;
+    for (;;) {
+      const records = await newestRecords(call);
+      const current = authorityToRotate(node);
+      if (replace !== fingerprintOf((current.previous ?? current).cert)) return caStatus(node);
+      await agreeOnLevel(call, featureLevels.rotation);
+      const rotation: Rotation = { endsAt: platform.wallTime() + overlapMs, isForced };
+      const ifRevision = records.get(rotationRecord)?.revision ?? 0;
+      const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];
+      if (current.previous === undefined) {
+        const next = await successorOf(current, node.status(groupZero).cluster);
+        changes.push(...replacementOf(records, next));
+      }
+      if (!(await changeRecords(call, changes))) continue;
+      await afterChange(awaitApplied(call));
+      return caStatus(node);
+    }
+  },
+});
+
+/** Ends the old CA if the rotation is ready for that. Runs on the leader. */
+export async function finishRotation(call: Call): Promise<void> {
+  const { node, platform } = call.context;
+  const { records } = node;
+  const rotation = rotationIn(records);
+  if (rotation === null || !node.isEstablishedLeader(groupZero) || platform.wallTime() < rotation.endsAt) return;
+  const waiting = membersToAdopt(node);
+  if (waiting.length > 0 && !(rotation.isForced && keepsQuorums(node, waiting))) return;
+  // First, so that a crash in between repeats this step.
+  await endAccessTokens(call);
+  const { cert, key } = requireAuthority(records);
+  await changeRecords(call, [
+    { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
+    ...replacementOf(records, { cert, key, isRotated: true }),
+  ]);
+}
+
+/** Records that this node follows the CA as it is in `records`. */
+export async function recordAdoption(call: Call, records: Records): Promise<void> {
+  const { id } = call.context.node;
+  if (!hasAdopted(records, id))
+    await changeRecords(call, [{ name: `${adoptedRecordPrefix}${id}`, value: revisionOfCa(records) }]);
+}
+
+type Records = NodeService["records"];
+
+function caStatus(node: NodeService): Json<"caStatus"> {
+  const { cert, previous } = authorityToRotate(node);
+  const rotation = rotationIn(node.records);
+  return {
+    ca: cert + (previous?.cert ?? ""),
+    fingerprint: fingerprintOf(cert),
+    previous:
+      previous === undefined || rotation === null
+        ? null
+        : { fingerprint: fingerprintOf(previous.cert), ends_at: new Date(rotation.endsAt).toISOString() },
+    waiting_for: [...membersToAdopt(node)],
+  };
+}
+
+function authorityToRotate({ records }: NodeService): Authority {
+  const authority = authorityIn(records);
+  if (authority !== null) return authority;
+  const hint = "for your own certificates, use proa cert ca --renew: see docs/operating/tls.md";
+  throw invalidRequest(action, "this cluster was not created with proa node start --init", hint);
+}
+
+async function successorOf(current: Authority, cluster: string): Promise<Authority> {
+  const { newAuthority, signAuthority } = await import("../../net/tls/issue.ts");
+  // The name differs from that of the old CA, because verifiers take a certificate with its issuer's name for a root.
+  const next = await newAuthority(`${cluster.slice(0, 50)}-${randomBytes(4).toString("hex")}`);
+  return {
+    ...next,
+    isRotated: true,
+    previous: { cert: current.cert, crossCert: await signAuthority(current, next.cert) },
+  };
+}
+
+/** Stores `next`. Join tokens end with both entries, because the holder of the old CA could create one in between. */
+function replacementOf(records: Records, next: Authority): readonly RecordChange[] {
+  const obsolete = [...records.list(tokenRecordPrefix), ...records.list(adoptedRecordPrefix)];
+  return [
+    { name: caRecord, value: JSON.stringify(next), ifRevision: Number(revisionOfCa(records)) },
+    ...obsolete.map(({ name }) => ({ name, value: null })),
+  ];
+}
+
+function membersToAdopt(node: NodeService): readonly NodeId[] {
+  const { voters, outgoing, learners } = node.status(groupZero).members;
+  return [...new Set([...voters, ...outgoing, ...learners])].filter((id) => !hasAdopted(node.records, id));
+}
+
+function hasAdopted(records: Records, id: NodeId): boolean {
+  return (
+    authorityIn(records)?.isRotated !== true ||
+    records.get(`${adoptedRecordPrefix}${id}`)?.value === revisionOfCa(records)
+  );
+}
+
+function revisionOfCa(records: Records): string {
+  return String(records.get(caRecord)?.revision ?? 0);
+}
+
+/** Whether every space keeps a majority when the nodes `excluded` can no longer connect. */
+function keepsQuorums(node: NodeService, excluded: readonly NodeId[]): boolean {
+  const { voters, outgoing } = node.status(groupZero).members;
+  return [voters, outgoing, ...node.spaces.list.map((space) => space.voters ?? [])].every(
+    (group) => group.length === 0 || 2 * group.filter((id) => !excluded.includes(id)).length > group.length,
+  );
+}

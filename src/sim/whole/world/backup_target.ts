@@ -1,0 +1,59 @@
+/** A backup target in memory, which all nodes share, and its faults. */
+import type { Clock } from "../../../driver/mod.ts";
+import type { BackupTarget } from "../../../service/backup/target.ts";
+import { pause } from "../../../client/retry.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { check } from "../../run/violation.ts";
+
+/** `lost-response`: a write succeeds, but reports a failure. `corruption`: a write stores other bytes. */
+export const targetFaults = ["write", "lost-response", "corruption", "read", "remove"] as const;
+
+export type TargetFault = (typeof targetFaults)[number];
+
+export interface TargetWorld {
+  readonly targetFaults: ReadonlySet<TargetFault>;
+  /** `verifiedBackup` is the address of the last verified backup that the cluster has recorded. */
+  readonly ledger: { readonly verifiedBackup: string | null };
+  backupsAt(address: string): Map<string, Uint8Array>;
+  spawn(work: Promise<unknown>): void;
+}
+
+/** Each request takes a few milliseconds on `clock`. */
+export function memoryTarget(address: string, world: TargetWorld, clock: Clock): BackupTarget {
+  const files = world.backupsAt(address);
+  const addressOf = (name: string): string => `${address}/${name}`;
+  const request = async (fault?: TargetFault): Promise<void> => {
+    await pause(clock, 10);
+    if (fault !== undefined && world.targetFaults.has(fault)) throw new ProaError("FORBIDDEN", `${fault} is denied`);
+  };
+  return {
+    addressOf,
+    list: () => request().then(() => [...files].map(([name, { length }]) => ({ name, bytes: length }))),
+    async write(name, chunks) {
+      const parts: Uint8Array[] = [];
+      for await (const chunk of chunks) {
+        parts.push(new Uint8Array(chunk));
+        await request("write");
+      }
+      files.set(
+        name,
+        world.targetFaults.has("corruption") ? Buffer.concat(parts).fill(0, 20, 24) : Buffer.concat(parts),
+      );
+      await request("lost-response");
+    },
+    async *read(name) {
+      await request("read");
+      yield files.get(name) ?? new Uint8Array(0);
+    },
+    async remove(name) {
+      // Checked when the node decides, because a request that is on its way cannot be withdrawn.
+      const isLastVerified = world.ledger.verifiedBackup === addressOf(name);
+      const message = (): string => `${name} was deleted, although it is the last verified backup (U12)`;
+      world.spawn(Promise.resolve().then(() => check(!isLastVerified, "U12", message))); // the scheduler catches errors
+
+      await request("remove");
+      files.delete(name);
+    },
+    removeUnfinished: () => request(),
+  };
+}

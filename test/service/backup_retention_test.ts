@@ -1,0 +1,105 @@
+/** The order of scheduled backups, their retention, and which one a restore chooses. */
+import { expect, test } from "bun:test";
+import { writeFileSync, readdirSync } from "node:fs";
+import { basename, join } from "node:path";
+import { type BackupName, type StoredBackup, backupName, listBackups } from "../../src/service/backup/listing.ts";
+import { type Retention, expiredBackups } from "../../src/service/backup/retention.ts";
+import { noMembership } from "../../src/raft/mod.ts";
+import { SavedSnapshotEncoder } from "../../src/storage/mod.ts";
+import { withLocalBackup } from "../../src/recovery/backup_location.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { DirectoryTarget } from "../../src/service/backup/directory_target.ts";
+
+const hourMs = 3_600_000;
+const monday = Date.UTC(2026, 0, 5);
+
+function backupAt(hour: number, more: Partial<BackupName> = {}): StoredBackup {
+  const parts = {
+    at: monday + hour * hourMs,
+    cluster: "aaaaaaaa",
+    complete: true,
+    encrypted: false,
+    index: hour,
+    ...more,
+  };
+  return { ...parts, name: backupName(parts), bytes: 1 };
+}
+
+function keptHours(backups: readonly StoredBackup[], retention: Partial<Retention>): readonly number[] {
+  const expired = expiredBackups(backups, { keep: 2, keepDaily: 0, keepWeekly: 0, ...retention });
+  return backups.filter((backup) => !expired.includes(backup)).map(({ at }) => (at - monday) / hourMs);
+}
+
+test("retention keeps the newest backups, and the last one of each day and week", () => {
+  const hourly = Array.from({ length: 16 * 24 }, (_, hour) => backupAt(hour));
+  const endOfDay = (day: number): number => 24 * day - 1;
+  expect(keptHours(hourly, {})).toEqual([382, 383]);
+  expect(keptHours(hourly, { keepDaily: 3 })).toEqual([endOfDay(14), endOfDay(15), 382, 383]);
+  expect(keptHours(hourly, { keepWeekly: 9 })).toEqual([endOfDay(7), endOfDay(14), 382, 383]);
+});
+
+test("partial backups never displace complete ones", () => {
+  const partial = [4, 5, 6].map((hour) => backupAt(hour, { complete: false }));
+  const backups = [backupAt(1), backupAt(2), backupAt(3), ...partial];
+  expect(keptHours(backups, {})).toEqual([2, 3, 5, 6]);
+  expect(keptHours([...backups, backupAt(7), backupAt(8)], {})).toEqual([7, 8]);
+});
+
+/** Writes a file with the header of `contents` under the name of `backup`. */
+function store(directory: string, backup: StoredBackup, contents: BackupName = backup): string {
+  const chunks: Uint8Array[] = [];
+  const facts = {
+    clusterId: contents.cluster.repeat(4),
+    cluster: "proa",
+    nodeId: 1,
+    revision: 1,
+    keys: 0,
+    savedAt: "",
+    version: "",
+  };
+  const meta = { group: 0, index: contents.index ?? 0, term: 1, membership: noMembership };
+  new SavedSnapshotEncoder(facts, meta, (bytes) => chunks.push(new Uint8Array(bytes))).finish();
+  writeFileSync(join(directory, backup.name), backup.encrypted ? "age" : Buffer.concat(chunks));
+  return backup.name;
+}
+
+function chosenIn(directory: string, ambiguity: "reject" | "note" = "reject"): Promise<string> {
+  const access = { env: {}, timeoutMs: 1000, identities: [], note: () => undefined, ambiguity };
+  return withLocalBackup(directory, access, ({ path }) => Promise.resolve(basename(path))).catch(String);
+}
+
+test("the newest backup is the one with the highest log index, whatever its name says", () =>
+  inTempDirectory(async (directory) => {
+    writeFileSync(join(directory, "notes.txt"), "");
+    const future = store(directory, backupAt(1000, { index: 5 }));
+    const newer = store(directory, backupAt(6));
+    expect(await chosenIn(directory)).toBe(newer);
+    const encrypted = store(directory, backupAt(2, { index: 7, encrypted: true }));
+    expect((await listBackups(new DirectoryTarget(directory))).map(({ name }) => name)).toEqual([
+      future,
+      newer,
+      encrypted,
+    ]);
+  }));
+
+test("a restore does not choose between clusters, or past a corrupt file that may be newer", () =>
+  inTempDirectory(async (directory) => {
+    const own = store(directory, backupAt(2));
+    writeFileSync(join(directory, backupAt(1).name), "corrupt");
+    expect(await chosenIn(directory)).toBe(own);
+    writeFileSync(join(directory, backupAt(3).name), "corrupt");
+    expect(await chosenIn(directory)).toContain("may be the newest");
+    const renamed = store(directory, backupAt(4), backupAt(4, { cluster: "bbbbbbbb" }));
+    expect(await chosenIn(directory)).toContain("backups of 2 clusters");
+    expect(await chosenIn(directory, "note")).toBe(renamed);
+  }));
+
+test("a write leaves the reserve of the data disk free, and removes its unfinished file", () =>
+  inTempDirectory(async (directory) => {
+    const write = (reserveBytes: number): Promise<string> => {
+      const target = new DirectoryTarget(directory, { dataDisk: { directory, reserveBytes: () => reserveBytes } });
+      return target.write("file", new Blob(["bytes"]).stream()).then(() => "written", String);
+    };
+    expect([await write(2 ** 60), readdirSync(directory)]).toEqual([expect.stringContaining("disk of the data"), []]);
+    expect([await write(0), readdirSync(directory)]).toEqual(["written", ["file"]]);
+  }));
