@@ -33,7 +33,8 @@ export function backoffMs(failures: number): number {
 
 export class BackupRun {
   known: readonly StoredBackup[];
-  private readonly term: number;
+  /** The start times of the results that this run may replace. */
+  private readonly predecessors: readonly (number | undefined)[];
   private readonly startedAt: number;
   private durationMs = 0;
   private file: WrittenBackup | null = null;
@@ -57,7 +58,7 @@ export class BackupRun {
     const { node, platform } = options.context;
     const isSameSchedule = previous?.since === schedule.since;
     this.known = options.known;
-    this.term = node.view(groupZero).term;
+    this.predecessors = [previous?.startedAt, resultIn(node.records)?.startedAt];
     this.startedAt = platform.wallTime();
     this.last = previous?.last ?? null;
     this.warning = isSameSchedule ? previous.warning : null;
@@ -79,12 +80,13 @@ export class BackupRun {
     };
   }
 
-  /** False once another leader or another target may have taken over. The run then records and deletes nothing. */
+  /** False while this node does not lead, and once another run or target has taken over. The run then changes nothing. */
   get isCurrent(): boolean {
     const { context, signal } = this.options;
-    if (signal.aborted) return false;
-    const { role, term } = context.node.view(groupZero);
-    return role === "leader" && term === this.term && scheduleIn(context.node.records)?.since === this.schedule.since;
+    const { node } = context;
+    if (signal.aborted || !node.isEstablishedLeader(groupZero)) return false;
+    const isNewest = [this.startedAt, ...this.predecessors].includes(resultIn(node.records)?.startedAt);
+    return isNewest && scheduleIn(node.records)?.since === this.schedule.since;
   }
 
   /** Never rejects: no failure of a backup may stop the node. */
@@ -193,7 +195,8 @@ export class BackupRun {
   private async record(): Promise<boolean> {
     const { context, logger } = this.options;
     const value = JSON.stringify(this.result);
-    if (!this.isCurrent || context.node.records.get(resultRecord)?.value === value) return true;
+    if (!this.isCurrent) return false;
+    if (context.node.records.get(resultRecord)?.value === value) return true;
     return changeRecords(this.newCall(), [{ name: resultRecord, value }]).catch((error: unknown) => {
       logger.log("warn", "backup result not recorded", { reason: String(error) });
       return false;
