@@ -148,11 +148,15 @@ test.skipIf(noWeed !== null)(
   120_000,
 );
 
-test("a node sends its backups through HTTP_PROXY", () =>
+test("a node sends its backups through HTTP_PROXY, and gives up a hanging target that was replaced", () =>
   withS3Mock(async (proxy) => {
     const variables = Object.entries({ ...credentials, HTTP_PROXY: proxy.endpoint }).map((pair) => pair.join("="));
     const cluster = await RealCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
     await withLogs(cluster, async () => {
+      // The first target hangs, which must not delay the second one.
+      proxy.fault = (_, { url = "" }) => url.includes("/hanging/");
+      await must(cluster, "cluster set backup_to=s3://hanging?endpoint=http://127.0.0.2:1");
+      await until("a request has arrived", () => Promise.resolve(proxy.requests.length > 0));
       await must(cluster, "cluster set backup_to=s3://bucket?endpoint=http://127.0.0.2:1");
       await until("the backup has ended", () => Promise.resolve(/backup (written|failed)/.test(cluster.log(1))));
       expect(proxy.objects.size).toBe(1);

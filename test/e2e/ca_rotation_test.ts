@@ -87,7 +87,9 @@ test(
       `PROA_JOIN_TOKEN=${await b.ok("proa token create")} proa node start --join ${a.service} --advertise ${c.at}`,
       "is a voter",
     );
-    await c.ok("proa cert rotate && proa get counter");
+    await c.ok("proa cert rotate --overlap 1h && proa get counter");
+    await b.fails("proa cluster remove 4 && proa cert rotate", 7, "node 4 left during the rotation");
+    await b.ok("proa cert rotate");
   }),
   180_000,
 );
@@ -139,7 +141,8 @@ test(
   withHosts(async (a) => {
     await startCluster(a);
     await a.ok("proa cert ca && proa cert client root");
-    await a.fails(`proa get k -e ${a.service} --ca tls/ca.crt`, 8, "contains a different CA with the same name");
+    for (const command of ["get k", "doctor"])
+      await a.fails(`proa ${command} -e ${a.service} --ca tls/ca.crt`, 8, "contains a different CA with the same name");
     await a.fails(`proa get k -e ${a.service} --ca ${pki}/ca.crt --cert tls/root.crt`, 8, "the same name");
   }),
 );

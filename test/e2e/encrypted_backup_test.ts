@@ -23,9 +23,7 @@ test.skipIf(noAge !== null)(
     await a.ok("age-keygen -o one.txt && age-keygen -o two.txt && age-keygen -o other.txt");
     await a.fails('proa cluster set backup_recipients="$(tail -1 one.txt)"', 2, "is a secret key");
     await a.fails('proa cluster set backup_recipients="$(age-keygen -y one.txt)x"', 2, "not a valid public key");
-    await a.ok(
-      'proa cluster set backup_recipients="$(age-keygen -y one.txt), $(age-keygen -y two.txt)" backup_to="$PWD/auto"',
-    );
+    await a.ok('proa cluster set backup_recipients="$(age-keygen -y one.txt), $(age-keygen -y two.txt)"');
     await until("an encrypted backup", async () => /^file .*\.age$/m.test(await a.ok("proa snapshot status")));
     expect((await a.run("proa doctor")).stdout).not.toContain("not encrypted");
 
@@ -37,11 +35,12 @@ test.skipIf(noAge !== null)(
     await a.ok(`etcdctl ${tls} --endpoints https://127.0.0.1:${etcdPort} snapshot save etcdctl`);
     await b.ok(`proa node stop && proa snapshot save --data .local/state/proa/node ${a.home}/offline`);
     for (const file of ["scheduled", "cli", "piped", "all/far.snapshot", "http", "space", "etcdctl", "offline"]) {
-      const info = await a.ok(`proa snapshot info ${file} --identity one.txt`);
+      const info = await a.ok(`proa snapshot info ${file} --identity one.txt --identity other.txt`);
       expect(info).toContain("far: revision 2, 1 keys");
       expect(await a.ok(`age -d -i two.txt ${file} | proa snapshot info -`)).toBe(info);
     }
 
+    await a.fails('proa snapshot info cli --identity "$(tail -1 one.txt)"', 2, "not the secret key itself");
     await a.fails("proa snapshot info auto", 2, "--identity FILE");
     await a.fails("proa snapshot info cli --identity other.txt", 8, "encrypted to other keys");
     await a.fails("head -c -1 cli > cut && proa snapshot info cut --identity one.txt", 9, "corrupt or truncated");

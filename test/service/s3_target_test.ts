@@ -64,6 +64,13 @@ for (const [what, interrupt] of [
     }));
 }
 
+test("a web page is not taken for an empty bucket", () =>
+  withS3Mock(async (mock) => {
+    mock.fault = (_, __, response) =>
+      Boolean(response.writeHead(200, { "content-type": "text/html" }).end("<html></html>"));
+    expect(await (await targetAt(mock.endpoint)).list().catch(String)).toContain("not an S3 API");
+  }));
+
 test("a silent store fails a request after one retry", () =>
   withS3Mock(async (mock) => {
     mock.fault = () => true;

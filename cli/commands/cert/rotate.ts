@@ -24,7 +24,14 @@ const wayBack = "see docs/operating/security.md#a-node-that-missed-a-rotation";
 
 export async function rotate({ overlap = 0, force, yes }: RotateOptions, context: Context): Promise<void> {
   const { output, globals } = context;
-  const before = await adminOf(context).ca();
+  const before = await adminOf(context)
+    .ca()
+    .catch((error: unknown) => {
+      if (!(error instanceof ProaError) || error.reason !== "unknown_route") throw error;
+      throw new ProaError("UPGRADE_NEEDED", "Cannot rotate the CA: the node runs an older build", {
+        hint: "upgrade all members first",
+      });
+    });
   const replace = (before.previous ?? before).fingerprint;
   const question = "End the CA, and with it all client certificates, join tokens and access tokens?";
   if (!yes && isInteractive(output) && !(await askConfirmation(question)))
@@ -68,7 +75,13 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
 function report(status: CaStatus, { output }: Context): void {
   const { fingerprint, previous, waiting_for: waiting } = status;
   const old = previous === null ? "the old CA has ended" : `the old CA is trusted until ${previous.ends_at}`;
+  if (status.exposed_to.length > 0) {
+    const message = `${nodesText(status.exposed_to)} left during the rotation, and may have the key of the new CA`;
+    const hint = `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: proa cert rotate`;
+    throw new ProaError("CHECK_FAILED", `The CA is still exposed: ${message}`, { applied: "yes", hint });
+  }
   output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
+  output.note("all earlier join tokens have ended");
   output.note(
     "clients on other machines need pki/ca.crt from the data directory of a node, and new certificates if they use any",
   );

@@ -15,6 +15,7 @@ import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
 import type { BackupStatus } from "../../../src/service/backup/schedule.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { processSecurity } from "../../../src/client/security.ts";
 
 export interface Examination {
   readonly endpoints: readonly string[];
@@ -85,7 +86,7 @@ export async function examine(context: Context): Promise<Examination> {
   let machines: Examination["machines"] = new Map();
   if (first.reports.length > 0)
     [machines, latest] = await Promise.all([machinesOf(client, first), poll(resurveyDelayMs)]);
-  else await rejectNonClientPorts(first);
+  else await rejectWrongConnection(first);
   // A busy node may miss one request, and an election ends soon.
   const isUnsettled =
     leaderOf(latest.reports) === null ||
@@ -134,7 +135,13 @@ async function ownCertificateOf(context: Context): Promise<Examination["ownCerti
   return { name, from: from.getTime(), until: until.getTime() };
 }
 
-async function rejectNonClientPorts({ silent }: Survey): Promise<void> {
+/** No node has responded. Throws if the cause is on this side: wrong certificates, or ports that are not for clients. */
+async function rejectWrongConnection({ silent }: Survey): Promise<void> {
+  const rejections = await Promise.all(
+    silent.map(({ endpoint }) => processSecurity().explain(endpoint, reportTimeoutMs)),
+  );
+  const rejection = rejections.find((found) => found !== null);
+  if (rejection !== undefined) throw rejection;
   const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
     tried: silentLines(silent),
   });

@@ -6,7 +6,7 @@ import { choice, integer, text, list } from "../../parser/values.ts";
 
 const identity = option(
   "file",
-  pathText,
+  list("\n", pathText),
   "the secret key for an encrypted backup, as age-keygen writes it; - is stdin",
 );
 

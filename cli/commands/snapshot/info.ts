@@ -28,7 +28,7 @@ interface Contents {
 }
 
 export async function showSnapshot(
-  { file, identity }: { readonly file: string; readonly identity?: string | undefined },
+  { file, identity }: { readonly file: string; readonly identity?: readonly string[] | undefined },
   context: Context,
 ): Promise<void> {
   const access = { ...backupAccessOf(context, identity), ambiguity: "note" } as const;

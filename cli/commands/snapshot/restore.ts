@@ -22,7 +22,7 @@ export interface RestoreFlags
     Partial<NodeSettingValues>,
     Pick<RestoreRequest, "file" | "token" | "withoutAuth" | "bumpRevision" | "markCompacted" | "skipHashCheck"> {
   readonly config: string | undefined;
-  readonly identity: string | undefined;
+  readonly identity: readonly string[] | undefined;
   /** Whether the node will be started with `proa etcd`. */
   readonly isEtcdMember: boolean;
 }
@@ -83,6 +83,8 @@ function noteNextStep(
   }
   const file = isEtcdMember ? "" : configFlagOf(config);
   output.note(`start the node with this command and its other flags: ${restartCommand(data)}${file}`);
+  if (authorityIn(records) !== null && config === undefined)
+    output.note("for other hosts to join, add --init --advertise HOST, which prints a join token");
 }
 
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */

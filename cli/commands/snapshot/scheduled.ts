@@ -72,17 +72,19 @@ export async function listAt({ address }: { readonly address: string | undefined
   );
 }
 
-export function backupAccessOf({ env, globals, output }: Context, identityFile?: string): BackupAccess {
+export function backupAccessOf({ env, globals, output }: Context, identityFiles: readonly string[] = []): BackupAccess {
   return {
     env: { ...inheritedEnvironment(), ...env },
     timeoutMs: globals.timeoutMs ?? 60_000,
-    identities: identityFile === undefined ? [] : readIdentities(identityFile),
+    identities: identityFiles.flatMap(readIdentities),
     note: (text) => output.note(text),
   };
 }
 
 /** The secret keys in a file as `age-keygen` writes it. */
 function readIdentities(file: string): readonly string[] {
+  if (/AGE-SECRET-KEY-/i.test(file))
+    throw new ProaError("USAGE", "--identity takes a file, and not the secret key itself");
   const text = readText(file, { what: `the identity file ${file}`, bytesMax: 1024 * 1024 });
   const identities = text
     .replace(/^\s*#.*$/gm, "")

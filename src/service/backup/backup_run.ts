@@ -15,11 +15,11 @@ import { expiredBackups } from "./retention.ts";
 import { changeRecords } from "../cluster/records.ts";
 import type { Call } from "../call.ts";
 import { ownCaller } from "../access/access.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
 
 export interface RunOptions {
   readonly context: ServiceContext;
   readonly logger: Logger;
-  readonly signal: AbortSignal;
   /** The backups whose headers an earlier run has read. */
   readonly known: readonly StoredBackup[];
 }
@@ -49,6 +49,8 @@ export class BackupRun {
   /** On the monotonic clock. */
   private retryAt = Infinity;
   private isOutOfRoom = false;
+  private readonly cancelled = new AbortController();
+  private work: Promise<void> | null = null;
 
   constructor(
     private readonly schedule: Schedule,
@@ -80,17 +82,43 @@ export class BackupRun {
     };
   }
 
-  /** False while this node does not lead, and once another run or target has taken over. The run then changes nothing. */
-  get isCurrent(): boolean {
-    const { context, signal } = this.options;
-    const { node } = context;
-    if (signal.aborted || !node.isEstablishedLeader(groupZero)) return false;
-    const isNewest = [this.startedAt, ...this.predecessors].includes(resultIn(node.records)?.startedAt);
-    return isNewest && scheduleIn(node.records)?.since === this.schedule.since;
+  get isBusy(): boolean {
+    return this.work !== null;
   }
 
-  /** Never rejects: no failure of a backup may stop the node. */
-  async start(): Promise<void> {
+  /** False once the target or the recipients were set again. */
+  get isScheduled(): boolean {
+    return scheduleIn(this.options.context.node.records)?.since === this.schedule.since;
+  }
+
+  /** False while this node does not lead, and once another run or target has taken over. The run then changes nothing. */
+  get isCurrent(): boolean {
+    const { node } = this.options.context;
+    if (this.cancelled.signal.aborted || !node.isEstablishedLeader(groupZero)) return false;
+    const isNewest = [this.startedAt, ...this.predecessors].includes(resultIn(node.records)?.startedAt);
+    return isNewest && this.isScheduled;
+  }
+
+  start(): void {
+    this.begin(this.writeAndFinish());
+  }
+
+  retryIfDue(): void {
+    if (this.options.context.clock.now() >= this.retryAt) this.begin(this.finish());
+  }
+
+  /** Resolves when the work in progress has ended. */
+  async cancel(): Promise<void> {
+    this.cancelled.abort();
+    await this.work;
+  }
+
+  private begin(work: Promise<void>): void {
+    this.work = work.finally(() => (this.work = null));
+    detach(this.work);
+  }
+
+  private async writeAndFinish(): Promise<void> {
     const { clock } = this.options.context;
     const begunAt = clock.now();
     await this.attempt("write", (target) => this.write(target));
@@ -98,12 +126,8 @@ export class BackupRun {
     await this.finish();
   }
 
-  async retryIfDue(): Promise<void> {
-    if (this.options.context.clock.now() >= this.retryAt) await this.finish();
-  }
-
   private async finish(): Promise<void> {
-    const { context, logger, signal } = this.options;
+    const { context, logger } = this.options;
     const isDone = (step: Step): boolean => this.errors.get(step) === null;
     const { file } = this;
     if (file !== null && !isDone("verify")) await this.attempt("verify", (target) => this.verify(target, file));
@@ -114,14 +138,16 @@ export class BackupRun {
     const isRecorded = await this.record();
     const isFinished = isRecorded && (this.file === null || (isDone("verify") && isDone("prune")));
     this.retryAt = isFinished ? Infinity : context.clock.now() + backoffMs(++this.retries);
-    if (signal.aborted) return;
+    if (this.cancelled.signal.aborted) return;
     const { error, last } = this.result;
     if (error === null) logger.log("info", "backup written and verified", { address: last?.address ?? "" });
     else logger.log("error", "backup failed", { reason: error });
   }
 
+  /** Never rejects: no failure of a backup may stop the node. */
   private async attempt(step: Step, work: (target: BackupTarget) => Promise<void>): Promise<void> {
-    const { context, signal, logger } = this.options;
+    const { context, logger } = this.options;
+    const { signal } = this.cancelled;
     const { node, limits, platform, start } = context;
     const { to } = this.schedule;
     const onCreated = (): void => {

@@ -68,7 +68,7 @@ export async function* decrypt(
           hint: "decrypt it with age -d",
         });
       throw new ProaError("UNAUTHORIZED", `Cannot decrypt ${file}: it was encrypted to other keys`, {
-        hint: identityHint,
+        hint: "use the identity of one of its recipients",
       });
     },
   });

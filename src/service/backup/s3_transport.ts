@@ -74,6 +74,11 @@ export class S3Transport {
         clearTimeout(timer);
         this.hasStalled = false;
         const { statusCode = 0 } = response;
+        // The SDK would read a web page as an empty listing.
+        if (statusCode === 200 && "list-type" in query && response.headers["content-type"]?.includes("html") === true) {
+          response.destroy();
+          return reject(new Error("the server sent a web page, so the endpoint is not an S3 API"));
+        }
         resolve({ response: { statusCode, headers: response.headers, body: Readable.from(this.chunksOf(response)) } });
       });
       const bytes = typeof body === "string" ? Buffer.from(body) : body;

@@ -16,7 +16,7 @@ const scheduleShape = z.object({
   keep: z.number(),
   keepDaily: z.number().default(0),
   keepWeekly: z.number().default(0),
-  /** When `to` was set. */
+  /** When `to` or the recipients were set. */
   since: z.number(),
   /** The cluster that set `to`. A restored copy must not write to the original's target until an operator says so. */
   clusterId: z.string(),

@@ -9,9 +9,7 @@ import { scheduleIn, resultIn, type Schedule, type RunResult } from "./schedule.
 const tickMs = 1000;
 
 export class BackupScheduler {
-  private readonly stopped = new AbortController();
   private cancelTimer: () => void = () => undefined;
-  private ticking = Promise.resolve();
   /** This node's last run. It keeps the interval even if its result could not be replicated. */
   private run: BackupRun | null = null;
 
@@ -24,33 +22,34 @@ export class BackupScheduler {
 
   /** Resolves when an upload in progress has been aborted. */
   stop(): Promise<void> {
-    this.stopped.abort();
     this.cancelTimer();
-    return this.ticking;
+    return this.run?.cancel() ?? Promise.resolve();
   }
 
   private wait(): void {
     const { clock } = this.context;
-    if (this.stopped.signal.aborted) return;
     this.cancelTimer = clock.at(clock.now() + tickMs, () => {
-      this.ticking = this.tick().finally(() => this.wait());
-      detach(this.ticking);
+      this.wait();
+      this.tick();
     });
   }
 
-  private async tick(): Promise<void> {
+  private tick(): void {
     const { context, logger, run } = this;
     const { node, platform } = context;
     const { role, ready } = node.view(groupZero);
+    // A target that hangs must not delay the backups to its successor.
+    if (run?.isBusy === true && run.isScheduled) return;
+    if (run?.isBusy === true) detach(run.cancel());
     const schedule = role === "leader" && ready ? scheduleIn(node.records) : null;
     if (schedule?.clusterId !== node.clusterId) return;
     const recorded = resultIn(node.records);
     if ([recorded, run?.result ?? null].every((last) => isDue(schedule, last, platform.wallTime()))) {
       const previous = run?.isCurrent === true ? run : null;
-      const options = { context, logger, signal: this.stopped.signal, known: previous?.known ?? [] };
+      const options = { context, logger, known: previous?.known ?? [] };
       this.run = new BackupRun(schedule, previous?.result ?? recorded, options);
-      await this.run.start();
-    } else if (run?.isCurrent === true) await run.retryIfDue();
+      this.run.start();
+    } else if (run?.isCurrent === true) run.retryIfDue();
   }
 }
 

@@ -75,7 +75,10 @@ export const changeBackupSettings = operation<BackupSettings>({
     for (;;) {
       const records = await newestRecords(call);
       const changes: RecordChange[] = [];
-      const next = scheduleAfter(scheduleIn(records), scheduled, call.context);
+      let next = scheduleAfter(scheduleIn(records), scheduled, call.context);
+      // New recipients start a backup, so that the newest file is one that they can read.
+      if (next !== null && recipients !== undefined && recipients !== (recipientsIn(records).join() || "none"))
+        next = { ...next, since: call.context.platform.wallTime() };
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
       if (next !== null) changes.push({ name: scheduleRecord, value: JSON.stringify(next), ifRevision });
       else if (ifRevision > 0)

@@ -55,7 +55,7 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const ifRevision = records.get(rotationRecord)?.revision ?? 0;
       const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];
       if (current.previous === undefined) {
-        const next = await successorOf(current, node.status(groupZero).cluster);
+        const next = await successorOf(current, node);
         changes.push(...replacementOf(records, next));
       }
       if (!(await changeRecords(call, changes))) continue;
@@ -75,10 +75,10 @@ export async function finishRotation(call: Call): Promise<void> {
   if (waiting.length > 0 && !(rotation.isForced && keepsQuorums(node, waiting))) return;
   // First, so that a crash in between repeats this step.
   await endAccessTokens(call);
-  const { cert, key } = requireAuthority(records);
+  const { cert, key, unknownTo = [] } = requireAuthority(records);
   await changeRecords(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, isRotated: true }),
+    ...replacementOf(records, { cert, key, unknownTo }),
   ]);
 }
 
@@ -92,7 +92,7 @@ export async function recordAdoption(call: Call, records: Records): Promise<void
 type Records = NodeService["records"];
 
 function caStatus(node: NodeService): Json<"caStatus"> {
-  const { cert, previous } = authorityToRotate(node);
+  const { cert, previous, unknownTo = [] } = authorityToRotate(node);
   const rotation = rotationIn(node.records);
   return {
     ca: cert + (previous?.cert ?? ""),
@@ -102,6 +102,7 @@ function caStatus(node: NodeService): Json<"caStatus"> {
         ? null
         : { fingerprint: fingerprintOf(previous.cert), ends_at: new Date(rotation.endsAt).toISOString() },
     waiting_for: [...membersToAdopt(node)],
+    exposed_to: node.status(groupZero).members.retired.filter((id) => !unknownTo.includes(id)),
   };
 }
 
@@ -112,13 +113,15 @@ function authorityToRotate({ records }: NodeService): Authority {
   throw invalidRequest(action, "this cluster was not created with proa node start --init", hint);
 }
 
-async function successorOf(current: Authority, cluster: string): Promise<Authority> {
+async function successorOf(current: Authority, node: NodeService): Promise<Authority> {
+  const { cluster, members } = node.status(groupZero);
+  const unknownTo = members.retired;
   const { newAuthority, signAuthority } = await import("../../net/tls/issue.ts");
   // The name differs from that of the old CA, because verifiers take a certificate with its issuer's name for a root.
   const next = await newAuthority(`${cluster.slice(0, 50)}-${randomBytes(4).toString("hex")}`);
   return {
     ...next,
-    isRotated: true,
+    unknownTo,
     previous: { cert: current.cert, crossCert: await signAuthority(current, next.cert) },
   };
 }
@@ -139,7 +142,7 @@ function membersToAdopt(node: NodeService): readonly NodeId[] {
 
 function hasAdopted(records: Records, id: NodeId): boolean {
   return (
-    authorityIn(records)?.isRotated !== true ||
+    authorityIn(records)?.unknownTo === undefined ||
     records.get(`${adoptedRecordPrefix}${id}`)?.value === revisionOfCa(records)
   );
 }

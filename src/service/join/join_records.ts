@@ -29,8 +29,8 @@ export interface StoredToken extends Pick<JoinToken, "id" | "verifier"> {
 
 /** The CA that signs the cluster's certificates. */
 export interface Authority extends KeyPair {
-  /** Set if the CA has replaced another one by a rotation. */
-  readonly isRotated?: true;
+  /** Set if a rotation has made the CA: the members that were removed before that, and so never had its key. */
+  readonly unknownTo?: readonly number[];
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
 }

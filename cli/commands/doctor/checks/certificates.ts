@@ -1,4 +1,5 @@
 /** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. Also unfinished CA rotations. */
+import { X509Certificate } from "node:crypto";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
 import { rootRole } from "../../../../src/auth/rules.ts";
@@ -56,13 +57,20 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
 
 export function rotationFindings({ ca }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
-  const { previous, waiting_for: nodes } = ca;
-  const finding = (message: string, command: string): readonly Finding[] => [
-    { severity: "warning", check: "certificates", nodes, here: false, message, command },
-  ];
+  const { previous, waiting_for: nodes, exposed_to: removed } = ca;
+  const finding = (
+    message: string,
+    command = "proa cert rotate",
+    severity: Severity = "warning",
+  ): readonly Finding[] => [{ severity, check: "certificates", nodes, here: false, message, command }];
   if (previous !== null && nodes.length > 0)
-    return finding(`the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}`, "proa cert rotate");
-  if (previous !== null) return finding(`the old CA stays trusted until ${previous.ends_at}`, "proa cert rotate");
+    return finding(`the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}`);
+  if (previous !== null)
+    return finding(`the old CA stays trusted until ${previous.ends_at}, unless you end it now`, undefined, "advice");
+  if (Date.parse(new X509Certificate(ca.ca).validFrom) > Date.now())
+    return finding("the CA is not valid yet, so no host can join");
+  if (nodes.length === 0 && removed.length > 0)
+    return finding(`the disk of the removed ${nodesText(removed)} may hold the key of the CA`, undefined, "advice");
   if (nodes.length === 0) return [];
   const command = "if it cannot connect, copy pki/ca.crt and pki/ca.key from another node, and restart it";
   return finding(`${nodesText(nodes)} missed the end of the old CA`, command);
