@@ -227,7 +227,7 @@ async function faultsOf(sent: readonly Sent[], { serves }: NodeState, { isBehind
     // On a current node the table itself is tested: each sample reaches the permission check, and fails only there.
     const isAbsent = /\/v1\/demo|frame write .*team/.test(title) && outcome !== "denied";
     if (serves === undefined && !isAbsent && outcome !== "cut off" && (outcome === "denied") === isAllowed)
-      faults.push(`${title}: ${outcome}`);
+      faults.push(`${title}: ${outcome}, ${attempt.received.slice(-200)}`);
   }
   return faults;
 }

@@ -41,10 +41,8 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
 
   let status: CaStatus | null = null;
   let failure: ProaError | null = null;
-  /** The members that were left out when the old CA ended. */
-  let excluded: readonly number[] = [];
   const isDone = ({ previous, waiting_for: waiting }: CaStatus): boolean =>
-    (previous === null || overlap > 0) && waiting.every((id) => previous === null && force && excluded.includes(id));
+    (previous === null || overlap > 0) && waiting.length === 0;
   for (; status === null || !isDone(status); await sleep(pollMs)) {
     if (performance.now() > deadline)
       throw status === null && failure !== null ? failure : unfinishedError(status, force);
@@ -52,7 +50,6 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
       // A new client reads the certificate files again.
       const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
       status = await (status === null ? admin.rotateCa({ replace, overlap_ms: overlap, force }) : admin.ca());
-      if (status.previous !== null) excluded = status.waiting_for;
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
       if (status !== null && overlap === 0 && error.exit === 8 && failure?.exit === 8) {
@@ -73,7 +70,7 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
 }
 
 function report(status: CaStatus, { output }: Context): void {
-  const { fingerprint, previous, waiting_for: waiting } = status;
+  const { fingerprint, previous, missed_by: missing } = status;
   const old = previous === null ? "the old CA has ended" : `the old CA is trusted until ${previous.ends_at}`;
   if (status.exposed_to.length > 0) {
     const message = `${nodesText(status.exposed_to)} left during the rotation, and may have the key of the new CA`;
@@ -85,7 +82,7 @@ function report(status: CaStatus, { output }: Context): void {
   output.note(
     "clients on other machines need pki/ca.crt from the data directory of a node, and new certificates if they use any",
   );
-  if (waiting.length > 0) output.note(`${nodesText(waiting)} missed the rotation: ${wayBack}`);
+  if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
 }
 
 function unfinishedError(status: CaStatus | null, force: boolean): ProaError {

@@ -78,7 +78,7 @@ export async function finishRotation(call: Call): Promise<void> {
   const { cert, key, unknownTo = [] } = requireAuthority(records);
   await changeRecords(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, unknownTo }),
+    ...replacementOf(records, { cert, key, unknownTo, missedBy: waiting }),
   ]);
 }
 
@@ -92,7 +92,8 @@ export async function recordAdoption(call: Call, records: Records): Promise<void
 type Records = NodeService["records"];
 
 function caStatus(node: NodeService): Json<"caStatus"> {
-  const { cert, previous, unknownTo = [] } = authorityToRotate(node);
+  const { cert, previous, unknownTo = [], missedBy = [] } = authorityToRotate(node);
+  const waiting = membersToAdopt(node);
   const rotation = rotationIn(node.records);
   return {
     ca: cert + (previous?.cert ?? ""),
@@ -101,7 +102,8 @@ function caStatus(node: NodeService): Json<"caStatus"> {
       previous === undefined || rotation === null
         ? null
         : { fingerprint: fingerprintOf(previous.cert), ends_at: new Date(rotation.endsAt).toISOString() },
-    waiting_for: [...membersToAdopt(node)],
+    waiting_for: waiting.filter((id) => !missedBy.includes(id)),
+    missed_by: waiting.filter((id) => missedBy.includes(id)),
     exposed_to: node.status(groupZero).members.retired.filter((id) => !unknownTo.includes(id)),
   };
 }

@@ -31,6 +31,8 @@ export interface StoredToken extends Pick<JoinToken, "id" | "verifier"> {
 export interface Authority extends KeyPair {
   /** Set if a rotation has made the CA: the members that were removed before that, and so never had its key. */
   readonly unknownTo?: readonly number[];
+  /** The members that a forced rotation has left out. */
+  readonly missedBy?: readonly number[];
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
 }

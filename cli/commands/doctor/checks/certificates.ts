@@ -57,7 +57,8 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
 
 export function rotationFindings({ ca }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
-  const { previous, waiting_for: nodes, exposed_to: removed } = ca;
+  const { previous, exposed_to: removed } = ca;
+  const nodes = [...ca.waiting_for, ...ca.missed_by];
   const finding = (
     message: string,
     command = "proa cert rotate",
