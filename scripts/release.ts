@@ -63,14 +63,16 @@ function hasGlibc(): boolean {
 /** The licences of all bundled packages, including transitive dependencies. */
 function thirdPartyNotices(): string {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as Lockfile; // written by npm
+  const sameLicence = "The package has no licence file. The text of its licence is given for other packages here.";
   const inPage = new Set(pagePackages.map((name) => `node_modules/${name}`));
   const parts = Object.entries(packages)
     .filter(([path, { dev }]) => path !== "" && (dev !== true || inPage.has(path)) && existsSync(join(root, path)))
     .map(([path, { version, license = "see below" }]) => {
       const files = readdirSync(join(root, path)).filter((name) => /^(licen[cs]e|copying|notice)/i.test(name));
-      if (files.length === 0) throw new Error(`Cannot release: ${path} has no licence file`);
+      if (files.length === 0 && !["Apache-2.0", "MIT"].includes(license))
+        throw new Error(`Cannot release: ${path} has no licence file`);
       const texts = files.map((name) => readFileSync(join(root, path, name), "utf8").trim());
-      return `${path.replace(/.*node_modules\//, "")} ${version} (${license})\n\n${texts.join("\n\n")}\n`;
+      return `${path.replace(/.*node_modules\//, "")} ${version} (${license})\n\n${texts.join("\n\n") || sameLicence}\n`;
     });
   const runtime = `Bun ${Bun.version} (MIT), which links JavaScriptCore (LGPL-2) and the other libraries listed at
 https://github.com/oven-sh/bun/blob/main/LICENSE.md\n`;

@@ -38,6 +38,7 @@ export function releasedBinary(released: ReleasedCommit | typeof previousRelease
     // Without its tests, which the runner would find there.
     const parts = "src cli scripts package.json package-lock.json tsconfig.json";
     must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
+    // The development dependencies include s3mini only because version 0.2.0 needs it.
     symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
     must(process.execPath, ["scripts/build.ts"], temporary);
     if (!existsSync(binary)) renameSync(temporary, sources); // else another process was faster

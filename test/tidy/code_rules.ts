@@ -8,7 +8,7 @@ const pure = /^src\/(raft|store|wire|driver|raft_app)\//;
 const injected =
   /^src\/(service|client|protocols)\/|^src\/server\/(service_port|peer_discovery|background_task|health\/)/;
 /** The implementations of the platform, and uses that cannot change a run: durations in metrics and a tree's shape. */
-const notInjected = /\/(platform|host_lookup|directory_target|s3_target|call_metrics|range_index)\.ts$/;
+const notInjected = /\/(platform|host_lookup|directory_target|s3_target|s3_transport|call_metrics|range_index)\.ts$/;
 const ambientNames = ["setTimeout", "setInterval", "setImmediate", "sleep", "systemClock", "fetchOnce", "randomBytes"];
 const product = /^(src|cli)\//;
 const runtimeFiles = /^(src\/runtime\/|cli\/(bun|deno)\.ts$)/;

@@ -32,11 +32,11 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
         hint: "upgrade all members first",
       });
     });
+  const { transport } = await adminOf(context).status();
   const replace = (before.previous ?? before).fingerprint;
   const question = "End the CA, and with it all client certificates, join tokens and access tokens?";
   if (!yes && isInteractive(output) && !(await askConfirmation(question)))
     throw new ProaError("USAGE", "The CA was not rotated");
-  const { transport } = await adminOf(context).status();
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
 
   let status: CaStatus | null = null;

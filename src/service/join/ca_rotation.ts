@@ -3,7 +3,7 @@
  * gets new keys and certificates, and records that. The second ends the old CA, and each node then closes the connections
  * that it had authenticated. All state is in cluster records, so any leader completes a rotation.
  */
-import { randomBytes } from "node:crypto";
+
 import { operation } from "../operation.ts";
 import { catchUp, afterChange, awaitApplied, type Call } from "../call.ts";
 import type { Json } from "../../api/types.ts";
@@ -27,6 +27,7 @@ import { endAccessTokens } from "../access/users.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { invalidRequest } from "../../lib/errors.ts";
 import type { NodeId } from "../../raft/mod.ts";
+import type { ServiceContext } from "../context.ts";
 
 const action = "rotate the CA";
 
@@ -55,7 +56,7 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const ifRevision = records.get(rotationRecord)?.revision ?? 0;
       const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];
       if (current.previous === undefined) {
-        const next = await successorOf(current, node);
+        const next = await successorOf(current, call.context);
         changes.push(...replacementOf(records, next));
       }
       if (!(await changeRecords(call, changes))) continue;
@@ -115,12 +116,12 @@ function authorityToRotate({ records }: NodeService): Authority {
   throw invalidRequest(action, "this cluster was not created with proa node start --init", hint);
 }
 
-async function successorOf(current: Authority, node: NodeService): Promise<Authority> {
+async function successorOf(current: Authority, { node, platform }: ServiceContext): Promise<Authority> {
   const { cluster, members } = node.status(groupZero);
   const unknownTo = members.retired;
   const { newAuthority, signAuthority } = await import("../../net/tls/issue.ts");
   // The name differs from that of the old CA, because verifiers take a certificate with its issuer's name for a root.
-  const next = await newAuthority(`${cluster.slice(0, 50)}-${randomBytes(4).toString("hex")}`);
+  const next = await newAuthority(`${cluster.slice(0, 50)}-${Buffer.from(platform.randomBytes(4)).toString("hex")}`);
   return {
     ...next,
     unknownTo,

@@ -3,7 +3,7 @@ import { expect } from "bun:test";
 import { newPrivateKey, publicKeyOf } from "../../../src/net/tls/keys.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { caRecord, requireAuthority } from "../../../src/service/join/join_records.ts";
-import { parseJoinToken } from "../../../src/auth/join_token.ts";
+import { parseJoinToken, fingerprintOf } from "../../../src/auth/join_token.ts";
 import { featureLevels, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
 import type { DescribedApi } from "./described_api.ts";
 import { type ServiceCluster, until } from "../../service/service_cluster.ts";
@@ -53,8 +53,11 @@ export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promi
   await ask("POST /v1/ca/rotation", 400, { replace: "short" });
   await ask("POST /v1/ca/rotation", 413, " ".repeat(100_000));
   await ask("POST /v1/ca/rotation", 200, { replace: "0".repeat(64) }); // a CA that has ended already
-  await ask("GET /v1/ca", 200);
   expect(requireAuthority(node.records).cert).toBe(cert);
+  await ask("POST /v1/members", 200, { remove: 3 });
+  await ask("POST /v1/ca/rotation", 200, { replace: fingerprintOf(cert), overlap_ms: 60_000, force: false });
+  await ask("GET /v1/ca", 200);
+  expect(requireAuthority(node.records).previous?.cert).toBe(cert);
 }
 
 export async function askJoinWithoutLeader(api: DescribedApi, url: string): Promise<void> {

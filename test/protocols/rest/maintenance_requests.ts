@@ -6,6 +6,7 @@ import { until } from "../../helpers/until.ts";
 import type { DescribedApi } from "./described_api.ts";
 import type { ServiceCluster } from "../../service/service_cluster.ts";
 
+const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
 const json = (body: unknown) => ({ body: JSON.stringify(body) });
 
 export async function askMaintenance(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
@@ -24,7 +25,14 @@ export function askDuringAlarm(api: DescribedApi): Promise<void> {
     const servers = `1,127.0.0.1:${peer},127.0.0.1:${service}`;
     await using node = await startNode({ id: 1, servers, data: `${directory}/data`, etcdPort });
     const url = `http://${node.service}`;
-    const schedule = { backup_to: `${directory}/backups`, backup_interval: "1h", backup_keep: 1 };
+    const schedule = {
+      backup_to: `${directory}/backups`,
+      backup_interval: "1h",
+      backup_keep: 1,
+      backup_keep_daily: 1,
+      backup_keep_weekly: 1,
+      backup_recipients: recipient,
+    };
     await api.ask(url, "PATCH /v1/settings", json(schedule));
     await api.ask(url, "GET /v1/settings");
     await askUntil(api, url, "GET /v1/backup", '"last":{');
