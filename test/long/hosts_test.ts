@@ -27,7 +27,7 @@ async function follow(blocks: readonly string[], hostOf: (name: string) => Host)
   let token = "";
   for (const [, name = "", typed = "", shown = ""] of steps) {
     const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
-    if (line.startsWith("proa node start")) await host.start(line);
+    if (line.includes("proa node start")) await host.start(line);
     else if (line === "proa token create") token = await host.ok(line);
     else expect(await host.ok(line)).toContain(shown.trim());
     if (line.includes("--init")) token = await host.token();

@@ -100,6 +100,7 @@ test("a write leaves the reserve of the data disk free, and removes its unfinish
       const target = new DirectoryTarget(directory, { dataDisk: { directory, reserveBytes: () => reserveBytes } });
       return target.write("file", new Blob(["bytes"]).stream()).then(() => "written", String);
     };
-    expect([await write(2 ** 60), readdirSync(directory)]).toEqual([expect.stringContaining("disk of the data"), []]);
+    expect(await write(2 ** 60)).toContain("disk of the data");
+    expect(readdirSync(directory)).toEqual([]);
     expect([await write(0), readdirSync(directory)]).toEqual(["written", ["file"]]);
   }));

@@ -118,7 +118,8 @@ test("retries of a failed write back off, and a corrupt file is deleted", () =>
     const gaps = [...starts].slice(1).map((at, before) => Math.round((at - ([...starts][before] ?? 0)) / 15_000));
     expect(gaps.slice(0, 2)).toEqual([1, 2]);
     expect(starts.size).toBeLessThan(5);
-    expect([files(), (await status()).error]).toEqual([[], expect.stringContaining("did not match its digest")]);
+    expect(files()).toEqual([]);
+    expect((await status()).error).toContain("did not match its digest");
   }));
 
 test("unverified backups are pruned, and the last verified backup stays", () =>

@@ -51,7 +51,8 @@ test("a node with the only replica of a space cannot be removed, even if the lea
     cluster.network.cuts.add(linksBetween([absent.id], cluster.ids));
     expect(await admin.changeSpace(otherSpace, { voters: [absent.id] })).toMatchObject({ moving: true });
     const { code, message } = await session.http(leader, remove).then(() => ({ code: "", message: "" }), errorOfCall);
-    expect([code, message]).toEqual(["MEMBERSHIP_REFUSED", expect.stringContaining(`the space ${otherSpace}`)]);
+    expect(code).toBe("MEMBERSHIP_REFUSED");
+    expect(message).toContain(`the space ${otherSpace}`);
     const move = JSON.stringify({ voters: [to.id] });
     await session.http(leader, { method: "PATCH", path: `/v1/spaces/${otherSpace}`, body: move });
     await session.http(leader, remove);

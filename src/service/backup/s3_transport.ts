@@ -7,6 +7,7 @@ import { type Agent, type IncomingMessage, request as httpRequest } from "node:h
 import { request as httpsRequest } from "node:https";
 import { BlockList, isIP } from "node:net";
 import { Readable } from "node:stream";
+import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { trustOnly } from "../../net/tls/trust.ts";
@@ -59,7 +60,12 @@ export class S3Transport {
       const agent = this.proxyAgent(isSecure, { host, port: port ?? (isSecure ? 443 : 80) });
       const signal = abortSignal instanceof AbortSignal ? abortSignal : undefined;
       const options = { host, port, method, path: path + queryText(query), headers, agent, signal };
-      const request = (isSecure ? httpsRequest : httpRequest)({ ...options, ...(ca !== null && trustOnly(ca)) });
+      // Behind a proxy, Node.js and Deno would check the certificate of an IP address against the name localhost.
+      const tls = {
+        ...(ca !== null && trustOnly(ca)),
+        checkServerIdentity: (_: string, cert: PeerCertificate) => checkServerIdentity(host, cert),
+      };
+      const request = (isSecure ? httpsRequest : httpRequest)({ ...options, ...tls });
       const onStall = (): void => {
         const error = this.stallError();
         request.destroy(error);
