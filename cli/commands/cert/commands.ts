@@ -100,7 +100,7 @@ const rotate = command({
   description:
     "All nodes get new keys and certificates while they serve. Then the old CA ends, and with it all client certificates, join tokens and access tokens. " +
     "Passwords stay valid, and the contexts on the nodes' hosts keep working. Other clients need the new ca.crt: use --overlap to have time for that. " +
-    "The cluster completes a rotation by itself. During a rotation, the command sets its end anew and waits; afterwards, it starts another one. proa doctor shows the state. --timeout defaults to 1m.",
+    "The cluster completes a rotation by itself. If a rotation is in progress, the command resets the overlap and waits for that rotation. Otherwise it starts a new rotation. proa doctor shows the state. --timeout defaults to 1m.",
   args: {},
   options: {
     overlap: option(
