@@ -260,7 +260,7 @@ export class RaftState {
     this.wasPostponed = false;
   }
 
-  /** The timeout for a group that is new, or whose leader has crashed. A short timeout cannot depose a leader there. */
+  /** The timeout for a group that is new, has one voter, or whose leader has crashed. A short timeout cannot depose a leader there. */
   get leaderlessTimeoutMs(): Millis {
     return Math.min(this.options.electionTimeoutMs, this.options.leaderlessTimeoutMs ?? Infinity);
   }
@@ -268,7 +268,11 @@ export class RaftState {
   startElectionTimer(): void {
     const { leaderlessTimeoutMs: timeoutMs, options } = this;
     const isNew = options.group === 0 && this.boot === 1 && this.term === 0;
-    if (!isNew || timeoutMs === options.electionTimeoutMs) this.resetElectionTimer();
+    const { voters, outgoing } = this.membership;
+    // Until that configuration is committed, a leader that it removes may still hold a lease.
+    const isCommitted = this.log.memberships.changedIndex <= this.log.commitIndex;
+    const isOnlyVoter = isCommitted && voters.length === 1 && voters[0] === this.id && outgoing.length === 0;
+    if (!(isNew || isOnlyVoter) || timeoutMs === options.electionTimeoutMs) this.resetElectionTimer();
     else this.electionDeadline = this.now + this.random.integer(timeoutMs, 2 * timeoutMs);
   }
 
