@@ -3,8 +3,10 @@ import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, NotAppliedError, ProaError } from "../../src/mod.ts";
 import type { Client, GrantedLease } from "../../src/mod.ts";
+import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { withCluster } from "../service/service_cluster.ts";
 import type { ServiceCluster } from "../service/service_cluster.ts";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
 
 function withClient(size: number, use: (client: Client, cluster: ServiceCluster) => Promise<void>): Promise<void> {
   return withCluster(size, async (cluster) => {
@@ -91,30 +93,27 @@ test("invalid lease requests are rejected by the client or the store", () =>
     expect(await client.get("a")).toBe(null);
   }));
 
-test(
-  "keep-alive holds a lease beyond its TTL and across a leader change until it is stopped",
-  () =>
-    withClient(3, async (client, cluster) => {
-      const { id } = await client.lease.grant({ ttlMs: 1500 });
-      const { revision } = await client.put("a", "v", { lease: id });
-      const deletion = client.watch({ key: "a" }, { from: revision + 1, only: "delete" }).next();
-      const renewals: GrantedLease[] = [];
-      const { promise: enough, resolve } = Promise.withResolvers<undefined>();
-      const kept = await client.lease.keepAlive(id, {
-        onRenewed: (lease) => {
-          if (renewals.push(lease) === 5) resolve(undefined); // the first at once, the others half a second apart
-        },
-      });
-      (await cluster.leader()).node.transferLeader(0, null, () => undefined);
-      await enough;
-      expect(kept.lost.aborted).toBe(false);
-      expect((await client.get("a"))?.text).toBe("v");
-      kept.stop();
-      expect((await deletion).value?.events[0]?.kind).toBe("delete"); // its time is over
-      await kept.revoke(); // which is no error
-    }),
-  30_000,
-);
+test("keep-alive holds a lease beyond its TTL and across a leader change until it is stopped", () =>
+  inVirtualTime(async ({ leader, follower, newSession }) => {
+    const client = newSession().library;
+    const { id } = await client.lease.grant({ ttlMs: 1500 });
+    const { revision } = await client.put("a", "v", { lease: id });
+    const deletion = client.watch({ key: "a" }, { from: revision + 1, only: "delete" }).next();
+    const renewals: GrantedLease[] = [];
+    const { promise: enough, resolve } = Promise.withResolvers<undefined>();
+    const kept = await client.lease.keepAlive(id, {
+      onRenewed: (lease) => {
+        if (renewals.push(lease) === 5) resolve(undefined); // the first at once, the others half a second apart
+      },
+    });
+    transferLeader(leader, follower.id);
+    await enough;
+    expect(kept.lost.aborted).toBe(false);
+    expect((await client.get("a"))?.text).toBe("v");
+    kept.stop();
+    expect((await deletion).value?.events[0]?.kind).toBe("delete"); // its time is over
+    await kept.revoke(); // which is no error
+  }));
 
 test("keep-alive reports the loss of its lease", () =>
   withClient(1, async (client) => {
