@@ -2,11 +2,12 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, NotAppliedError, UnknownOutcomeError } from "../../src/mod.ts";
-import type { Client, ConnectOptions } from "../../src/mod.ts";
+import type { ConnectOptions } from "../../src/mod.ts";
+import { Client } from "../../src/client/client.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../src/wire/mod.ts";
-import { freePort } from "../helpers/free_port.ts";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
 import { until, withCluster } from "../service/service_cluster.ts";
 import type { ClusterNode, ServiceCluster } from "../service/service_cluster.ts";
 import { StubServer } from "../service/stub_server.ts";
@@ -272,11 +273,14 @@ test("the client follows the new leader after a leadership transfer", () =>
     }),
   ));
 
-test("without a reachable node, leader or quorum, a write is not applied and the error lists the attempts", async () => {
-  const endpoint = `127.0.0.1:${await freePort()}`;
-  using nobody = connect({ endpoints: [endpoint], timeoutMs: 200 });
-  const unreachable = await notApplied(nobody.put("a", "1"));
-  expect([unreachable.code, unreachable.tried]).toEqual(["UNREACHABLE", [`${endpoint}: connection refused`]]);
+test("without a reachable node, a write is not applied and the error lists the attempts", () =>
+  inVirtualTime(async ({ cluster }) => {
+    using nobody = new Client({ endpoints: ["n1:9"], timeoutMs: 200 }, cluster.newClient("client").platform);
+    const unreachable = await notApplied(nobody.put("a", "1"));
+    expect([unreachable.code, unreachable.tried]).toEqual(["UNREACHABLE", ["n1:9: connection refused"]]);
+  }));
+
+test("a client leaves a node without a leader, and without a quorum a write is not applied", async () => {
   await withCluster(3, async (cluster) => {
     const { id } = await cluster.follower();
     cluster.isolate(id);
