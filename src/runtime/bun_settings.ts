@@ -1,4 +1,5 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
+import { realpathSync } from "node:fs";
 import type { MemoryMode } from "./runtime.ts";
 import { inheritedEnvironment } from "./proxy_variables.ts";
 
@@ -43,14 +44,23 @@ const settingsFor: Readonly<Record<MemoryMode, typeof normal>> = { normal, small
  * is kept, unless it has the normal value.
  */
 export function applyEngineSettings(args: readonly string[], memory: MemoryMode): void {
-  const { env, execPath, platform } = process;
+  const { env, platform } = process;
   const missing = Object.entries(settingsFor[memory]).filter(
     ([name, value]) => env[name] !== value && (env[name] === undefined || env[name] === normal[name]),
   );
   if (missing.length === 0 || platform === "win32" || typeof process.execve !== "function") return;
   try {
-    process.execve(execPath, [process.argv0, ...args], { ...inheritedEnvironment(), ...Object.fromEntries(missing) });
+    process.execve(invokedPath(), [process.argv0, ...args], {
+      ...inheritedEnvironment(),
+      ...Object.fromEntries(missing),
+    });
   } catch {
     // The executable was just replaced. The node runs without the settings.
   }
+}
+
+/** The path by which the executable was started. If it is a link, the process keeps the name of that link. */
+function invokedPath(): string {
+  const path = Bun.which(process.argv0);
+  return path !== null && realpathSync(path) === realpathSync(process.execPath) ? path : process.execPath;
 }
