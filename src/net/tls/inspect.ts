@@ -5,6 +5,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { type PemFile, tlsError } from "./pem.ts";
+import { childrenOf } from "./der.ts";
 
 export interface CertificateDetails {
   /** The common name, else the first alternative name, else the whole subject. */
@@ -93,23 +94,6 @@ export function usagesIn(der: Uint8Array): readonly Usage[] | null {
   const [list] = childrenOf(extension.at(-1));
   const ids = childrenOf(list).map(({ content }) => content.toString("hex"));
   return ids.includes(oids.any) ? null : (["server", "client"] as const).filter((usage) => ids.includes(oids[usage]));
-}
-
-interface DerValue {
-  readonly tag: number;
-  readonly content: Buffer;
-}
-
-function childrenOf(parent: Pick<DerValue, "content"> | undefined): readonly DerValue[] {
-  const children: DerValue[] = [];
-  for (let rest = parent?.content ?? Buffer.alloc(0); rest.length >= 2;) {
-    const first = rest.readUInt8(1);
-    const start = first < 0x80 ? 2 : 2 + (first & 0x7f);
-    const length = first < 0x80 ? first : rest.subarray(2, start).reduce((sum, byte) => sum * 256 + byte, 0);
-    children.push({ tag: rest.readUInt8(0), content: rest.subarray(start, start + length) });
-    rest = rest.subarray(start + length);
-  }
-  return children;
 }
 
 /** The private key in `file`. Throws TLS_FAILED if the file has no usable key. */

@@ -1,5 +1,5 @@
 /** Issues certificates for CAs, nodes and clients. Loaded only by code that issues certificates. */
-import "reflect-metadata"; // the library fails without it
+import "reflect-metadata";
 import {
   AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
@@ -14,7 +14,6 @@ import {
   X509Certificate,
   type X509CertificateCreateParamsName,
   X509CertificateGenerator,
-  X509Crl,
 } from "@peculiar/x509";
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
@@ -197,9 +196,4 @@ async function pemOf(certificate: X509Certificate, key: CryptoKey): Promise<KeyP
     cert: `${certificate.toString("pem").trim()}\n`,
     key: ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n"),
   };
-}
-
-/** Parses a CRL. It is in this file because a second importer makes the bundler load the library before its polyfill. */
-export function revokedSerialNumbers(der: Uint8Array): readonly string[] {
-  return new X509Crl(new Uint8Array(der)).entries.map(({ serialNumber }) => serialNumber);
 }

@@ -3,9 +3,9 @@ import { readFileSync } from "node:fs";
 import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { fingerprintFiles } from "./files.ts";
-import { revokedSerialNumbers } from "./issue.ts";
 import { tlsError } from "./pem.ts";
 import { readOnce } from "../../host/pipes.ts";
+import { childrenOf } from "./der.ts";
 
 /** Throws TLS_FAILED if the file is unreadable now. While it is unreadable later, every certificate is rejected. */
 export function revocationCheck(path: string): (serialNumber: string) => string | null {
@@ -25,16 +25,32 @@ export function revocationCheck(path: string): (serialNumber: string) => string 
 /** The revoked serial numbers, or why they cannot be read. */
 function read(path: string): ReadonlySet<string> | string {
   try {
-    const bytes = readOnce(path, () => readFileSync(path));
+    const bytes = Buffer.from(readOnce(path, () => readFileSync(path)));
     const decoded = decodeText(bytes);
     const blocks = decoded.ok ? [...decoded.text.matchAll(/-----BEGIN X509 CRL-----([^-]*)/g)] : [];
     const lists = blocks.length > 0 ? blocks.map(([, base64 = ""]) => Buffer.from(base64, "base64")) : [bytes];
     return new Set(lists.flatMap(revokedSerialNumbers).map(normalizeSerial));
   } catch (error) {
-    return errorCode(error) ?? "the file is not a CRL"; // the parser throws plain errors
+    return errorCode(error) ?? "the file is not a CRL";
   }
 }
 
 function normalizeSerial(serialNumber: string): string {
   return serialNumber.toLowerCase().replace(/^0+/, "");
+}
+
+const tags = { integer: 0x02, bitString: 0x03, utcTime: 0x17, generalizedTime: 0x18, sequence: 0x30 };
+
+/** Reads `CertificateList` of RFC 5280 §5.1. The signature is last, so its presence shows that the file is complete. */
+function revokedSerialNumbers(der: Buffer): readonly string[] {
+  const [signed, , signature] = childrenOf(childrenOf({ content: der })[0]);
+  const fields = childrenOf(signed);
+  const lastTime = fields.findLastIndex(({ tag }) => tag === tags.utcTime || tag === tags.generalizedTime);
+  if (signature?.tag !== tags.bitString || lastTime === -1) throw new SyntaxError("not a CRL");
+  const entries = fields[lastTime + 1];
+  return childrenOf(entries?.tag === tags.sequence ? entries : undefined).map((entry) => {
+    const [serialNumber] = childrenOf(entry);
+    if (serialNumber?.tag !== tags.integer) throw new SyntaxError("not a CRL");
+    return serialNumber.content.toString("hex");
+  });
 }
