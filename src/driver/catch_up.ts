@@ -11,14 +11,18 @@ export type CatchUpState = "founding" | "behind" | "current";
 export class CatchUp {
   /** Whether the log at startup did not prove that this replica is a member. Only a leader can then tell how far it is. */
   private readonly isNew: boolean;
-  /** The commit index at startup, or for a new replica the first commit index that a leader reports. */
+  /**
+   * The commit index at startup, or for a new replica the first commit index that a leader reports. The only voter waits
+   * for its whole log: it needs nobody to commit it, and a crash may have lost the note of what it has acknowledged.
+   */
   private target: Index | null;
   private isDone = false;
 
   constructor(private readonly raft: Readonly<RaftState>) {
-    const { log, id, isRemoved, committedMembership } = raft;
+    const { log, id, isRemoved, committedMembership, membership } = raft;
     this.isNew = !isRemoved && (log.commitIndex === 0 || !membersOf(committedMembership).includes(id));
-    this.target = this.isNew ? null : log.commitIndex;
+    const isOnlyVoter = [...membership.voters, ...membership.outgoing].join() === String(id);
+    this.target = this.isNew ? null : isOnlyVoter ? log.lastIndex : log.commitIndex;
   }
 
   get state(): CatchUpState {
