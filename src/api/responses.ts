@@ -69,7 +69,8 @@ export const transferResult = z.object({
 });
 
 const membership = { voters: ids, outgoing: ids, learners: ids, learners_next: ids, retired: ids };
-const servers = z.array(z.object({ id: z.int(), replicate: text, service: text }));
+const storedService = text.optional().describe("the service address in the log, if that port is closed");
+const servers = z.array(z.object({ id: z.int(), replicate: text, service: text, stored_service: storedService }));
 const memberSets = z.object({ voters: ids, learners: ids });
 
 export const members = z.object({

@@ -4,7 +4,7 @@
  *
  *     digest   u8 1, u8 log2 of N, u8 r, u8 p, 16 random bytes, 32 bytes of scrypt
  *
- * A user restored from an etcd snapshot keeps its bcrypt hash until the password is changed.
+ * A user from etcd keeps its bcrypt hash until the password is changed.
  */
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { matchesBcrypt } from "../runtime/bcrypt.ts";
@@ -28,6 +28,7 @@ const saltBytes = 16;
 const hashBytes = 32;
 /** Costs 4 to 16. etcd uses 10 by default, and each step doubles the time. */
 const bcryptHash = /^\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z\d]{53}$/;
+const newBcryptCostMax = 12;
 
 /** The expensive functions of this file, which the simulator replaces. */
 export const scryptHasher = { digestOf, isPassword };
@@ -62,8 +63,15 @@ async function matches(password: string, digest: Uint8Array): Promise<boolean> {
   return isKnown && timingSafeEqual(hash, digest.subarray(headBytes + saltBytes));
 }
 
-/** Whether `digest` has the format and the cost that {@link digestOf} produces by default. */
+/** The cost of a bcrypt hash that can be verified; null for any other digest. */
+export function bcryptCostOf(digest: Uint8Array): number | null {
+  const [, cost] = bcryptHash.exec(Buffer.from(digest).toString("latin1")) ?? [];
+  return cost === undefined ? null : Number(cost);
+}
+
+/** Whether a client may store `digest`: it is what {@link digestOf} produces by default, or a bcrypt hash of similar cost. */
 export function isStandardDigest(digest: Uint8Array): boolean {
+  if ((bcryptCostOf(digest) ?? Infinity) <= newBcryptCostMax) return true;
   const head = [version, defaultCost.log2N, defaultCost.r, defaultCost.p];
   return digest.length === headBytes + saltBytes + hashBytes && head.every((byte, at) => digest[at] === byte);
 }

@@ -24,9 +24,9 @@ export const rootRole = "root";
  * These limits keep the policy small in memory and in snapshots. They must be equal on all nodes, because they decide
  * which changes take effect.
  */
-const usersMax = 10_000;
-const rolesMax = 1_000;
-const rightsMax = 1_000;
+export const usersMax = 10_000;
+export const rolesMax = 1_000;
+export const rightsMax = 1_000;
 
 export interface User {
   readonly name: string;

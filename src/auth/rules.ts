@@ -57,6 +57,26 @@ export class Rules {
     this.roles = state.roles.view(({ rights }) => rights);
   }
 
+  /** A first policy with the users and roles of another system. It may exceed the limits, which apply to changes. */
+  static imported(
+    head: Pick<PolicyState, "enabled" | "secret">,
+    users: readonly Omit<User, "since">[],
+    roles: ReadonlyMap<string, readonly Right[]>,
+  ): Rules {
+    if (!head.enabled && users.length + roles.size === 0) return Rules.none;
+    const built = [...roles].map(([name, rights]) =>
+      rights.reduce((role, right) => role.with(right), Role.empty(name)),
+    );
+    return new Rules(
+      1,
+      policyStateOf(
+        head,
+        users.map((user) => ({ ...user, since: 1 })),
+        built,
+      ),
+    );
+  }
+
   /** The revision recorded in log entries that were authorized under this policy; 0 if authentication is disabled. */
   get stamp(): number {
     return this.enabled ? this.revision : 0;

@@ -39,13 +39,16 @@ export function jsonLogger(options: {
   readonly timestamp: () => string;
   /** Fields included in every line, such as the node id. */
   readonly always?: LogFields;
+  /** Replaces `time`, `level` and `message`. */
+  readonly head?: (time: string, level: LogLevel, message: string) => LogFields;
   readonly write: (line: string, level: LogLevel) => void;
 }): Logger {
   return {
     wantsDebug: options.minLevel === "debug",
     log(level, message, fields = {}) {
       if (rank[level] < rank[options.minLevel]) return;
-      const head = { time: options.timestamp(), level, message, ...options.always };
+      const time = options.timestamp();
+      const head = { ...(options.head?.(time, level, message) ?? { time, level, message }), ...options.always };
       const pairs = Object.entries(fields).map(([name, value]) => [name in head ? `${name}_` : name, value]);
       options.write(`${JSON.stringify({ ...head, ...Object.fromEntries(pairs) })}\n`, level);
     },

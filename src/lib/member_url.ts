@@ -20,3 +20,21 @@ export function freeServiceAddress(replicate: string, taken: readonly string[]):
   // Without a free candidate, the membership check rejects the duplicate address.
   return serviceAddresses(replicate).find((address) => !takenAddresses.includes(normalize(address))) ?? replicate;
 }
+
+/** A member as a status lists it. If clients reach it at its peer port, the address in the log is listed as well. */
+export interface ListedServer {
+  readonly id: number;
+  readonly replicate: string;
+  readonly service: string;
+  readonly stored_service?: string | undefined;
+}
+
+/** The addresses that the log holds for a listed member. */
+export function storedAddresses({
+  id,
+  replicate,
+  service,
+  stored_service = service,
+}: ListedServer): Omit<ListedServer, "stored_service"> {
+  return { id, replicate, service: stored_service };
+}

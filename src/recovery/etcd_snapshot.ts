@@ -1,17 +1,19 @@
 /** Converts a snapshot of etcd 3.4 to 3.6 into a store, with its history, leases, users and roles. */
 import { createHash } from "node:crypto";
 import { BoltFile } from "./bolt_file.ts";
-import { rootRole, Rules } from "../auth/rules.ts";
 import { type ImportedLease, type ImportedVersion, Store } from "../store/mod.ts";
 import { CorruptError, ProaError, WrongFormatError } from "../lib/errors.ts";
-import { decodeMessage, KeyValue, rightOf, StoredLease, StoredRole, StoredUser } from "../protocols/etcd/mod.ts";
+import { decodeMessage, KeyValue, StoredLease } from "../protocols/etcd/mod.ts";
 import type { RandomAccessFile } from "../storage/mod.ts";
-import { defaultSpace, keyBytesMax, leaseTtlMsMax, leaseTtlMsMin, type RulesChange } from "../wire/mod.ts";
+import { keyBytesMax, leaseTtlMsMax, leaseTtlMsMin } from "../wire/mod.ts";
+import { readEtcdPolicy } from "./etcd_policy.ts";
 
 export interface EtcdSnapshot {
   readonly store: Store;
   /** SHA-256 of the database, in hexadecimal. */
   readonly digest: string;
+  /** What the store lacks of the snapshot, or cannot use. One sentence each. */
+  readonly losses: readonly string[];
 }
 
 const hashBytes = 32;
@@ -26,13 +28,15 @@ export function readEtcdSnapshot(file: RandomAccessFile, { skipHashCheck = false
   const { digest, secret } = hashFile(file, skipHashCheck);
   // etcd rejects reads below a compaction as soon as it is scheduled.
   const compactions = ["finishedCompactRev", "scheduledCompactRev"].flatMap((key) => bolt.get("meta", key) ?? []);
+  const { rules, records, losses } = readEtcdPolicy(bolt, secret);
   const store = Store.imported({
     compactedRevision: Math.max(1, ...compactions.map(revisionOf)),
     versions: () => versionsOf(bolt),
     leases: Array.from(bolt.entries("lease"), ([, value]) => leaseOf(value)),
-    rules: accessRulesOf(bolt, secret),
+    rules,
+    records,
   });
-  return { store, digest };
+  return { store, digest, losses };
 }
 
 /**
@@ -89,28 +93,4 @@ function leaseOf(bytes: Uint8Array): ImportedLease {
   const { ID, TTL, RemainingTTL } = decodeMessage(StoredLease, bytes);
   const ttlMs = Math.min(Math.max(TTL * 1000, leaseTtlMsMin), leaseTtlMsMax);
   return { id: BigInt(ID), ttlMs, remainingMs: RemainingTTL > 0 ? Math.min(RemainingTTL * 1000, ttlMs) : ttlMs };
-}
-
-function accessRulesOf(bolt: BoltFile, secret: Uint8Array): Rules {
-  const changes: RulesChange[] = [];
-  for (const [, bytes] of bolt.entries("authRoles")) {
-    const { name, keyPermission } = decodeMessage(StoredRole, bytes);
-    if (name === rootRole) continue;
-    changes.push({ kind: "addRole", name });
-    for (const permission of keyPermission) {
-      const right = rightOf(permission, defaultSpace);
-      if (right === null) throw new CorruptError(`the etcd role ${name} has a permission of an unknown type`);
-      changes.push({ kind: "allow", name, right });
-    }
-  }
-  for (const [, bytes] of bolt.entries("authUsers")) {
-    const { name, password, roles } = decodeMessage(StoredUser, bytes);
-    changes.push({ kind: "addUser", name, secret: password });
-    for (const role of roles) changes.push({ kind: "giveRole", name, role });
-  }
-  if (bolt.get("auth", "authEnabled")?.[0] === 1) changes.push({ kind: "enable", secret });
-  const rules = changes.length === 0 ? Rules.none : Rules.none.after(changes);
-  if (rules instanceof Rules) return rules;
-  if (rules.reason === "tooMany") throw new ProaError("USAGE", `The etcd snapshot exceeds the limit of ${rules.name}`);
-  throw new CorruptError(`the users and roles of the etcd snapshot are inconsistent at ${JSON.stringify(rules.name)}`);
 }

@@ -42,6 +42,8 @@ export interface Restored extends RestoreOptions {
   /** The other spaces that were restored, as the old cluster listed them. */
   readonly spaces: readonly Space[];
   readonly missing: readonly MissingSpace[];
+  /** What the store lacks of a snapshot of etcd. */
+  readonly losses: readonly string[];
 }
 
 /** The state of one space, and the log position at which it was saved. */
@@ -56,6 +58,8 @@ interface LoadedBackup {
   readonly others: ReadonlyMap<string, SavedStore>;
   /** The spaces that the backup itself reports as missing. */
   readonly missing: readonly MissingSpace[];
+  /** Set for a snapshot of etcd. */
+  readonly losses?: readonly string[];
 }
 
 /** Completes, or leaves a directory on which no node starts and which can be restored again. Throws a `ProaError`. */
@@ -71,7 +75,10 @@ export function restoreBackup(location: DirectoryLocation, request: RestoreReque
   });
 }
 
-function newCluster({ digest, main, others, missing: recorded }: LoadedBackup, request: RestoreRequest): Restored {
+function newCluster(
+  { digest, main, others, missing: recorded, losses }: LoadedBackup,
+  request: RestoreRequest,
+): Restored {
   const {
     id,
     cluster,
@@ -95,6 +102,8 @@ function newCluster({ digest, main, others, missing: recorded }: LoadedBackup, r
     ...(withoutAuth ? ["without auth"] : []),
     ...(bumpRevision > 0 ? [`bump ${bumpRevision}`] : []),
     ...(markCompacted ? ["compacted"] : []),
+    // Version 0.2.0 converts the roles of etcd differently.
+    ...(losses !== undefined && (store.rules.revision > 0 || store.records.size > 0) ? ["policy 2"] : []),
   ];
   return {
     ...restoredGroup(0, main.store, main, membership),
@@ -104,6 +113,7 @@ function newCluster({ digest, main, others, missing: recorded }: LoadedBackup, r
       return saved === undefined ? [] : restoredGroup(space.id, saved.store, saved, membership);
     }),
     ...{ isEtcdMember, store, spaces, missing },
+    losses: losses ?? [],
     security: request.security,
   };
 }
@@ -131,8 +141,8 @@ function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<L
       missing,
     }),
     etcd: (bytes) => {
-      const { store, digest } = readEtcdSnapshot(bytes, { skipHashCheck });
-      return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [] };
+      const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck });
+      return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [], losses };
     },
   });
 }

@@ -1,7 +1,6 @@
 /** Derives the addresses of a node and its peers from its settings and the membership. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { networkInterfaces } from "node:os";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { formatHostPort, parseServers, type ServerAddress, addressesOf } from "../api/server_list.ts";
@@ -11,6 +10,7 @@ import type { Member } from "./member.ts";
 import { writeStateFile } from "../storage/mod.ts";
 import type { ListenAddress } from "../api/listen_address.ts";
 import { isLoopback } from "../transport/mod.ts";
+import { allInterfaces } from "../host/interfaces.ts";
 
 /** The addresses of this node: from its settings, else from its log, else as the cluster reported them. */
 export function selfOf({ servers }: Pick<Member, "servers">, settings: NodeSettings): ServerAddress {
@@ -81,9 +81,8 @@ export function listenAddresses({
   listenService,
   advertise: advertised,
 }: NodeSettings): Record<"listen" | "listenService", ListenAddress> {
-  const hasIpv6 = Object.values(networkInterfaces()).some((list) => list?.some(({ family }) => family === "IPv6"));
   const fallback = (host = ""): ListenAddress => ({
-    host: isLoopback(host) ? host : hasIpv6 ? "::" : "0.0.0.0",
+    host: isLoopback(host) ? host : allInterfaces(),
     port: null,
   });
   return {

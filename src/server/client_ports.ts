@@ -24,6 +24,10 @@ import { assert } from "../lib/assert.ts";
 import type { EtcdListener } from "../protocols/etcd/mod.ts";
 import type { Ports, NodeParts } from "./startup.ts";
 import { systemServicePlatform } from "../service/platform.ts";
+import { localAddressOf } from "../api/listen_address.ts";
+import { plainHttp } from "../client/security.ts";
+import { PeerApi } from "../service/routing/peer_api.ts";
+import { listenAtPath } from "./unix_socket.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
@@ -34,7 +38,7 @@ interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
 /** Opens the service port and, if one is configured, the etcd port. Returns the service port. */
 export async function openClientPorts(
   settings: NodeSettings,
-  { node, secure, faultInjection, self, bound, followMember, running }: ClientPortParts,
+  { node, secure, faultInjection, self, bound, sharedPort, followMember, running }: ClientPortParts,
   { runtime, logger }: NodeEnvironment,
 ): ReturnType<typeof createService> {
   const { data, id } = settings;
@@ -47,10 +51,14 @@ export async function openClientPorts(
     await audit?.close();
     if (audit !== null && isUnusedAuditLog) rmSync(auditLog, { force: true }); // the start has failed
   });
+  const guarded = withFailureBoundary(node);
+  const ownAddress = settings.listen?.port === 0 ? formatHostPort(localAddressOf(bound.replicate)) : null;
   const service = await createService({
-    node: withFailureBoundary(node),
+    node: sharedPort?.withListedAddresses(guarded, ownAddress) ?? guarded,
     runtime,
-    platform: systemServicePlatform,
+    platform: sharedPort?.redirect(systemServicePlatform, node) ?? systemServicePlatform,
+    listen: sharedPort?.listener(secure?.service.listen ?? runtime.listen),
+    jwt: settings.etcdMember?.jwt ?? null,
     logger,
     limits: serviceLimitsFor(settings.memoryLimitBytes),
     hostname,
@@ -66,7 +74,7 @@ export async function openClientPorts(
     tls: secure?.service ?? null,
     start: {
       replicate: formatHostPort(bound.replicate),
-      service: formatHostPort(bound.service),
+      service: formatHostPort(sharedPort?.servicePort === "closed" ? bound.replicate : bound.service),
       directory: data,
       election_timeout_ms: settings.limits.electionTimeoutMs,
       heartbeat_ms: settings.limits.heartbeatMs,
@@ -75,6 +83,11 @@ export async function openClientPorts(
     },
   });
   running.defer(() => service.stop());
+  const security = secure?.service.security ?? plainHttp;
+  sharedPort?.start(
+    node,
+    new PeerApi({ platform: systemServicePlatform, links: null, security, access: service.context.access }),
+  );
   const retention = settings.etcdMember?.retention;
   if (retention) running.defer(startTask(compactionTask(retention), service.context, logger));
   const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
@@ -87,11 +100,17 @@ export async function openClientPorts(
       ...(settings.etcdSpace !== undefined && { space: settings.etcdSpace }),
       allowedHosts: settings.allowedHosts ?? [],
       connectionLimit: service.connectionLimit,
+      // Launchers of etcd wait for this text.
+      ...(settings.etcdMember && { onReady: () => logger.log("info", "ready to serve client requests") }),
     });
     running.defer(() => server.stop());
     const scheme = secure === null ? "http" : "https";
     const urls = settings.etcd?.clientUrls?.join() ?? `${scheme}://${etcdAddressOf(self, settings) ?? ""}`;
     logger.log("info", `node ${id} serves etcd's API at ${urls}`);
+    for (const [at, { host, path, serves }] of (settings.etcdMember?.listeners ?? []).entries()) {
+      const address = path ?? formatHostPort({ host, port: server.ports[at] ?? 0 });
+      logger.log("info", serves === "metrics" ? "serving metrics" : "serving client traffic", { address });
+    }
   }
   isUnusedAuditLog = false;
   return service;
@@ -130,14 +149,13 @@ async function etcdListenersOf(
   const tls =
     settings === null ? null : new (await import("../net/tls/node_tls.ts")).NodeTls(settings, logger, () => false);
   const needsCertificate = settings?.clientCertificates === "required";
-  return addresses.map(({ host, port, serves, http, https }) => {
-    if (!https) return { hostname: host, port, serves };
-    assert(tls !== null, "an https listener has no certificate");
+  return addresses.map(({ host: hostname, port, path, serves, http, https }) => {
+    assert(!https || tls !== null, "an https listener has no certificate");
+    const listen = https ? tls?.listener(listenOptions) : undefined;
     return {
-      hostname: host,
-      port,
-      serves,
-      tls: { listen: tls.listener(listenOptions), acceptsPlain: http, needsCertificate },
+      ...{ hostname, port, serves },
+      ...(listen && { tls: { listen, acceptsPlain: http, needsCertificate } }),
+      ...(path !== undefined && { listen: listenAtPath(path, listen) }),
     };
   });
 }

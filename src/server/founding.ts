@@ -29,7 +29,7 @@ const hostRecord = z.object({
   data: z.string(),
   cluster: z.string(),
   id: z.int(),
-  /** The service addresses of the other members. */
+  /** The addresses at which the other members serve requests. */
   peers: z.array(z.string()),
   /** The file system that holds the directory. */
   device: z.number(),
@@ -66,7 +66,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
 
 /** Returns the function that updates the host's record. Call it when the node serves, and when its members change. */
 export function memberRecorder(
-  { data, cluster }: NodeSettings,
+  { data, cluster, etcdMember }: NodeSettings,
   member: Member,
   { membersDirectory, logger }: NodeEnvironment,
 ): () => void {
@@ -76,7 +76,7 @@ export function memberRecorder(
     const peers =
       member.stateOf(0)?.isRemoved === true
         ? []
-        : servers.flatMap((server) => (server.id === id ? [] : server.service));
+        : servers.flatMap((server) => (server.id === id ? [] : server[etcdMember ? "replicate" : "service"]));
     // A record on the node's own volume would be lost with it.
     if (!membersDirectory || membersDirectory.startsWith(data + sep) || peers.join() === recorded) return;
     recorded = peers.join();

@@ -13,6 +13,7 @@ import { plainHttp } from "../client/security.ts";
 import { silentLogger } from "../lib/logger.ts";
 import { systemPlatform } from "../runtime/platform.ts";
 import { pause } from "../client/retry.ts";
+import { storedAddresses } from "../lib/member_url.ts";
 
 type Status = Json<"joinMembers">;
 type JoinCredentials = Pick<NodeSettings, "tls" | "clusterKey" | "joinAuthorization">;
@@ -40,7 +41,7 @@ export async function joinCluster(settings: NodeSettings): Promise<NodeSettings>
     id,
     cluster,
     clusterId: cluster_id,
-    joined: servers,
+    joined: servers.map(storedAddresses),
     ...(etcdMember && { servers: [] }),
   });
   if (known === null && etcdMember !== undefined) {
@@ -126,7 +127,7 @@ async function findEtcdMember(
 
 /** Asks the other members once, so that the first member of a new cluster starts without delay. */
 async function statusIfRunning(settings: NodeSettings): Promise<Status | null> {
-  const endpoints = serversOf(settings).flatMap(({ id, service }) => (id === settings.id ? [] : service));
+  const endpoints = serversOf(settings).flatMap(({ id, replicate }) => (id === settings.id ? [] : replicate));
   if (endpoints.length === 0) return null;
   const client = await clientFor(settings, { endpoints, deadline: performance.now() + surveyTimeoutMs });
   try {

@@ -16,6 +16,7 @@ import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isWildcard, parseHost } from "../lib/hosts.ts";
 import type { Clock } from "../driver/mod.ts";
+import { storedAddresses } from "../lib/member_url.ts";
 
 const intervalMs = 1000;
 const timeoutMs = 2000;
@@ -33,7 +34,13 @@ export interface DiscoveryOptions {
   readonly logger: Logger;
 }
 
-type ClusterView = Pick<NodeReport, "cluster" | "cluster_id" | "servers">;
+type Contact = Peer & Partial<Pick<Server, "replicate">>;
+
+interface ClusterView extends Pick<NodeReport, "cluster" | "cluster_id"> {
+  readonly servers: readonly Server[];
+  /** The address that has responded. */
+  readonly source: Peer;
+}
 
 export class PeerDiscovery {
   private readonly discovered = new Map<NodeId, Server>();
@@ -108,9 +115,10 @@ export class PeerDiscovery {
       (isUnstored && round <= roundsBeforeWarning) || ((isCutOff || isUnstored) && round > 0 && round % 2 === 0);
     // Each peer is asked until it has responded once, with growing pauses.
     const checksPeers = round > 0 && (round % 32 === 0 || Number.isInteger(Math.log2(round)));
-    const peers: Peer[] = this.peers.filter(({ service }) => asksAll || (checksPeers && !this.checked.has(service)));
+    const peers: Contact[] = this.peers.filter(({ service }) => asksAll || (checksPeers && !this.checked.has(service)));
     for (const service of asksAll ? [...(settings.join ?? []), ...(settings.etcdMember?.contacts ?? [])] : [])
-      if (![self, ...peers].some((peer) => peer.service === service)) peers.push({ id: 0, service });
+      if (![self, ...peers].some((peer) => [peer.service, peer.replicate].includes(service)))
+        peers.push({ id: 0, service });
     // The settings may still name the address that a member has left.
     const stored = membership.servers.filter(({ id }) => id !== self.id && !transport.connected(id));
     await Promise.all([
@@ -119,7 +127,7 @@ export class PeerDiscovery {
     ]);
   }
 
-  private async visit(peer: Peer, isCutOff: boolean): Promise<void> {
+  private async visit(peer: Contact, isCutOff: boolean): Promise<void> {
     const { clusterId, self, transport } = this.options;
     const view = await this.viewOf(peer);
     if (view === null || this.api === null) return;
@@ -133,17 +141,29 @@ export class PeerDiscovery {
     const known = addressIn(view.servers, self.id);
     if (this.isUnstored || (isCutOff && known !== undefined && !isSameAddress(known, self) && isReachable(self))) {
       const input = { body: { move: self }, headers: { "x-proa-timeout-ms": String(timeoutMs) } };
-      const { failure } = await this.api.call(peer, "POST /v1/members", input, { timeoutMs: timeoutMs + 500 });
+      const { failure } = await this.api.call(view.source, "POST /v1/members", input, { timeoutMs: timeoutMs + 500 });
       this.moveFailure = failure ?? this.moveFailure;
     }
     await following;
+  }
+
+  /** Requests to a member of `proa etcd` are redirected to its peer port only if this node uses these addresses for it. */
+  private async viewOf({ id, service, replicate }: Contact, limitMs = timeoutMs): Promise<ClusterView | null> {
+    const { member, settings } = this.options;
+    const isInUse = replicate === undefined || isSameAddress(addressIn(member.servers, id), { id, replicate, service });
+    for (const address of isInUse || settings.etcdMember === undefined ? [service] : [replicate, service]) {
+      const source = { id, service: address };
+      const view = await this.query(source, limitMs);
+      if (view !== null) return { ...view, servers: view.servers.map(storedAddresses), source };
+    }
+    return null;
   }
 
   /**
    * The status needs a token, which a node cannot sign if it missed the entry that enabled users. The route for joining
    * nodes accepts its certificate or the fingerprint of its cluster key instead.
    */
-  private async viewOf(peer: Peer, limitMs = timeoutMs): Promise<ClusterView | null> {
+  private async query(peer: Peer, limitMs: number): Promise<Omit<ClusterView, "source"> | null> {
     const { api } = this;
     if (api === null) return null;
     const { value, error } = await api.statusOf(peer, { timeoutMs: limitMs });

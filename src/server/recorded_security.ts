@@ -11,6 +11,8 @@ import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../sto
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";
 import { restartCommand } from "../host/node_process.ts";
 import { isRecord } from "../lib/json.ts";
+import type { Server } from "../raft/mod.ts";
+import { serviceAddresses } from "../lib/member_url.ts";
 
 /** The checks of `proa etcd`, with the flags that provide each. A restart does not inherit them, and must repeat them. */
 const flagsByProtection = {
@@ -19,6 +21,7 @@ const flagsByProtection = {
   "client names": "--client-cert-allowed-hostname",
   "client revocations": "--client-crl-file",
   "peer TLS": "an https peer URL",
+  "peer certificates": "--peer-trusted-ca-file",
   "peer names": "--peer-cert-allowed-cn or --peer-cert-allowed-hostname",
   "peer revocations": "--peer-crl-file",
 } as const;
@@ -27,6 +30,7 @@ type Protection = keyof typeof flagsByProtection;
 type Name = keyof SecurityOptions;
 
 const protectionsKey = "etcd.protections";
+const servicePortKey = "etcd.service_port";
 
 /** The key of an option in the file, and the conversions of its value from and to text. */
 type Field<T> = readonly [key: string, parse: (text: string) => T, format: (value: T) => string];
@@ -97,17 +101,33 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   return settings;
 }
 
+/**
+ * Whether a member of `proa etcd` keeps a service port that programs may be using: it has run with one, or it starts for
+ * the first time with an address that a restore has chosen.
+ */
+export function keepsServicePort(data: string, { replicate, service }: Server): boolean {
+  const record = readRecord(data);
+  if (Object.keys(record).length === 0) return !serviceAddresses(replicate).includes(service);
+  return record[servicePortKey] !== "closed";
+}
+
 /** Requires the lock of the data directory. */
-export function recordSecurity(settings: NodeSettings): void {
+export function recordSecurity(settings: NodeSettings, hasServicePort: boolean): void {
   const { data, etcdMember, insecure } = settings;
   const kept = insecure === true ? [] : protectionsIn(readRecord(data));
   const protections = etcdMember === undefined ? kept : protectionsOf(etcdMember);
-  writeStateFile(join(data, securityFile), securityRecordOf(settings, protections));
+  writeStateFile(
+    join(data, securityFile),
+    securityRecordOf(settings, {
+      ...(protections.length > 0 && { [protectionsKey]: protections.join() }),
+      ...(!hasServicePort && { [servicePortKey]: "closed" }),
+    }),
+  );
 }
 
 /** The contents of the file. */
-export function securityRecordOf(options: SecurityOptions, protections: readonly Protection[] = []): string {
-  const record: Record<string, string> = protections.length > 0 ? { [protectionsKey]: protections.join() } : {};
+export function securityRecordOf(options: SecurityOptions, etcdFields: Readonly<Record<string, string>> = {}): string {
+  const record = { ...etcdFields };
   for (const name of Object.keys(fields) as Name[]) {
     const [key, , format] = fields[name] as Field<unknown>;
     if (options[name] !== undefined) record[key] = format(options[name]);
@@ -138,6 +158,7 @@ function rejectDroppedProtections({ data, etcdMember, etcdPort, tls }: NodeSetti
         (tls !== null || etcdPort === undefined) && "client TLS",
         tls?.clientCertificates === "required" && "client certificates",
         tls !== null && "peer TLS",
+        tls !== null && "peer certificates",
       ];
   const dropped = protectionsIn(stored).filter((name) => !current.includes(name));
   if (dropped.length === 0 && "tls.cert" in stored && tls === null) dropped.push("peer TLS");
@@ -161,6 +182,7 @@ function protectionsOf({ listeners, clientTls, peerTls }: EtcdMemberOptions): re
     "client names": checksNames(client),
     "client revocations": Boolean(client?.restrictions?.checkRevocation),
     "peer TLS": peer !== null,
+    "peer certificates": peer?.clientCertificates === "required",
     "peer names": checksNames(peer),
     "peer revocations": Boolean(peer?.restrictions?.checkRevocation),
   };
@@ -169,8 +191,10 @@ function protectionsOf({ listeners, clientTls, peerTls }: EtcdMemberOptions): re
 
 type SecurityRecord = Readonly<Record<string, unknown>>;
 
-function protectionsIn({ [protectionsKey]: text }: SecurityRecord): Protection[] {
-  return (Object.keys(flagsByProtection) as Protection[]).filter((name) => String(text).split(",").includes(name));
+function protectionsIn({ [protectionsKey]: text, "tls.ca": ca }: SecurityRecord): Protection[] {
+  const names = String(text).split(",");
+  if (names.includes("peer TLS") && ca !== undefined) names.push("peer certificates"); // 0.2.0 did not list it
+  return (Object.keys(flagsByProtection) as Protection[]).filter((name) => names.includes(name));
 }
 
 /** Empty unless the directory holds a node. */

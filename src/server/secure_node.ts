@@ -45,6 +45,7 @@ export function secureNode(
       paths: tls.settings,
       restrictions: settings.restrictions,
       acceptsPlain,
+      isUnverified: settings.isUnverified,
       logger,
       verifyMember: policy?.checkPeer.bind(policy),
     }),
@@ -103,6 +104,7 @@ class PeerSecurity {
 }
 
 export function isValidForHost(tls: NodeTlsSettings, host: string): boolean {
+  if (tls.isUnverified === true) return true;
   const certificate = new X509Certificate(readPemFile(tls.cert ?? "").certificates[0] ?? "");
   return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
 }

@@ -50,6 +50,8 @@ import type { Json } from "../api/types.ts";
 import { pathInSpaces } from "../client/space_path.ts";
 import type { ServicePlatform } from "../service/platform.ts";
 import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
+import type { Listen } from "../net/http/stream.ts";
+import type { JwtTokens } from "../auth/jwt.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -76,6 +78,9 @@ export interface ServiceOptions {
   readonly machine?: Machine;
   /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
+  /** Default: the listener of `tls`, or else that of the runtime. */
+  readonly listen?: Listen | undefined;
+  readonly jwt?: JwtTokens | null;
   /** Switches to the new addresses of a member if it responds there. Default: members never move. */
   readonly followMember?: ServiceContext["followMember"];
   /** The start settings that the node reports to clients. */
@@ -111,6 +116,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     platform,
     limits,
     audit,
+    jwt: options.jwt ?? null,
     needsCertificateWithoutUsers: tls?.checkClient !== undefined,
   });
   const router = new Router({ node, clock, platform, logger, limits, links, security, access });
@@ -184,7 +190,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
   const server = options.runtime.serve({
     hostname: options.hostname,
     port: options.port,
-    listen: tls?.listen,
+    listen: options.listen ?? tls?.listen,
     fetch: (request, upgrade) => serve({ context, routes: allRoutes, admission, tls, page }, request, upgrade),
     connectionLimit,
     webSocket: new RpcService({

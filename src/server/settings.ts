@@ -11,6 +11,7 @@ import type { Retention } from "./auto_compaction.ts";
 import type { JoinToken } from "../auth/join_token.ts";
 import type { ClusterKey } from "../transport/mod.ts";
 import type { Member } from "./member.ts";
+import type { JwtTokens } from "../auth/jwt.ts";
 
 /** The options that a data directory records in `security.json`. A start that omits one inherits it. */
 export interface SecurityOptions {
@@ -107,7 +108,9 @@ export interface EtcdMemberOptions {
   readonly name: string;
   /** The advertised peer addresses. If none is the stored one, the member moves to the first. */
   readonly peerAddresses: readonly HostPort[];
-  /** Service addresses that the other members may have, for a member that has moved. */
+  /** Whether the operator has chosen a service port. Without one, the peer port serves its requests. */
+  readonly wantsServicePort: boolean;
+  /** Where the other members may serve requests, for a member that has moved. */
   readonly contacts: readonly string[];
   /** The listeners and certificates of the etcd API, instead of the host and the certificates of the service port. */
   readonly listeners: readonly EtcdListenAddress[];
@@ -116,6 +119,7 @@ export interface EtcdMemberOptions {
   readonly peerTls: NodeTlsSettings | null;
   /** Compacts the space `default` on etcd's schedule. */
   readonly retention: Retention | null;
+  readonly jwt: JwtTokens | null;
 }
 
 export interface NodeSettings extends StartOptions {
@@ -127,6 +131,8 @@ export interface NodeSettings extends StartOptions {
 }
 
 export interface EtcdListenAddress extends HostPort, Required<Pick<EtcdListener, "serves">> {
+  /** A Unix socket, which replaces the host and the port. */
+  readonly path?: string;
   readonly http: boolean;
   readonly https: boolean;
 }

@@ -34,7 +34,7 @@ import type { PeerApi } from "../service/routing/peer_api.ts";
 import { type Server, type Message, newMembership, noMembership, membersOf } from "../raft/mod.ts";
 import { managedMember, isManaged } from "./managed/pki_directory.ts";
 import { checkEmptyDirectory, memberRecorder } from "./founding.ts";
-import { enforceRecordedSecurity, recordSecurity } from "./recorded_security.ts";
+import { enforceRecordedSecurity, recordSecurity, keepsServicePort } from "./recorded_security.ts";
 import { joiningPath, serversOf, keepJoinedServers, selfOf } from "./addresses.ts";
 import { progressLog } from "../lib/progress_log.ts";
 import { admitsFormerPeer } from "./removed_peers.ts";
@@ -45,6 +45,7 @@ import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
 import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
+import type { SharedPeerPort } from "./shared_peer_port.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -78,6 +79,8 @@ export interface Ports {
   /** The advertised addresses. */
   readonly self: ServerAddress;
   readonly bound: Addresses;
+  /** Set if the peer port also serves requests. */
+  readonly sharedPort: SharedPeerPort | null;
   readonly followMember: (server: Server) => Promise<boolean>;
 }
 
@@ -104,9 +107,13 @@ export async function startServer<T>(
   );
 
   await using running = new Disposals();
-  const { id, cluster, clusterKey: key } = settings;
+  const { id, cluster, clusterKey: key, etcdMember } = settings;
   const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
-  const { identity, storage: log, snapshots } = openDataDirectory({ runtime, directory: data, expected });
+  const {
+    identity,
+    storage: log,
+    snapshots,
+  } = openDataDirectory({ runtime, directory: data, expected, allowsOtherFiles: etcdMember !== undefined });
   log.onVerified = progressLog({ logger, now: () => performance.now() }, "verifying log", "entries");
   const storage = new GroupCommitStorage(log, data);
   running.defer(() => storage.close());
@@ -115,6 +122,9 @@ export async function startServer<T>(
   const peers = (): readonly Server[] => member?.servers.filter((server) => server.id !== id) ?? [];
   const tlsState = { hasPeers: () => peers().length > 0, policy: application.certificatePolicy };
   const secure = settings.tls && (await import("./secure_node.ts")).secureNode(settings.tls, logger, tlsState);
+  const sharedPort =
+    etcdMember === undefined ? null : new (await import("./shared_peer_port.ts")).SharedPeerPort(logger);
+  running.defer(() => sharedPort?.close());
   const shared = {
     ...{ self: id, clusterId: identity.clusterId, peers: [], key, logger },
     listen: () => bound.replicate,
@@ -122,7 +132,13 @@ export async function startServer<T>(
   };
   const transport =
     settings.transport === "tcp"
-      ? new TcpTransport({ ...shared, tls: secure?.peers ?? null, limits: defaultTcpLimits })
+      ? new TcpTransport({
+          ...shared,
+          tls: secure?.peers ?? null,
+          limits: defaultTcpLimits,
+          onHttp: sharedPort?.onHttp,
+          onPeerUp: sharedPort?.onPeerUp,
+        })
       : new UdpTransport({
           ...shared,
           mtu: settings.mtu ?? null,
@@ -132,7 +148,8 @@ export async function startServer<T>(
   running.defer(() => transport.close());
 
   // On TCP, certificates also authenticate peers.
-  const hasCredentials = key !== null || (secure !== null && settings.transport === "tcp");
+  const hasCredentials =
+    key !== null || (secure !== null && settings.transport === "tcp" && settings.tls?.isUnverified !== true);
   let isOpen = false;
   const config = driverConfigOf(settings, identity, () => isOpen);
   const attached = await application.attach(settings, { config, storage, snapshots, transport, secure, running });
@@ -148,7 +165,8 @@ export async function startServer<T>(
   await environment.beforeListening?.(member);
   await attached.beforeListening?.(self);
   if (isOpen) {
-    const reason = "without a cluster key or TLS, anyone who can reach the replicate port can read and change all data";
+    const reason =
+      "without a cluster key or certificates, anyone who can reach the replicate port can read and change all data";
     logger.log("warn", "no cluster key", { replicate: formatHostPort(bound.replicate), reason });
   }
 
@@ -164,14 +182,20 @@ export async function startServer<T>(
   });
   for (const { host } of [bound.replicate, bound.service]) await waitForName(host, logger);
   await transport.listen();
+  if (transport instanceof TcpTransport) bound.replicate = { ...bound.replicate, port: transport.port }; // for port 0
   const resolved = { ...bound, replicate: await withLoopbackResolved(bound.replicate) };
+  const hasServicePort = sharedPort === null || keepsServicePort(data, own);
+  if (sharedPort !== null)
+    sharedPort.servicePort =
+      etcdMember?.wantsServicePort === true ? "required" : hasServicePort ? "optional" : "closed";
   const listening = await attached.listen({
     self,
     bound: resolved,
+    sharedPort,
     followMember: (server) => discovery.follow(server),
   });
   // Only a start that succeeds changes the recorded security, the cluster's addresses, or files outside the directory.
-  recordSecurity(secured);
+  recordSecurity(secured, hasServicePort);
   const recordMember = memberRecorder(settings, member, environment);
   member.onChange(recordMember);
   recordMember();

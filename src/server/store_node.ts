@@ -124,9 +124,10 @@ function logEvents({ events }: Node, logger: Logger): void {
 }
 
 /** Announces that the node serves, in the node file for other commands and in the log. */
-function publish({ data, tls }: NodeSettings, { self, bound }: Ports, logger: Logger): void {
+function publish({ data, tls }: NodeSettings, { self, bound, sharedPort }: Ports, logger: Logger): void {
   const { id, replicate, service } = addressesOf(self);
-  const localService = formatHostPort(localAddressOf(bound.service));
+  const port = sharedPort === null || sharedPort.servicePort === "required" ? "service" : "replicate";
+  const localService = formatHostPort(localAddressOf(bound[port]));
   const startedAt = new Date().toISOString();
   writeNodeFile(data, {
     pid: process.pid,
@@ -138,9 +139,9 @@ function publish({ data, tls }: NodeSettings, { self, bound }: Ports, logger: Lo
   });
   logger.log(
     "info",
-    `node ${id} serving ${tls === null ? "http" : "https"}://${service} (replicate ${replicate}, data ${data})`,
+    `node ${id} serving ${tls === null ? "http" : "https"}://${formatHostPort(self[port])} (replicate ${replicate}, data ${data})`,
   );
-  const addresses = { replicate: formatHostPort(bound.replicate), service: formatHostPort(bound.service) };
-  if (addresses.replicate !== replicate || addresses.service !== service)
+  const addresses = { replicate: formatHostPort(bound.replicate), service: formatHostPort(bound[port]) };
+  if (addresses.replicate !== replicate || addresses.service !== formatHostPort(self[port]))
     logger.log("info", `node ${id} listens at other addresses`, addresses);
 }

@@ -44,12 +44,16 @@ export const snapshotsDirectory = "snapshots";
  * Opens the directory, creating it for `expected` if it is empty or missing. The stored cluster id wins over the expected
  * one. Throws a `ProaError`: DATA_LOCKED, DATA_FOREIGN, DATA_CORRUPT, LOCAL_RESOURCE or DISK_FAILED.
  */
-export function openDataDirectory(options: DirectoryLocation & { readonly expected: Owner }): DataDirectory {
-  const { directory, expected } = options;
+export function openDataDirectory(
+  options: DirectoryLocation & { readonly expected: Owner; readonly allowsOtherFiles?: boolean },
+): DataDirectory {
+  const { directory, expected, allowsOtherFiles = false } = options;
   return wrapFileErrors(`open ${directory}`, () => {
     finishClose(join(directory, databaseFile));
     try {
-      inspect(directory, expected); // never modify a foreign directory
+      // A foreign directory is never modified.
+      const isNew = inspect(directory, expected) === null && !existsSync(join(directory, databaseFile));
+      if (isNew && !allowsOtherFiles) rejectUnrelatedFiles(directory);
     } catch (error) {
       throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? addIdentityCopyHint(options, error) : error;
     }
@@ -95,11 +99,9 @@ function addIdentityCopyHint(location: DirectoryLocation, original: ProaError): 
 /** The identity of a directory that may be opened; null if it is to be created. Changes nothing. */
 function inspect(directory: string, expected: Owner): Identity | null {
   const found = readIdentity(directory);
-  const hasStore = existsSync(join(directory, databaseFile));
-  if (found !== null) {
-    rejectForeignDirectory(directory, found, expected);
-    if (!hasStore) throw missingStoreError(directory);
-  } else if (!hasStore) rejectUnrelatedFiles(directory);
+  if (found === null) return null;
+  rejectForeignDirectory(directory, found, expected);
+  if (!existsSync(join(directory, databaseFile))) throw missingStoreError(directory);
   return found;
 }
 

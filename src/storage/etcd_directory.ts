@@ -1,9 +1,10 @@
 /** Keeps etcd and proa from using each other's data directory. */
-import { existsSync, statSync, chownSync } from "node:fs";
+import { existsSync, statSync, chownSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { hasIdentity } from "./identity.ts";
 import { writeStateFile } from "./state_files.ts";
+import { wrapFileErrors } from "./files.ts";
 
 /** Throws DATA_FOREIGN, with the steps to migrate, if `directory` holds the data of an etcd member. */
 export function rejectEtcdDirectory(directory: string): void {
@@ -24,7 +25,7 @@ const etcdEntry = "member";
 export function rejectEtcdData(data: string): void {
   if (!hasIdentity(data)) return rejectEtcdDirectory(data);
   const path = join(data, etcdEntry);
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory() !== true) return;
+  if (!isDirectory(path)) return;
   throw new ProaError("DATA_FOREIGN", `${data} holds data of both proa and etcd, and was left unchanged`, {
     hint: `etcd does not read proa's data, so it started empty here; to continue with proa's data, move ${path} aside`,
   });
@@ -33,6 +34,7 @@ export function rejectEtcdData(data: string): void {
 /** A package upgrade can put etcd back in place of proa. etcd then fails on this file instead of starting empty. */
 export function lockOutEtcd(data: string): void {
   const path = join(data, etcdEntry);
+  if (isDirectory(path)) wrapFileErrors(`replace ${path}`, () => rmdirSync(path)); // a launcher has created it
   writeStateFile(path, "This is a data directory of proa. This file keeps etcd from starting here.\n");
   const { uid, gid } = statSync(data); // root may restore into the directory of the user that runs the member
   if (uid !== 0 && statSync(path).uid === 0) chownSync(path, uid, gid);
@@ -47,4 +49,8 @@ export function etcdMemberFiles(data: string): readonly string[] {
 export function isEtcdMemberDirectory(data: string): boolean {
   const path = join(data, etcdEntry);
   return existsSync(path) && statSync(path).isFile();
+}
+
+function isDirectory(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }

@@ -1,10 +1,11 @@
 /** Fills an empty store with the history of another MVCC store, keeping its revisions and lease IDs. */
 import type { Rules } from "../auth/rules.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { type KeyState, keyText, leaseTtlMsMin, featureLevels, storedLeaseId } from "../wire/mod.ts";
+import { type KeyState, keyText, leaseTtlMsMin, featureLevels, storedLeaseId, type RecordChange } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { type KeyNumber, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
+import { assert } from "../lib/assert.ts";
 
 export interface ImportedVersion extends Omit<KeyState, "lease"> {
   readonly key: Uint8Array;
@@ -25,6 +26,7 @@ export interface ImportedState {
   readonly versions: () => Iterable<ImportedVersion>;
   readonly leases: readonly ImportedLease[];
   readonly rules: Rules;
+  readonly records?: readonly RecordChange[];
 }
 
 interface SourceAnalysis {
@@ -55,6 +57,9 @@ export function importState(state: StoreState, source: ImportedState): void {
     keys.leases.aliases.onEnded(id, keys.revision);
   }
   state.rules = source.rules;
+  const records = source.records?.length ? state.records.after(source.records) : state.records;
+  assert(typeof records !== "string", "the records of an import do not fit");
+  state.records = records;
   state.level = featureLevels.etcd;
 }
 

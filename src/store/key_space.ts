@@ -38,6 +38,7 @@ export class KeySpace {
   revision = 1;
   /** The total size of the live keys and their current values. */
   dataBytes = 0;
+  readonly changeCounts = { puts: 0, deletes: 0 };
   readonly versions = new Versions();
   readonly history = new History(this.versions);
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
@@ -114,6 +115,7 @@ export class KeySpace {
     this.order.add(key);
     if (put.lease !== 0) this.leases.attach(put.lease, keyText(bytes));
     this.dataBytes += bytes.length + put.value.length;
+    this.changeCounts.puts++;
     this.addChange(key, row, 0);
   }
 
@@ -125,6 +127,7 @@ export class KeySpace {
     const row = versions.put(this.withChecksum(key), previous, put);
     if (put.lease !== versions.rows.lease(previous)) this.moveLease(previous, row);
     this.dataBytes += put.value.length - versions.rows.length(previous);
+    this.changeCounts.puts++;
     this.addChange(key, row, versions.bytes(previous));
   }
 
@@ -167,6 +170,7 @@ export class KeySpace {
     const tombstone = versions.putTombstone(this.withChecksum(key), previous, revision);
     this.deletedRevision = revision;
     this.dataBytes -= this.table.length(key) + rows.length(previous);
+    this.changeCounts.deletes++;
     this.addChange(key, tombstone, versions.bytes(previous) + versions.bytes(tombstone));
   }
 

@@ -58,6 +58,8 @@ export interface StateMachine {
   readonly records: Records;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
+  /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
+  readonly changeCounts: Readonly<Record<"puts" | "deletes", number>>;
   /**
    * Serves the concatenated `queries`, appends their responses to `responses`, and reports whether all were served.
    * Changes no state. Throws {@link CorruptError} if the queries are malformed.

@@ -98,6 +98,10 @@ export class Store implements StateMachine {
     return this.budget.total;
   }
 
+  get changeCounts(): StateMachine["changeCounts"] {
+    return this.state.keys.changeCounts;
+  }
+
   get memory(): StoreMemory {
     const { dataBytes, versions, history, table } = this.state.keys;
     return { data: dataBytes, values: versions.heldBytes, history: history.bytes, names: table.keyBytesHeld };

@@ -9,3 +9,5 @@ export * from "./udp/endpoint.ts";
 export * from "./udp/limits.ts";
 export * from "./udp/transport.ts";
 export * from "./keys/key_file.ts";
+
+export type { HttpHandover } from "./tcp/acceptor.ts";

@@ -23,12 +23,15 @@ test.skipIf(reason !== null)(`every flag of the installed etcd is known${leftOut
 });
 
 test("flags override variables, and unused settings are reported", async () => {
-  const flags = await read("-max-txn-ops 7 --pre-vote --experimental-watch-progress-notify-interval=1m30s", {
-    ETCD_MAX_TXN_OPS: "9",
-    ETCD_AUTH_TOKEN_TTL: "60\r",
-    ETCD_QUOTA_BACKEND_BYTES: "",
-    ETCD_PORT: "tcp://127.0.0.1:2379",
-  });
+  const flags = await read(
+    "-max-txn-ops 8 --max-txn-ops 7 --pre-vote --experimental-watch-progress-notify-interval=1m30s",
+    {
+      ETCD_MAX_TXN_OPS: "9",
+      ETCD_AUTH_TOKEN_TTL: "60\r",
+      ETCD_QUOTA_BACKEND_BYTES: "",
+      ETCD_PORT: "tcp://127.0.0.1:2379",
+    },
+  );
   expect(tuningOf(flags)).toMatchObject({ etcdMaxTxnOps: 7, etcdProgressInterval: 90_000, etcdTokenTtl: 60_000 });
   expect(flags.unused).toEqual(["ETCD_MAX_TXN_OPS", "ETCD_PORT", "--pre-vote"]);
   expect(retentionOf(await read("--auto-compaction-retention=2"))).toEqual({ ms: 7_200_000 });

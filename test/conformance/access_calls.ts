@@ -175,6 +175,7 @@ const etcdCalls: Readonly<Record<string, Sample | readonly Sample[]>> = {
   "Auth/RoleGrantPermission": change({ body: { name: "app", perm: { permType: 2, ...range } } }),
   "Auth/RoleRevokePermission": change({ body: { role: "app", key: base64("app/"), range_end: base64("app0") } }),
   "KV/Range": [root({ body: range }), local("root", { body: { ...range, serializable: true } })],
+  "KV/RangeStream": [root({ body: range }), local("root", { body: { ...range, serializable: true } })],
   "KV/Put": [change({ body: { key } }), change({ body: { key: base64("app/capture"), lease: secretLease } })],
   "KV/DeleteRange": change({ body: range }),
   "KV/Txn": [
@@ -213,9 +214,10 @@ const etcdSamples = {
   "/v3electionpb.Election/Resign": change({ body: { leader } }),
   "/v3electionpb.Election/Observe": root({ body: { name: leader.name } }),
   "/grpc.health.v1.Health/Check": probe(),
+  "/grpc.health.v1.Health/Watch": probe(),
   "etcd GET /metrics": local("user"),
   ...Object.fromEntries(
-    ["version", "health", "livez", "livez/serializable_read", "readyz"]
+    ["version", "debug/vars", "health", "livez", "livez/serializable_read", "readyz"]
       .concat(
         ["data_corruption", "serializable_read", "linearizable_read", "non_learner"].map((name) => `readyz/${name}`),
       )

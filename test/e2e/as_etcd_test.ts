@@ -1,18 +1,12 @@
 /** The executable under the name etcd, used by etcdctl and curl. */
-import { expect, test } from "bun:test";
+import { expect } from "bun:test";
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { EtcdClient } from "../protocols/etcd/etcd_cluster.ts";
 import { opPut, put, txn } from "../protocols/etcd/kv_calls.ts";
-import { proa, proaAsEtcd, type Site, withSite } from "../helpers/etcd_site.ts";
+import { proa, proaAsEtcd, type Site, siteTest, as } from "../helpers/etcd_site.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 
-const reason = missing(["etcdctl", "curl", "openssl"]);
-const siteTest = (title: string, body: (site: Site) => Promise<void>): void => {
-  test.skipIf(reason !== null)(title + leftOut(reason), () => withSite(body), 120_000);
-};
-const as = (name: string): string[] => ["--cert", `${name}.crt`, "--key", `${name}.key`];
 const range = ["-d", '{"key":"aw=="}'];
 const get = async (site: Site, ...args: string[]): Promise<string> => (await site.curl("-k", ...args)).stdout;
 
@@ -22,7 +16,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   await site.etcdctl(1, "put", "k", "secret");
   expect(site.log("m1").match(/without effect.*/g)).toEqual([expect.stringContaining("initial-corrupt-check")]);
 
-  const service = `${site.host(1)}:3380/v1/kv/k`;
+  const service = `${site.host(1)}:2380/v1/kv/k`;
   expect(await get(site, `http://${service}`)).toContain("UNAUTHORIZED");
   for (const identity of [[], as("client"), as("other-peer"), as("peer-client-only")])
     expect(await get(site, `https://${service}`, ...identity)).toContain("UNAUTHORIZED");
@@ -30,7 +24,7 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   for (const identity of [[], as("peer")])
     expect(await get(site, `${site.clientUrl(1)}/v3/kv/range`, ...range, ...identity)).toContain("certificate");
   expect(await get(site, `http://${site.host(1)}:2381/v3/kv/range`, ...range)).toContain("404");
-  const status = ["cluster", "status", "-e", `https://${site.host(1)}:3380`, "--ca", "peer-ca.crt", ...as("peer")];
+  const status = ["cluster", "status", "-e", `https://${site.host(1)}:2380`, "--ca", "peer-ca.crt", ...as("peer")];
   expect(await site.run(proa, ...status)).toContain("leader");
   const watch = [`${site.clientUrl(1)}/v3/watch`, "-d", '{"create_request":{"key":"aw=="}}'];
   site.start("watch", ["curl", "-sk", "--noproxy", "*", ...as("client"), ...watch]);
@@ -75,7 +69,11 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
 
 siteTest("client restrictions hold on every port", async (site) => {
   writeFileSync(site.path("ca.conf"), "[ca]\ndefault_ca=ca\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n");
-  writeFileSync(site.path("index"), "");
+  const revoked = Array.from({ length: 50_000 }, (_, at) => (2 ** 28 + at).toString(16).toUpperCase());
+  writeFileSync(
+    site.path("index"),
+    revoked.map((serial) => `R\t400101000000Z\t240101000000Z\t${serial}\tunknown\t/CN=c${serial}\n`).join(""),
+  );
   const ca = (...args: string[]): Promise<string> =>
     site.run("openssl", "ca", "-config", "ca.conf", "-cert", "client-ca.crt", "-keyfile", "client-ca.key", ...args);
   await ca("-gencrl", "-out", "client.crl");
@@ -96,7 +94,7 @@ siteTest("client restrictions hold on every port", async (site) => {
   const request = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=nameless"];
   const files = ["-CA", "client-ca.crt", "-CAkey", "client-ca.key", "-keyout", "nameless.key", "-out", "nameless.crt"];
   await site.run("openssl", "req", "-x509", ...request, ...files);
-  const reads = [[`${site.clientUrl(1)}/v3/kv/range`, ...range], [`https://${site.host(1)}:3380/v1/kv/k`]];
+  const reads = [[`${site.clientUrl(1)}/v3/kv/range`, ...range], [`https://${site.host(1)}:2380/v1/kv/k`]];
   for (const read of reads) {
     expect(await get(site, ...read, ...as("root"))).toMatch(/secret|c2VjcmV0/);
     expect(await get(site, ...read)).toContain("certificate");
@@ -112,7 +110,7 @@ siteTest("client restrictions hold on every port", async (site) => {
 
   const sharedCa = ["--peer-trusted-ca-file=client-ca.crt", "--peer-cert-file=root.crt", "--peer-key-file=root.key"];
   await site.startCluster(proaAsEtcd, [3], [...sharedCa, "--client-crl-file=client.crl"]);
-  expect(await get(site, `https://${site.host(3)}:3380/v1/kv/k`, ...as("client"))).toContain("is revoked");
+  expect(await get(site, `https://${site.host(3)}:2380/v1/kv/k`, ...as("client"))).toContain("is revoked");
 });
 
 siteTest(
@@ -159,14 +157,16 @@ siteTest(
 siteTest("settings that cannot be honoured are refused before anything is created", async (site) => {
   expect(await site.run(proaAsEtcd, "--version")).toMatch(/^etcd Version: 3\.6\.\d+\n/);
   const refusals = [
-    ["--auth-token=jwt,pub-key=a", "supports only simple"],
-    ["--peer-cert-file= --peer-auto-tls", "--peer-auto-tls is not supported"],
+    ["--auth-token=jwt,pub-key=a", "expected a sign-method"],
+    ["--auth-token=jwt,sign-method=RS256,priv-key=peer.key", "cannot sign with RS256"],
+    ["--auth-token=jwt,sign-method=ES256,priv-key=peer.key,pub-key=root.crt", "does not belong"],
+    ["--peer-cert-file= --peer-auto-tls --peer-cert-allowed-cn=peer", "can be checked only with"],
+    ["--listen-peer-urls=unix://peer:1", "only for clients"],
     ["--peer-client-cert-file=other-peer.crt", "not supported"],
     ["--trusted-ca-file=", "require --trusted-ca-file"],
     [`--listen-client-urls=http://${site.host(1)}:2379`, "cannot be enforced"],
     ["--cipher-suites=ROT13", "unknown cipher suite"],
     ["--peer-crl-file=peer.crt", "not a CRL"],
-    ["--force-new-cluster", "proa node recover"],
     ["--name=stranger", "no member named"],
   ];
   for (const [flags = "", message = ""] of refusals)
@@ -195,6 +195,7 @@ siteTest("a restart may add protection, and drops it only with PROA_INSECURE", a
   await starts(full);
   await refuses([...clientTls, "--trusted-ca-file=client-ca.crt", "--peer-cert-allowed-cn=peer"], "peer names");
   await refuses(clientTls, "peer TLS");
+  await refuses([...site.flags(1, [1]), "--peer-cert-file=", "--peer-auto-tls"], "peer certificates");
   await refuses([...site.flags(1, [1]), "--trusted-ca-file=", "--client-cert-auth=false"], "client certificates");
   await refuses([...full, "--client-cert-allowed-hostname="], "client names");
   await starts(plain, { PROA_INSECURE: "true" });

@@ -4,12 +4,14 @@ import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "bun:test";
 import { buildBinary } from "../../scripts/build.ts";
 import { issueCertificate, type KeyPair, createCa } from "../../src/net/tls/issue.ts";
 import { validFor } from "../../src/net/tls/member_certificate.ts";
 import { type Finished, run } from "./run.ts";
 import { inTempDirectory } from "./temp_directory.ts";
 import { until } from "./until.ts";
+import { missing, leftOut } from "./tools.ts";
 
 export const proa = buildBinary();
 /** The link to proa in the directory of a site. */
@@ -163,3 +165,12 @@ export class Site {
     return stdout;
   }
 }
+
+const reason = missing(["etcdctl", "curl", "openssl"]);
+
+export function siteTest(title: string, body: (site: Site) => Promise<void>): void {
+  test.skipIf(reason !== null)(title + leftOut(reason), () => withSite(body), 120_000);
+}
+
+/** The flags of curl, etcdctl and proa for the certificate `name`. */
+export const as = (name: string): string[] => ["--cert", `${name}.crt`, "--key", `${name}.key`];

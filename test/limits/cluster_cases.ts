@@ -75,6 +75,7 @@ export const clusterCases: Table = {
   "POST /v1/demo": asRoot(withSecret, { fails: "404" }),
   ...Object.fromEntries(plainPathNames.map((path) => [`etcd GET ${path}`, asUser])),
   "/grpc.health.v1.Health/Check": asUser,
+  "/grpc.health.v1.Health/Watch": [{ request: () => ({ messages: [{}], responses: 1 }) }],
   "/etcdserverpb.Maintenance/Status": asRoot(),
   "/etcdserverpb.Maintenance/Alarm": asRoot(),
   "/etcdserverpb.Maintenance/MoveLeader": asRoot(() => one({ targetID: 1 })),

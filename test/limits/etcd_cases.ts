@@ -61,6 +61,7 @@ export const etcdCases: Table = {
     range("filtered", { min_mod_revision: sizes.keys, keys_only: true }),
     { what: "large values", request: () => one(prefix("kv/")) },
   ],
+  "/etcdserverpb.KV/RangeStream": [range("all keys", {}), { what: "large values", request: () => one(prefix("kv/")) }],
   "/etcdserverpb.KV/Put": [{ request: () => one({ key: bytes(longestKey), value: largestValue, prev_kv: true }) }],
   "/etcdserverpb.KV/DeleteRange": [
     { request: async (node) => one({ ...prefix(await doomedKeys(node)), prev_kv: true }) },

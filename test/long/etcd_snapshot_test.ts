@@ -12,6 +12,7 @@ import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { withSite, proa, proaAsEtcd } from "../helpers/etcd_site.ts";
 
 const reason = missing(["etcd", "etcdctl"]);
 const longPassword = "ﬁ".repeat(24); // 72 bytes, which Unicode normalization would change
@@ -146,3 +147,66 @@ function rejectedCorruptions(bytes) {
   }
   return rejected;
 }
+
+test.skipIf(reason !== null)(
+  `a restore keeps the users and roles that only etcd allows, and names the rest${leftOut(reason)}`,
+  () =>
+    withSite(async (site) => {
+      const url = `http://${site.host(1)}:2379`;
+      const flags = [
+        `--listen-client-urls=${url}`,
+        `--advertise-client-urls=${url}`,
+        `--listen-peer-urls=http://${site.host(1)}:2380`,
+      ];
+      const post = async (path, body, token = "") => {
+        const response = await fetch(`${url}/v3/${path}`, {
+          method: "POST",
+          body: JSON.stringify(body),
+          headers: token ? { authorization: token } : {},
+        });
+        return response.json();
+      };
+      const start = async (...command) => {
+        site.start("store", [...command, ...flags]);
+        await until("the store serves", async () => (await site.curl(`${url}/health`)).stdout.includes("true"));
+      };
+      const grant = (name, permType, key, end = "") =>
+        post("auth/role/grant", { name, perm: { permType, key: btoa(key), range_end: btoa(end) } });
+      await start("etcd", "--data-dir=old", "--bcrypt-cost=4");
+      for (const name of ["root", "app, web", "wide", "\ufeffmarked"]) await post("auth/role/add", { name });
+      await grant("app, web", "READ", "/app");
+      for (const access of ["READ", "WRITE"]) await grant("app, web", access, "/app", "/apq");
+      await grant("app, web", "READ", "/long", `/m${"x".repeat(70_000)}`);
+      for (let number = 0; number < 1001; number++) await grant("wide", "READ", `/wide/${number}`);
+      for (const [name, ...roles] of [
+        ["root", "root"],
+        ["system:node:a", "app, web", "wide"],
+      ]) {
+        await post("auth/user/add", { name, password: "secret" });
+        for (const role of roles) await post("auth/user/grant", { user: name, role });
+      }
+      await post("auth/enable", {});
+      const permissions = async () => {
+        const signIn = async (name) => (await post("auth/authenticate", { name, password: "secret" })).token;
+        const token = await signIn("system:node:a");
+        const calls = ["/app/x", "/m", "/my", "/wide/1000", "/other"].flatMap((key) =>
+          ["range", "put"].map((call) => [call, key]),
+        );
+        const allowed = [];
+        for (const [call, key] of calls)
+          if ((await post(`kv/${call}`, { key: btoa(key) }, token)).header) allowed.push(`${call} ${key}`);
+        return [allowed, (await post("auth/role/list", {}, await signIn("root"))).roles.slice(0, 3)];
+      };
+      const before = await permissions();
+      expect(before[0]).toEqual(["range /app/x", "put /app/x", "range /m", "range /wide/1000"]);
+      await site.run("etcdctl", `--endpoints=${url}`, "--user=root:secret", "snapshot", "save", "etcd.db");
+      await site.stop("store");
+
+      const { stderr } = await site.attempt(proa, "snapshot", "restore", "etcd.db", "--data-dir=proa");
+      expect(stderr).toContain('marked" is not restored');
+      expect(stderr).toContain('the role "wide" can be deleted but not changed');
+      await start(proaAsEtcd, "--data-dir=proa");
+      expect(await permissions()).toEqual(before);
+    }),
+  120_000,
+);

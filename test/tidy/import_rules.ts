@@ -30,7 +30,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
   transport: {
     uses: ["lib", "wire"],
-    types: ["raft", "runtime", "tls"],
+    types: ["raft", "runtime", "tls", "http"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
   api: { uses: ["client", "events", "wire", "lib"], types: [], builtins: [] },
@@ -111,7 +111,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "what a node hands out has the form of the files that are restored from",
   },
   {
-    from: /^src\/protocols\/etcd\/maintenance_service\.ts$/,
+    from: /^src\/protocols\/etcd\/snapshot_stream\.ts$/,
     to: /^src\/storage\/padded_snapshot\.ts$/,
     because: "what etcdctl saves is restored from, too",
   },
@@ -152,6 +152,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "http-proxy-agent", in: /^src\/service\/backup\/s3_transport\.ts$/ },
   { name: "https-proxy-agent", in: /^src\/service\/backup\/s3_transport\.ts$/ },
   { name: "age-encryption", in: /^src\/service\/backup\/encryption\.ts$/ },
+  { name: "jose", in: /^src\/auth\/jwt\.ts$/ },
   { name: "bcryptjs", in: /^src\/runtime\/bcrypt\.ts$/ },
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },

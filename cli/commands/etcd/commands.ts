@@ -8,7 +8,7 @@ const etcd = command({
   description:
     "Accepts the flags of etcd 3.4 to 3.6, ETCD_* variables and --config-file instead of proa's options. " +
     "The executable runs this command if it is named etcd. Flags that have no effect are logged, and security flags that " +
-    "cannot be enforced are refused. Members also connect to each other 1000 ports above the peer port. " +
+    "cannot be enforced are refused. The peer port also serves the other commands of proa. " +
     "See docs/guides/migrating_from_etcd.md.",
   args: { flags: rest(text, "etcd's flags, such as --name, --data-dir, --listen-client-urls and --initial-cluster") },
   options: {},

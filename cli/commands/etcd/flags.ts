@@ -14,14 +14,15 @@ export interface RawSetting {
 export class EtcdFlags {
   /** Messages for the log about settings that were changed to fit. */
   readonly notes: string[] = [];
-  private readonly used = new Set<RawSetting>();
+  /** By source, so that a flag that is given twice counts once. */
+  private readonly used = new Set<string>();
 
   /** A later setting overrides an earlier one. */
   constructor(private readonly given: readonly RawSetting[]) {}
 
   /** The settings that nothing has read. */
   get unused(): readonly string[] {
-    const unused = this.given.filter((given) => given.text !== "" && !this.used.has(given));
+    const unused = this.given.filter(({ text, source }) => text !== "" && !this.used.has(source));
     return [...new Set(unused.map(({ source }) => source))];
   }
 
@@ -30,7 +31,7 @@ export class EtcdFlags {
     assert(flagNames.includes(name), "the flag is not in the table of etcd's flags");
     const given = this.given.findLast((other) => other.name === name);
     if (given === undefined || given.text.trim() === "") return undefined;
-    this.used.add(given);
+    this.used.add(given.source);
     try {
       return parse(given.text.trim());
     } catch (error) {

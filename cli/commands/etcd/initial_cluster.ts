@@ -4,12 +4,14 @@ import { formatHostPort, parseServers, type ServerAddress } from "../../../src/a
 import type { Environment } from "../../context.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
-import { defaultPeerUrl, type MemberUrl, memberUrl } from "./urls.ts";
+import { defaultPeerUrl, type MemberUrl, peerUrl } from "./urls.ts";
+import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
 
 export interface InitialCluster {
   readonly self: ServerAddress;
   readonly servers: readonly ServerAddress[];
   readonly token: string;
+  readonly members: EtcdOptions["initialMembers"];
 }
 
 export function nameOf(flags: EtcdFlags): string {
@@ -23,7 +25,7 @@ export function dataDirectoryOf(flags: EtcdFlags): string {
 /** IDs follow the order of the names, so members may list each other in any order. PROA_SERVERS overrides the result. */
 export function initialClusterOf(flags: EtcdFlags, env: Environment): InitialCluster {
   const name = nameOf(flags);
-  const advertised = flags.list("initial-advertise-peer-urls", memberUrl);
+  const advertised = flags.list("initial-advertise-peer-urls", peerUrl);
   const listed = flags.list("initial-cluster", namedUrl);
   const urls = listed.length > 0 ? listed : [{ ...(advertised[0] ?? defaultPeerUrl), name }];
   const members = urls
@@ -53,11 +55,19 @@ export function initialClusterOf(flags: EtcdFlags, env: Environment): InitialClu
   const servers = parseServers(override === "" ? derived.join(";") : override);
   const self = servers.find(({ replicate }) => formatHostPort(replicate) === formatHostPort(own));
   if (self === undefined) throw etcdUsageError(`PROA_SERVERS has no node with the peer address ${formatHostPort(own)}`);
-  return { self, servers, token: flags.text("initial-cluster-token") ?? "etcd-cluster" };
+  return {
+    self,
+    servers,
+    token: flags.text("initial-cluster-token") ?? "etcd-cluster",
+    members: members.map((member) => ({
+      name: member.name,
+      peerURLs: urls.flatMap((url) => (url.name === member.name ? url.text : [])),
+    })),
+  };
 }
 
 function namedUrl(text: string): MemberUrl & { readonly name: string } {
   const [, name, url] = /^(.*?)\s*=\s*(.*)$/.exec(text) ?? [];
   if (name === undefined || url === undefined) throw new InvalidValueError("expected NAME=URL for each member");
-  return { ...memberUrl(url), name };
+  return { ...peerUrl(url), name };
 }

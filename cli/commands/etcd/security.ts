@@ -11,12 +11,14 @@ import { InvalidValueError } from "../../parser/command.ts";
 import { choice, integer } from "../../parser/values.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf } from "./initial_cluster.ts";
-import { memberUrl } from "./urls.ts";
+import { clientUrl } from "./urls.ts";
+
+type Side = "client" | "peer";
 
 /** The TLS of the `https` client and metrics listeners. As in etcd, a CA file alone makes certificates mandatory. */
 export async function clientTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
-  const { cert, key } = usesAutoTls(flags)
-    ? selfSignedPaths(flags)
+  const { cert, key } = usesAutoTls(flags, "client")
+    ? selfSignedPaths(flags, "client")
     : { cert: flags.text("cert-file"), key: flags.text("key-file") };
   if (cert === undefined || key === undefined)
     throw etcdUsageError("An https client or metrics URL requires --cert-file and --key-file, or --auto-tls");
@@ -38,40 +40,56 @@ export async function clientTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
   };
 }
 
-/** The TLS of an `https` peer port and of the service port. */
+/** The TLS of an `https` peer port. Without a CA it only encrypts, which suits `--peer-auto-tls` or a single member. */
 export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
-  const [cert, key, ca] = ["peer-cert-file", "peer-key-file", "peer-trusted-ca-file"].map((name) => flags.text(name));
-  const hint = "members always verify each other; proa cert ca and proa cert node create certificates";
-  if (cert === undefined && flags.isOn("peer-auto-tls")) throw etcdUsageError("--peer-auto-tls is not supported", hint);
-  if (cert === undefined || key === undefined || ca === undefined)
-    throw etcdUsageError(
-      "An https peer URL requires --peer-cert-file, --peer-key-file and --peer-trusted-ca-file",
-      hint,
-    );
+  const isSelfSigned = usesAutoTls(flags, "peer");
+  const { cert, key } = isSelfSigned
+    ? selfSignedPaths(flags, "peer")
+    : { cert: flags.text("peer-cert-file"), key: flags.text("peer-key-file") };
+  if (cert === undefined || key === undefined)
+    throw etcdUsageError("An https peer URL requires --peer-cert-file and --peer-key-file, or --peer-auto-tls");
   if ((flags.text("peer-client-cert-file") ?? cert) !== cert || (flags.text("peer-client-key-file") ?? key) !== key) {
     throw etcdUsageError(
       "--peer-client-cert-file and --peer-client-key-file are not supported",
       "use one peer certificate with the key usages serverAuth and clientAuth",
     );
   }
-  if (!flags.isOn("peer-client-cert-auth", true)) flags.notes.push("peer certificates are always verified");
   const restrictions = await restrictionsOf(flags, "peer");
-  return { cert, key, ca, mode: "required", clientCertificates: "required", restrictions };
+  const ca = isSelfSigned ? undefined : flags.text("peer-trusted-ca-file");
+  if (ca !== undefined) {
+    if (!flags.isOn("peer-client-cert-auth", true))
+      flags.notes.push("peer certificates are verified, because there is a CA");
+    return { cert, key, ca, mode: "required", clientCertificates: "required", restrictions };
+  }
+  const { commonNames, hosts, checkRevocation } = restrictions;
+  if (
+    commonNames.length + hosts.length > 0 ||
+    checkRevocation !== null ||
+    (!isSelfSigned && flags.isOn("peer-client-cert-auth"))
+  )
+    throw etcdUsageError("Peer certificates can be checked only with --peer-cert-file and --peer-trusted-ca-file");
+  return {
+    ...{ cert, key, ca: null, mode: "required", clientCertificates: "optional" },
+    restrictions: { ...restrictions, authenticatesUser: false },
+    hasSeparateClientCa: true,
+    isUnverified: isSelfSigned,
+  };
 }
 
 /** Refuses flags that demand certificates on a side that has no TLS listener. */
-export function rejectUnenforceable(flags: EtcdFlags, side: "client" | "peer"): void {
+export function rejectUnenforceable(flags: EtcdFlags, side: Side): void {
   const required = side === "client" ? "client-cert-auth" : "peer-client-cert-auth";
   if (flags.isOn(required))
     throw etcdUsageError(`--${required} cannot be enforced on http URLs`, `use https in --listen-${side}-urls`);
 }
 
-/** For `--auto-tls`: returns a function that creates the certificate, unless it exists and is still valid. */
-export function selfSignerOf(flags: EtcdFlags): (() => Promise<void>) | null {
-  if (!usesAutoTls(flags)) return null;
-  const paths = selfSignedPaths(flags);
+/** For `--auto-tls` and `--peer-auto-tls`: returns a function that creates the certificate, unless it exists and is still valid. */
+export function selfSignerOf(flags: EtcdFlags, side: Side): (() => Promise<void>) | null {
+  if (!usesAutoTls(flags, side)) return null;
+  const paths = selfSignedPaths(flags, side);
   const years = flags.get("self-signed-cert-validity", integer(1, 1000)) ?? 1;
-  const urls = ["listen-client-urls", "advertise-client-urls"].flatMap((name) => flags.list(name, memberUrl));
+  const advertised = side === "client" ? "advertise-client-urls" : "initial-advertise-peer-urls";
+  const urls = [`listen-${side}-urls`, advertised].flatMap((name) => flags.list(name, clientUrl));
   return async () => {
     const known = existsSync(paths.cert) ? readMaterial({ ...paths, ca: null }).cert : undefined;
     if (known !== undefined && Date.parse(new X509Certificate(known).validTo) > Date.now()) return;
@@ -86,16 +104,17 @@ export function selfSignerOf(flags: EtcdFlags): (() => Promise<void>) | null {
   };
 }
 
-function usesAutoTls(flags: EtcdFlags): boolean {
-  return flags.text("cert-file") === undefined && flags.isOn("auto-tls");
+function usesAutoTls(flags: EtcdFlags, side: Side): boolean {
+  const prefix = side === "peer" ? "peer-" : "";
+  return flags.text(`${prefix}cert-file`) === undefined && flags.isOn(`${prefix}auto-tls`);
 }
 
-function selfSignedPaths(flags: EtcdFlags): { readonly cert: string; readonly key: string } {
-  const directory = join(dataDirectoryOf(flags), "fixtures", "client");
+function selfSignedPaths(flags: EtcdFlags, side: Side): { readonly cert: string; readonly key: string } {
+  const directory = join(dataDirectoryOf(flags), "fixtures", side);
   return { cert: join(directory, "cert.pem"), key: join(directory, "key.pem") };
 }
 
-async function restrictionsOf(flags: EtcdFlags, side: "client" | "peer"): Promise<TlsRestrictions> {
+async function restrictionsOf(flags: EtcdFlags, side: Side): Promise<TlsRestrictions> {
   // With a shared CA, a revoked client must not get in through the service port.
   const sharesCa = side === "peer" && flags.text("peer-trusted-ca-file") === flags.text("trusted-ca-file");
   const files = (sharesCa ? ["peer", "client"] : [side]).flatMap((name) => flags.text(`${name}-crl-file`) ?? []);

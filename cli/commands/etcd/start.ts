@@ -1,5 +1,4 @@
 /** Translates the configuration of an etcd member into node settings, and starts the node. */
-import { resolve } from "node:path";
 import { createHash } from "node:crypto";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName } from "../../../src/lib/hosts.ts";
@@ -15,12 +14,13 @@ import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf, nameOf, initialClusterOf, type InitialCluster } from "./initial_cluster.ts";
 import { clientTlsOf, peerTlsOf, rejectUnenforceable, selfSignerOf } from "./security.ts";
 import { readFlags } from "./sources.ts";
-import { logWriterOf, retentionOf, tuningOf } from "./tuning.ts";
-import { defaultClientUrl, listenersOf, type MemberUrl, memberUrl, peerListenerOf } from "./urls.ts";
+import { logWriterOf, retentionOf, tuningOf, backendQuotaOf, logFormatOf } from "./tuning.ts";
+import { defaultClientUrl, listenersOf, type MemberUrl, clientUrl, peerListenerOf, peerUrl } from "./urls.ts";
 import type { EtcdMemberOptions } from "../../../src/server/settings.ts";
 import { choice } from "../../parser/values.ts";
 import { serviceAddresses } from "../../../src/lib/member_url.ts";
 import type { EtcdProcess } from "../node/run.ts";
+import { jwtTokensOf } from "./auth_token.ts";
 
 interface Ports extends Pick<EtcdMemberOptions, "listeners" | "clientTls" | "peerTls"> {
   readonly peer: MemberUrl;
@@ -37,9 +37,9 @@ export async function startAsEtcd(argv: readonly string[], context: Context): Pr
   rejectEtcdData(data);
   rejectUnsupported(flags);
   const ports = await portsOf(flags, context.env);
-  const settings = { ...tuningOf(flags), ...networkOf(flags, ports), data };
+  const settings = { ...tuningOf(flags), ...networkOf(flags, ports, context.env), data };
   const { clusterId, ...entry } = hasIdentity(data) ? {} : firstStartOf(flags, context.env);
-  const etcd = processOf(flags, ports, clusterId, context.env);
+  const etcd = await processOf(flags, ports, clusterId, context);
   const unset = { config: undefined, allowFaults: undefined, token: undefined, tokenFile: undefined };
   await startNodeWith({ ...settings, ...entry, ...unset, newCa: false, exitWithParent: false, etcd }, context);
 }
@@ -69,21 +69,25 @@ function firstStartOf(
   );
 }
 
-/** A member keeps its service port when others come and go, so the port can differ from the one derived now. */
+/**
+ * The peer addresses of the other members, then the service addresses at which version 0.2.0 serves requests. A member
+ * keeps its service port when others come and go, so the port can differ from the one derived now.
+ */
 function endpointsOf({ self, servers }: InitialCluster): readonly string[] {
   const others = servers.filter((server) => server !== self);
   const peers = servers.map(({ replicate }) => formatHostPort(replicate));
   const alternatives = others.flatMap(({ replicate }) => serviceAddresses(formatHostPort(replicate)).slice(0, 2));
   const derived = others.map(({ service }) => formatHostPort(service));
-  return [...new Set([...derived, ...alternatives])].filter((address) => !peers.includes(address));
+  const services = [...new Set([...derived, ...alternatives])].filter((address) => !peers.includes(address));
+  return [...others.map(({ replicate }) => formatHostPort(replicate)), ...services];
 }
 
 /** As in etcd, a restart does not depend on a valid `--initial-cluster`. */
-function contactsOf(flags: EtcdFlags, env: Environment): readonly string[] {
+function initialClusterIfValid(flags: EtcdFlags, env: Environment): InitialCluster | null {
   try {
-    return endpointsOf(initialClusterOf(flags, env));
+    return initialClusterOf(flags, env);
   } catch (error) {
-    if (error instanceof ProaError) return [];
+    if (error instanceof ProaError) return null;
     throw error;
   }
 }
@@ -96,8 +100,7 @@ function withEtcdHint(error: unknown): unknown {
 }
 
 function hintFor({ code, reason, subject }: ProaError): string | null {
-  if (code === "PORT_BUSY")
-    return "a member needs its listen URLs and a service port, by default the peer port + 1000; see PROA_SERVERS in docs/guides/migrating_from_etcd.md";
+  if (code === "PORT_BUSY") return "stop the program that has the port, or change the --listen-* flags";
   if (reason === "member_data_lost") {
     return (
       "start the member on its original directory; if that is lost, run etcdctl member remove " +
@@ -105,61 +108,57 @@ function hintFor({ code, reason, subject }: ProaError): string | null {
     );
   }
   if (reason !== "open_peer_port") return null;
-  return "use https peer URLs, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
+  return "use https peer URLs with a CA, set PROA_CLUSTER_KEY_FILE on every member, or accept the risk with PROA_INSECURE=true";
 }
 
 function rejectUnsupported(flags: EtcdFlags): void {
-  if (flags.isOn("force-new-cluster")) {
-    const hint = `run proa node recover --data ${resolve(dataDirectoryOf(flags))} once, then start without the flag`;
-    throw etcdUsageError("--force-new-cluster is not supported", hint);
-  }
   if ((flags.text("proxy") ?? "off") !== "off")
     throw etcdUsageError("--proxy is not supported, because there is no v2 API");
-  if ((flags.text("auth-token") ?? "simple") !== "simple")
-    throw etcdUsageError(
-      "--auth-token supports only simple",
-      "remove the flag: tokens are signed and valid on every member",
-    );
 }
 
-/** The service port gives access to the data, so it must not admit clients that the client listeners exclude. */
+/** The peer port gives access to the data, so it must not admit clients that the client listeners exclude. */
 async function portsOf(flags: EtcdFlags, env: Environment): Promise<Ports> {
   const [listeners, peer] = [listenersOf(flags), peerListenerOf(flags)];
   const clientTls = listeners.some(({ https }) => https) ? await clientTlsOf(flags) : null;
   if (clientTls === null) rejectUnenforceable(flags, "client");
-  if (peer.isSecure) return { listeners, peer, clientTls, peerTls: await peerTlsOf(flags) };
+  const peerTls = peer.isSecure ? await peerTlsOf(flags) : null;
+  if (peerTls?.clientCertificates === "required") return { listeners, peer, clientTls, peerTls };
   if (clientTls?.clientCertificates === "required") {
-    flags.notes.push("the peer URL is http, so --cert-file and --trusted-ca-file secure the peer and service ports");
+    flags.notes.push("the peers have no CA, so --cert-file and --trusted-ca-file secure the peer port");
     return { listeners, peer, clientTls, peerTls: clientTls };
   }
   // Packaged configurations often set peer flags for a single member that keeps the default peer URL.
   if (!isLoopbackName(peer.host)) {
-    rejectUnenforceable(flags, "peer");
+    if (peerTls === null) rejectUnenforceable(flags, "peer");
     const isLocalOnly = listeners.every(({ host, serves }) => serves === "metrics" || isLoopbackName(host));
     if (isLocalOnly && !isInsecure(env)) {
       throw etcdUsageError(
-        `Clients are limited to loopback, but the service port would accept any client on ${peer.host}`,
-        "use https peer URLs, or accept this with PROA_INSECURE=true",
+        `Clients are limited to loopback, but the peer port would accept any client on ${peer.host}`,
+        "use https peer URLs with a CA, or accept this with PROA_INSECURE=true",
       );
     }
   }
-  return { listeners, peer, clientTls, peerTls: null };
+  return { listeners, peer, clientTls, peerTls };
 }
 
 function isInsecure(env: Environment): boolean {
   return sourcedSettings({ typed: {}, env, file: null }).get("insecure")?.value === true;
 }
 
-function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Partial<NodeSettingValues> {
-  const advertised = flags.list("advertise-client-urls", memberUrl);
-  const clientUrls = advertised.length > 0 ? advertised : flags.list("listen-client-urls", memberUrl);
+function networkOf(
+  flags: EtcdFlags,
+  { peer, listeners, peerTls }: Ports,
+  env: Environment,
+): Partial<NodeSettingValues> {
+  const advertised = flags.list("advertise-client-urls", clientUrl);
+  const clientUrls = advertised.length > 0 ? advertised : flags.list("listen-client-urls", clientUrl);
   return {
     etcdName: nameOf(flags),
-    etcdPort: listeners[0]?.port,
+    etcdPort: listeners.find(({ port }) => port !== 0)?.port,
     etcdClientUrls: (clientUrls.length > 0 ? clientUrls : [defaultClientUrl]).map(({ text }) => text),
-    etcdPeerUrls: flags.list("initial-advertise-peer-urls", memberUrl).map(({ text }) => text),
+    etcdPeerUrls: flags.list("initial-advertise-peer-urls", peerUrl).map(({ text }) => text),
     listen: { host: peer.host, port: peer.port },
-    listenService: { host: peer.host, port: null },
+    listenService: env["PROA_LISTEN_SERVICE"] ? undefined : { host: peer.host, port: null },
     transport: "tcp",
     cert: peerTls?.cert ?? undefined,
     key: peerTls?.key ?? undefined,
@@ -167,41 +166,56 @@ function networkOf(flags: EtcdFlags, { peer, listeners, peerTls }: Ports): Parti
   };
 }
 
-function processOf(
+async function processOf(
   flags: EtcdFlags,
   { listeners, clientTls, peerTls }: Ports,
   clusterId: string | undefined,
-  env: Environment,
-): EtcdProcess {
+  { env, runtime }: Context,
+): Promise<EtcdProcess> {
   const retention = retentionOf(flags);
   const allowedHosts = ["host-whitelist", "cors"]
     .flatMap((name) => flags.list(name, String))
     .filter((host) => host !== "*");
-  if (allowedHosts.length > 0) allowedHosts.push(...flags.list("advertise-client-urls", memberUrl).map(formatHostPort));
-  const selfSign = clientTls === null ? null : selfSignerOf(flags);
-  if (selfSign !== null && peerTls === clientTls)
-    throw etcdUsageError("--auto-tls with --trusted-ca-file requires https peer URLs");
-  const peerAddresses = flags.list("initial-advertise-peer-urls", memberUrl);
+  if (allowedHosts.length > 0) allowedHosts.push(...flags.list("advertise-client-urls", clientUrl).map(formatHostPort));
+  const clientSigner = clientTls === null ? null : selfSignerOf(flags, "client");
+  const peerSigner = peerTls?.isUnverified === true ? selfSignerOf(flags, "peer") : null;
+  if (clientSigner !== null && peerTls === clientTls)
+    throw etcdUsageError("--auto-tls with --trusted-ca-file requires https peer URLs with a CA");
+  const initial = initialClusterIfValid(flags, env);
+  const forcesNewCluster = flags.isOn("force-new-cluster");
+  const peerAddresses = flags.list("initial-advertise-peer-urls", peerUrl);
   return {
     member: {
       name: nameOf(flags),
       peerAddresses,
-      contacts: contactsOf(flags, env),
+      wantsServicePort: Boolean(env["PROA_LISTEN_SERVICE"]) || Boolean(env["PROA_SERVERS"]),
+      contacts: initial === null ? [] : endpointsOf(initial),
       listeners,
       clientTls,
       peerTls,
       retention,
+      jwt: await jwtTokensOf(flags),
     },
     clusterId,
     allowedHosts,
-    hasGateway: flags.isOn("enable-grpc-gateway", true),
+    api: {
+      hasGateway: flags.isOn("enable-grpc-gateway", true),
+      hasPublicMetrics: true,
+      backendQuotaBytes: backendQuotaOf(flags),
+      initialMembers: initial?.members,
+    },
+    logsJsonByDefault: logFormatOf(flags) === undefined && !env["PROA_LOG_FORMAT"],
     writeLog: logWriterOf(flags),
     explain: withEtcdHint,
-    async beforeListening(logger) {
+    async prepare(logger) {
       for (const note of flags.notes) logger.log("warn", note);
       if (flags.unused.length > 0)
         logger.log("info", "etcd settings without effect", { settings: flags.unused.join() });
-      await selfSign?.();
+      const data = dataDirectoryOf(flags);
+      if (forcesNewCluster && hasIdentity(data))
+        await (await import("./force_new_cluster.ts")).forceNewCluster(runtime, data, logger);
+      await clientSigner?.();
+      await peerSigner?.();
     },
   };
 }

@@ -17,10 +17,9 @@ export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
     if (value > max) flags.notes.push(`--${name} is lowered from ${value} to the maximum of ${max}`);
     return value === 0 ? undefined : Math.min(value, max);
   };
-  const quota = Number(flags.get("quota-backend-bytes", signedInteger) ?? 0);
   const progressMs = flags.get("watch-progress-notify-interval", goDuration);
   const level = flags.get("log-level", choice("debug", "info", "warn", "error", "panic", "fatal"));
-  const format = flags.get("log-format", choice("json", "console")) ?? flags.text("logger");
+
   return {
     heartbeat: flags.get("heartbeat-interval", integer(1, 50_000)) ?? 100,
     electionTimeout: flags.get("election-timeout", integer(1, 50_000)) ?? 1000,
@@ -28,13 +27,24 @@ export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
     etcdMaxRequestBytes: requestBytesOf(flags),
     etcdMaxTxnOps: atMost("max-txn-ops", 32_767),
     etcdMaxLearners: flags.get("max-learners", integer(0)) ?? 1,
-    etcdQuota: quota > 0 ? quota : undefined,
     etcdProgressInterval: progressMs === 0 ? undefined : progressMs,
     etcdTokenTtl: 1000 * (atMost("auth-token-ttl", 365 * 86_400) ?? 300),
     noAutoCompaction: true,
     logLevel: flags.isOn("debug") ? "debug" : level === "panic" || level === "fatal" ? "error" : level,
-    logFormat: format === "json" || format === "zap" ? "json" : undefined,
+    logFormat: logFormatOf(flags),
   };
+}
+
+/** Undefined if no flag selects one. */
+export function logFormatOf(flags: EtcdFlags): "json" | "text" | undefined {
+  const logger = flags.text("logger");
+  const format = flags.get("log-format", choice("json", "console")) ?? logger;
+  return format === undefined ? undefined : format === "json" || format === "zap" ? "json" : "text";
+}
+
+/** 0 for no quota. */
+export function backendQuotaOf(flags: EtcdFlags): number {
+  return Math.max(0, Number(flags.get("quota-backend-bytes", signedInteger) ?? 0));
 }
 
 /** The node also receives requests that are too large for a log entry, so that it can refuse them with etcd's error. */

@@ -3,7 +3,10 @@ import { jsonLogger, lineLogger, type LogFields, type Logger, type LogLevel } fr
 import type { NodeValues } from "../../config/node_settings.ts";
 
 /** `id` is null until a joining node has received its id. */
-type LogSettings = Pick<NodeValues, "logLevel" | "logFormat"> & { readonly id: number | null };
+type LogSettings = Pick<NodeValues, "logLevel" | "logFormat"> & {
+  readonly id: number | null;
+  readonly etcd?: { readonly logsJsonByDefault: boolean } | undefined;
+};
 
 export class NodeLog implements Logger {
   private target: Logger;
@@ -29,8 +32,16 @@ export class NodeLog implements Logger {
   }
 
   private newTarget(): Logger {
-    const { logLevel, logFormat, id } = this.settings;
+    const { logLevel, logFormat, id, etcd } = this.settings;
     const lines = { minLevel: logLevel, timestamp: () => new Date().toISOString(), write: this.write };
-    return logFormat === "json" ? jsonLogger({ ...lines, always: { node: id } }) : lineLogger(lines);
+    if (logFormat !== "json" && etcd?.logsJsonByDefault !== true) return lineLogger(lines);
+    return jsonLogger({
+      ...lines,
+      always: { node: id },
+      head: (time, level, message) => ({
+        ...(etcd && { level, ts: time, caller: "proa", msg: message }), // the fields of etcd's logger
+        ...(logFormat === "json" && { time, level, message }),
+      }),
+    });
   }
 }

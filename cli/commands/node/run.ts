@@ -22,6 +22,7 @@ import { membersDirectory } from "../../../src/demo/paths.ts";
 import { isManaged } from "../../../src/server/managed/pki_directory.ts";
 import { journalPrefixer } from "../../process/journal.ts";
 import { drainMs } from "../../../src/server/drain.ts";
+import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
 
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeTimeoutMs = 10_000;
@@ -39,13 +40,16 @@ export interface FlagOnlyOptions extends ManagedFlags {
 export interface EtcdProcess {
   readonly member: EtcdMemberOptions;
   readonly clusterId: string | undefined;
-  readonly hasGateway: boolean;
+  readonly api: EtcdOptions;
+  /** Set if no setting selects a log format. */
+  readonly logsJsonByDefault: boolean;
   readonly allowedHosts: readonly string[];
   /** Null for stderr. */
   readonly writeLog: ((line: string) => void) | null;
   /** Replaces a hint that names `proa node start` or its flags. */
   explain(error: unknown): unknown;
-  beforeListening(logger: Logger): Promise<void>;
+  /** Runs before the data directory is opened. */
+  prepare(logger: Logger): Promise<void>;
 }
 
 /** Runs until SIGTERM, SIGINT or, if requested, the end of stdin; then exits with 143, 130 or 0. */
@@ -68,7 +72,7 @@ export async function runNode(
   const ended = Promise.race(flags.exitWithParent ? [signals, endOfInput().then(() => 0)] : [signals]);
   const isNew = !hasIdentity(data);
   let id = isNew ? (configuration.atStart.id ?? null) : values.id;
-  const logger = new NodeLog({ ...values, id }, etcd?.writeLog ?? ((line, level) => err(marked(line, level))));
+  const logger = new NodeLog({ ...values, id, etcd }, etcd?.writeLog ?? ((line, level) => err(marked(line, level))));
   process.on("SIGHUP", () => void reloadConfiguration(configuration, logger));
   const manager = await serviceManager(runtime, env, logger);
   const options = startOptionsOf(values, flags, context, logger);
@@ -76,6 +80,7 @@ export async function runNode(
   if (flags.usesPipes && Object.keys(runtime.nodeEnvironment).some((name) => env[name] === undefined))
     logger.log("info", "the engine runs with its default settings, because a setting comes from a pipe");
 
+  await etcd?.prepare(logger);
   const starting = startStoreNode(options, {
     runtime,
     logger,
@@ -86,7 +91,6 @@ export async function runNode(
         logger.log("info", "creating a cluster of one node", { data: options.data });
       id = assigned;
       logger.configure({ id });
-      return etcd?.beforeListening(logger);
     },
   }).catch((error: unknown) => {
     throw explain(error);
@@ -173,7 +177,7 @@ function startOptionsOf(
       learnersMax: values.etcdMaxLearners,
       watchProgressMs: values.etcdProgressInterval,
       tokenTtlMs: values.etcdTokenTtl,
-      ...(etcd && { hasGateway: etcd.hasGateway, hasPublicMetrics: true }),
+      ...etcd?.api,
     },
     allowFaults: flags.allowFaults && resolve(flags.allowFaults),
     version: productVersion,

@@ -48,11 +48,15 @@ async function showFile(source: BackupSource, { output }: Context): Promise<void
 }
 
 function describeEtcdSnapshot(file: RandomAccessFile): Description {
-  const { store, digest } = readEtcdSnapshot(file);
+  const { store, digest, losses } = readEtcdSnapshot(file);
   const { revision, keyCount: keys, rules } = store;
   const [users, roles] = [[...rules.users.keys()], [...rules.roles.keys()]];
   const info = { format: "etcd", revision, keys, leases: [...store.leases()].length, users, roles, digest };
-  return { info, rows: Object.entries(info).map(([name, value]) => [name, [value].flat().join(", ")]) };
+  const rows = Object.entries(info).map(([name, value]) => [name, [value].flat().join(", ")] as const);
+  return {
+    info: { ...info, ...(losses.length > 0 && { losses }) },
+    rows: [...rows, ...losses.map((loss) => ["warning", loss] as const)],
+  };
 }
 
 function contentsOf({ main, others, missing }: BackupFile, digest: string): Contents {

@@ -46,11 +46,13 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     index,
     owner: { clusterId },
     missing,
+    losses,
     spaces: kept,
   } = await restoreBackup({ runtime, directory }, request);
   if (output.mode === "table")
     for (const { space, reason } of missing)
       err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
+  if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
   const { revision, keyCount: keys } = store;
   const spaces = kept.map(({ name }) => name);
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
@@ -61,6 +63,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },
       ...(missing.length > 0 && { missing }),
+      ...(losses.length > 0 && { losses }),
       ...(unpinned.length > 0 && { unpinned }),
       ...notePausedBackups(store, output),
     },

@@ -1,15 +1,15 @@
-/** Binds a TCP listener with `node:net`. */
+/** Binds a TCP port or a Unix socket with `node:net`. */
 import { createServer, type Socket } from "node:net";
 import type { Listen } from "./stream.ts";
 
 export function listenForSockets(
-  { hostname, port }: Parameters<Listen>[0],
+  { hostname, port, path }: Parameters<Listen>[0],
   accept: (socket: Socket) => void,
 ): ReturnType<Listen> {
   const server = createServer({ allowHalfOpen: true, noDelay: true }, accept);
   const bound = new Promise<void>((resolve, reject) => {
     server.on("error", reject);
-    server.listen({ host: hostname, port, exclusive: true }, resolve);
+    server.listen(path === undefined ? { host: hostname, port, exclusive: true } : { path }, resolve);
   });
   return {
     get port() {

@@ -42,8 +42,8 @@ export interface StreamListener {
   close(): void;
 }
 
-/** Starts listening. Throws the runtime's error. */
+/** Starts listening. Throws the runtime's error. Only listeners on `node:net` support `path`, a Unix socket. */
 export type Listen = (
-  address: { readonly hostname: string; readonly port: number },
+  address: { readonly hostname: string; readonly port: number; readonly path?: string },
   accept: (stream: ByteStream) => StreamReceiver,
 ) => StreamListener;

@@ -9,6 +9,8 @@ export interface TlsMaterial {
   /** This end's certificate, followed by any intermediate certificates. */
   readonly cert: string;
   readonly key: string;
+  /** False if the certificate of a server is accepted without any check. */
+  readonly rejectUnauthorized?: boolean;
 }
 
 /** A client may have no certificate, and may use the system trust store. */

@@ -21,6 +21,8 @@ export interface NodeTlsSettings extends TlsPaths {
   readonly restrictions?: TlsRestrictions;
   /** Whether `ca` is the CA of the clients only. It is then not looked for beside `cert`, and need not have signed it. */
   readonly hasSeparateClientCa?: boolean;
+  /** Whether TLS only encrypts. Peers then accept each other with any certificate, as with etcd's `--peer-auto-tls`. */
+  readonly isUnverified?: boolean;
 }
 
 /** A certificate that a node uses, for metrics and checks. */
@@ -40,16 +42,19 @@ export class NodeTls {
 
   /** Throws TLS_FAILED for certificates that cannot be used. A node without peers needs only a server certificate. */
   constructor(settings: NodeTlsSettings, logger: Logger, hasPeers: () => boolean = () => true) {
-    const { hasSeparateClientCa = false } = settings;
+    const { hasSeparateClientCa = false, isUnverified = false } = settings;
+    const verifiesPeers = (): boolean => !isUnverified && hasPeers();
     const paths = hasSeparateClientCa ? settings : completePaths(settings);
     this.settings = { ...settings, ...paths };
     this.logger = logger;
     this.credentials = new WatchedFiles({
       paths,
-      skipsIssuer: () => hasSeparateClientCa && !hasPeers(),
-      usages: () => (hasPeers() ? ["server", "client"] : ["server"]),
-      requireParts: (material) =>
-        requireCompleteMaterial(material, hasPeers() || settings.clientCertificates === "required"),
+      skipsIssuer: () => hasSeparateClientCa && !verifiesPeers(),
+      usages: () => (verifiesPeers() ? ["server", "client"] : ["server"]),
+      requireParts: (material) => ({
+        ...requireCompleteMaterial(material, verifiesPeers() || settings.clientCertificates === "required"),
+        ...(isUnverified && { rejectUnauthorized: false }),
+      }),
       logger,
     });
     this.connections = new OpenConnections(this.credentials);

@@ -10,7 +10,7 @@ import { clientOf } from "./client_certificate.ts";
 import type { TlsCredentials, TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
 import { hasAlternativeName, type TlsRestrictions } from "./restrictions.ts";
-import { handshakeTimeoutMs, TlsTerminator } from "./terminator.ts";
+import { handshakeTimeoutMs, TlsTerminator, type ConnectionCallback } from "./terminator.ts";
 import type { OpenConnections } from "./open_connections.ts";
 
 export interface PeerTlsOptions {
@@ -18,6 +18,8 @@ export interface PeerTlsOptions {
   readonly paths: TlsPaths;
   /** Whether peers may connect without TLS, as needed during a migration. */
   readonly acceptsPlain: boolean;
+  /** Whether any certificate is accepted. */
+  readonly isUnverified?: boolean | undefined;
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
   readonly verifyMember?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
   readonly restrictions?: TlsRestrictions | undefined;
@@ -41,7 +43,7 @@ export class PeerTls {
 
   constructor(private readonly options: PeerTlsOptions) {
     this.acceptsPlain = options.acceptsPlain;
-    this.terminator = new TlsTerminator(options);
+    this.terminator = new TlsTerminator({ ...options, acceptsPlain: true });
   }
 
   /** Dials a peer. The socket is connected with the event `secureConnect`, once the peer's certificate was accepted. */
@@ -56,13 +58,15 @@ export class PeerTls {
     });
   }
 
-  /**
-   * Calls `done` with the connection and the reason to reject it, or null. Not called if the connection closes first.
-   */
-  accept(raw: Socket, done: (socket: Socket, error: string | null) => void): void {
-    this.terminator.unwrap(raw, (socket, client) =>
-      done(socket, client.isEncrypted ? peerCertificateError(client) : null),
-    );
+  /** Calls `done` after the handshake, or once the client turns out not to use TLS, unless the connection closes first. */
+  accept(raw: Socket, done: ConnectionCallback): void {
+    this.terminator.unwrap(raw, done);
+  }
+
+  /** Why `client` is not accepted as a peer; null if it is. */
+  verifyClient(client: ClientConnection): string | null {
+    if (!client.isEncrypted) return this.acceptsPlain ? null : "it does not use TLS";
+    return this.options.isUnverified === true ? null : peerCertificateError(client);
   }
 
   /**
@@ -70,7 +74,7 @@ export class PeerTls {
    * known as a member. Such a node reconnects, so it is accepted once this node has discovered it.
    */
   verifySender(socket: Socket, id: number, address: PeerAddress | undefined): string | null {
-    if (!(socket instanceof TLSSocket)) return this.verifyMember(socket, id);
+    if (!(socket instanceof TLSSocket) || this.options.isUnverified === true) return this.verifyMember(socket, id);
     if (address === undefined) return `it claims to be node ${id}, which this node does not know as a member`;
     const presented = socket.getPeerCertificate();
     const isValid = this.namedByCommonName.has(endpointOf(address))
@@ -90,7 +94,8 @@ export class PeerTls {
 
   /** Why the connection to the peer failed, if either certificate explains it; otherwise null. */
   async explain(address: PeerAddress): Promise<string | null> {
-    const { credentials, paths } = this.options;
+    const { credentials, paths, isUnverified = false } = this.options;
+    if (isUnverified) return null;
     const endpoint = endpointOf(address);
     return (
       (await explainFailure(endpoint, { material: credentials.current(), paths }, handshakeTimeoutMs))?.message ?? null

@@ -66,19 +66,28 @@ export class TlsTerminator {
       track?.(socket);
       done(socket, client);
     };
-    this.pendingHandshakes.set(key, onSecure);
+    // The connections of a Unix socket have no address that tells them apart, so each gets its own server.
+    const isUnnamed = raw.remotePort === undefined;
+    if (!isUnnamed) this.pendingHandshakes.set(key, onSecure);
     raw.once("close", () => {
       if (this.pendingHandshakes.get(key) === onSecure) this.pendingHandshakes.delete(key);
       // If a client closes right after its handshake, Bun closes `raw` while the TLS socket keeps the descriptor.
       secure?.destroy();
     });
-    this.server().emit("connection", raw);
+    (isUnnamed ? this.newServer(this.options.credentials.current(), () => onSecure) : this.server()).emit(
+      "connection",
+      raw,
+    );
   }
 
-  private onSecure(socket: TLSSocket): void {
+  private takePending(socket: TLSSocket): SecureCallback | undefined {
     const key = connectionKey(socket);
     const done = this.pendingHandshakes.get(key);
     this.pendingHandshakes.delete(key);
+    return done;
+  }
+
+  private onSecure(socket: TLSSocket, done: SecureCallback | undefined): void {
     if (done === undefined) return void socket.destroy();
     socket.pause();
     done(socket, applyRestrictions(clientOf(socket), socket, this.options.restrictions));
@@ -89,7 +98,7 @@ export class TlsTerminator {
     const material = this.options.credentials.current();
     if (this.cachedServer?.material === material) return this.cachedServer.server;
     try {
-      this.cachedServer = { material, server: this.newServer(material) };
+      this.cachedServer = { material, server: this.newServer(material, (socket) => this.takePending(socket)) };
     } catch (error) {
       if (this.cachedServer === null) throw error;
       reportInternalError("certificate", error);
@@ -98,7 +107,7 @@ export class TlsTerminator {
     return this.cachedServer.server;
   }
 
-  private newServer(material: TlsMaterial): Server {
+  private newServer(material: TlsMaterial, callbackOf: (socket: TLSSocket) => SecureCallback | undefined): Server {
     const { protocols } = this.options;
     const server = createServer({
       ...material,
@@ -111,7 +120,7 @@ export class TlsTerminator {
       allowHalfOpen: true,
       ...(protocols !== undefined && { ALPNProtocols: [...protocols] }),
     });
-    server.on("secureConnection", (socket) => runGuarded(socket, () => this.onSecure(socket)));
+    server.on("secureConnection", (socket) => runGuarded(socket, () => this.onSecure(socket, callbackOf(socket))));
     server.on("tlsClientError", (error, socket) => {
       this.options.logger.log("debug", "no TLS connection", { reason: errorCode(error) ?? error.message });
       socket.destroy();

@@ -1,7 +1,6 @@
 /** The Auth service of etcd. It uses the same users and roles as `proa user` and `proa role`. */
 import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
-import { grpcCodes } from "../../net/http2/mod.ts";
 import { checkedName } from "../../service/access/policy_limits.ts";
 import {
   changeRules,
@@ -16,8 +15,8 @@ import {
 import { awaitApplied } from "../../service/call.ts";
 import type { KeyRange, Right, RulesChange } from "../../wire/mod.ts";
 import { tryToCatchUp } from "./catch_up.ts";
-import { clusterCallOf, type EtcdContext, headerOf, callOf } from "./context.ts";
-import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
+import { clusterCallOf, type EtcdContext, headerOf, callOf, rootCallOf } from "./context.ts";
+import { etcdError, type EtcdErrorName } from "./errors.ts";
 import { noBytes } from "./key_values.ts";
 import { ensureRoot } from "./permission.ts";
 import {
@@ -42,12 +41,13 @@ import {
 } from "./proto/auth_messages.ts";
 import type { Fields, MessageType } from "./proto/schema.ts";
 import { type UnaryHandler, type Rpc, unary, type UnaryRpc } from "./rpc.ts";
+import { changeRecords } from "../../service/cluster/records.ts";
 
 const accesses = ["read", "write", "readwrite"] as const;
 const rootName = "root";
 
-/** etcd's password hashes use a different algorithm than proa's. */
-const unsupportedHashError = new EtcdError(grpcCodes.unimplemented, "etcdserver: hashed passwords are not supported");
+/** The role root always exists. etcd lists it only once a client has added it, which this cluster record notes. */
+export const rootRoleRecord = "etcd/root-role";
 
 export function authService(): readonly Rpc[] {
   return [...enforcement(), ...users(), ...roles()];
@@ -102,7 +102,7 @@ function enforcement(): readonly Rpc[] {
       if (!context.service.access.rules.enabled) throw etcdError("authNotEnabled");
       const { name, password } = request;
       const { token } = await withEtcdErrors({ UNAUTHORIZED: "authFailed" }, () =>
-        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, isSliding: true }),
+        signIn(clusterCallOf(context), { name, password, ttlMs: context.settings.tokenTtlMs, isForEtcd: true }),
       );
       return { header: headerOf(context), token };
     }),
@@ -113,10 +113,9 @@ function users(): readonly Rpc[] {
   const missing = { NOT_FOUND: "userNotFound" } as const;
   return [
     rootCall(["UserAdd", "user/add"], UserAddRequest, HeaderOnlyResponse, async (request, { context }) => {
-      const { name, password, hashedPassword, options } = request;
+      const { name, options } = request;
       if (name === "") throw etcdError("userEmpty");
-      if (hashedPassword !== "") throw unsupportedHashError;
-      const secret = await digestOfPassword(options?.no_password === true ? null : password, callOf(context));
+      const secret = options?.no_password === true ? noBytes : await digestOf(context, request);
       return change(
         context,
         { ALREADY_EXISTS: "userExists" },
@@ -139,12 +138,10 @@ function users(): readonly Rpc[] {
       ChangePasswordRequest,
       HeaderOnlyResponse,
       async (request, { context }) => {
-        const { name, password, hashedPassword } = request;
-        if (hashedPassword !== "") throw unsupportedHashError;
         return change(context, missing, {
           kind: "setPassword",
-          name,
-          secret: await digestOfPassword(password, callOf(context)),
+          name: request.name,
+          secret: await digestOf(context, request),
         });
       },
     ),
@@ -178,7 +175,10 @@ function roles(): readonly Rpc[] {
   return [
     rootCall(["RoleAdd", "role/add"], NameRequest, HeaderOnlyResponse, async ({ name }, { context }) => {
       if (name === "") throw etcdError("roleEmpty");
-      if (name === rootName) return { header: headerOf(context) }; // root always exists, but etcd requires adding it
+      if (name === rootName) {
+        if (!(await setRootListed(context, true))) throw etcdError("roleExists");
+        return { header: headerOf(context) };
+      }
       return change(context, { ALREADY_EXISTS: "roleExists" }, { kind: "addRole", name: checkedName("role", name) });
     }),
     call(["RoleGet", "role/get"], RoleRequest, RoleGetResponse, async ({ role }, { context }) => {
@@ -190,16 +190,16 @@ function roles(): readonly Rpc[] {
       };
     }),
     rootCall(["RoleList", "role/list"], EmptyMessage, RolesResponse, async (_, { context }) => {
-      return {
-        header: headerOf(context),
-        roles: [...(await readPolicy(clusterCallOf(context))).roles.keys(), rootName],
-      };
+      const names = [...(await readPolicy(clusterCallOf(context))).roles.keys()];
+      const listsRoot = !context.level.isAgreed || context.cluster.node.records.get(rootRoleRecord) !== null;
+      return { header: headerOf(context), roles: listsRoot ? [...names, rootName].sort() : names };
     }),
     rootCall(["RoleDelete", "role/delete"], RoleRequest, HeaderOnlyResponse, async ({ role: name }, { context }) => {
       if (name !== rootName) return change(context, missing, { kind: "deleteRole", name });
       const { enabled, users } = await readPolicy(clusterCallOf(context));
       if (enabled) throw etcdError("invalidManagement");
       // The role root always exists, so deleting it only revokes it from all users.
+      await setRootListed(context, false);
       const holders = [...users.values()].filter(({ roles }) => roles.includes(rootName));
       return change(
         context,
@@ -234,6 +234,22 @@ function roles(): readonly Rpc[] {
       },
     ),
   ];
+}
+
+/** As in etcd, an empty password leaves a user who cannot sign in with a password. */
+async function digestOf(
+  context: EtcdContext,
+  { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
+): Promise<Uint8Array> {
+  if (password !== "") return digestOfPassword(password, callOf(context));
+  return new Uint8Array(Buffer.from(hashedPassword, "base64"));
+}
+
+/** Returns false if that changes nothing. Below feature level 4 the role is always listed. */
+async function setRootListed(context: EtcdContext, isListed: boolean): Promise<boolean> {
+  if (!context.level.isAgreed) return true;
+  const change = isListed ? { value: "true", ifRevision: 0 } : { value: null };
+  return changeRecords(rootCallOf(context), [{ name: rootRoleRecord, ...change }]);
 }
 
 type ErrorNames = Partial<Record<ProaError["code"], EtcdErrorName>>;

@@ -14,7 +14,7 @@ import { requestTimeoutMs, StoreAccess } from "./store_access.ts";
 /** The size of the client cache. The oldest entry is evicted first. */
 const clientsMax = 10_000;
 /** Longer than any token that a node issues. Any client can send a token, so longer ones must not fill the cache. */
-const cachedTokenLengthMax = 512;
+const cachedTokenLengthMax = 1024;
 
 /** The header that names the space of a call. */
 export const spaceHeader = "proa-space";

@@ -1,6 +1,6 @@
 /** The Cluster service of etcd: lists and changes members. */
 import { ProaError } from "../../lib/errors.ts";
-import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
+import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 import type { MembershipRequest } from "../../store/groups/mod.ts";
 import { auditChange } from "../../service/access/audit.ts";
 import type { MemberRecord } from "../../service/cluster/member_record.ts";
@@ -145,7 +145,7 @@ function serverOf(
   const replicate = addressOfUrl(peerURLs[0] ?? "") ?? "";
   const { retired } = node.status(0).members;
   const id = Math.max(0, ...node.servers.map((server) => server.id), ...retired) + 1;
-  const taken = node.servers.flatMap((server) => [server.replicate, server.service]);
+  const taken = node.servers.map(storedAddresses).flatMap((server) => [server.replicate, server.service]);
   return { id, replicate, service: freeServiceAddress(replicate, taken) };
 }
 
@@ -168,6 +168,7 @@ async function checkPeerUrls(
 function errorOf(error: unknown, request: MembershipRequest): unknown {
   if (!(error instanceof ProaError)) return error;
   const isPromotion = request.kind === "promote";
+  if (error.code === "MEMBERSHIP_REFUSED" && error.passing) return etcdError("unhealthy"); // needed voters are down
   const names: Partial<Record<ProaError["code"], EtcdErrorName>> = {
     NOT_FOUND: "memberNotFound",
     NOT_CAUGHT_UP: "learnerNotReady",

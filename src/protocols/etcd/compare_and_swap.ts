@@ -38,7 +38,7 @@ export function swapOf({ compare, success, failure }: TxnRequest): Swap | null {
 export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConflict }: Swap): Promise<TxnResult> {
   const { key, value } = put;
   const command = { key, value, ifRevision, lease: leaseOf(put.lease) };
-  for (;;) {
+  for (const retry = store.retries(); ; retry()) {
     const result = await store.run((writer) => writePut(writer, command));
     if (result.status !== "preconditionFailed") {
       const { revision } = done(result);

@@ -69,6 +69,8 @@ const texts = {
   invalidManagement: [invalidArgument, "invalid auth management"],
   invalidAuthToken: [grpcCodes.unauthenticated, "invalid auth token"],
   badLeaderTransferee: [failedPrecondition, "bad leader transferee"],
+  invalidDowngradeTarget: [invalidArgument, "invalid downgrade target version"],
+  noDowngrade: [failedPrecondition, "no inflight downgrade job"],
   unhealthy: [unavailable, "unhealthy cluster"],
 } as const satisfies Record<string, readonly [number, string]>;
 

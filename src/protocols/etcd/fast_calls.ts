@@ -11,8 +11,9 @@ import { resolveLeaseIds } from "./lease_ids.ts";
 import { varintBytes, writeMessage, writeVarint } from "./proto/binary.ts";
 import { type KeyValue, RangeResponse } from "./proto/kv_messages.ts";
 import { writeItem, writeNumber } from "./proto/stored_key_value.ts";
-import { fitsQuota, fitsRequestSize } from "./request_size.ts";
+import { fitsRequestSize } from "./request_size.ts";
 import type { FastCall, Reply } from "./rpc.ts";
+import { fitsQuota } from "./quota.ts";
 
 /** The first fields of a message that has no other fields. */
 interface SimpleFields {

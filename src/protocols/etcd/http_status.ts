@@ -2,13 +2,13 @@
 import { grpcCodes } from "../../net/http2/mod.ts";
 
 const httpStatuses: Readonly<Record<number, number>> = {
-  [grpcCodes.cancelled]: 408,
+  [grpcCodes.cancelled]: 499,
   [grpcCodes.invalidArgument]: 400,
   [grpcCodes.deadlineExceeded]: 504,
   [grpcCodes.notFound]: 404,
   [grpcCodes.permissionDenied]: 403,
   [grpcCodes.resourceExhausted]: 429,
-  [grpcCodes.failedPrecondition]: 412,
+  [grpcCodes.failedPrecondition]: 400,
   [grpcCodes.outOfRange]: 400,
   [grpcCodes.unimplemented]: 501,
   [grpcCodes.unavailable]: 503,

@@ -8,7 +8,7 @@ import { openObserved, rejectedStream, type Rpc, type RpcCall, type StreamRpc, t
 const leaderlessMsMax = 3000;
 
 /** A learner also serves serializable ranges. */
-const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$/;
+const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$|Health\/Watch$/;
 
 export function withInterceptors(rpc: Rpc, members: Members): Rpc {
   return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members);

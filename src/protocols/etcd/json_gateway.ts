@@ -60,7 +60,8 @@ export class JsonGateway {
   async serve(request: ServerRequest, path: string): Promise<ServerResponse | null> {
     const rpc = this.rpcAt(path);
     if (rpc === undefined) return null;
-    if (request.method !== "POST") return methodNotAllowed("POST");
+    if (request.method !== "POST")
+      return errorResponse({ code: grpcCodes.unimplemented, message: "Method Not Allowed" });
     const { headers, client } = request;
     const metadata = (name: string): string | null => headers.get(name) ?? headers.get(metadataPrefix + name);
     let user: Caller | undefined;
@@ -115,12 +116,6 @@ function statusOf(error: unknown, user?: Caller): GrpcStatus {
 export function errorResponse({ code, message }: GrpcStatus): ServerResponse {
   const status = httpStatusOf(code);
   return new ServerResponse(JSON.stringify({ error: message, message, code }), { status, headers: json });
-}
-
-/** `allow` lists the supported methods. */
-export function methodNotAllowed(allow: string): ServerResponse {
-  const headers = { "content-type": "text/plain; charset=utf-8", allow };
-  return new ServerResponse("Method Not Allowed\n", { status: 405, headers });
 }
 
 export function forbidden(error: ProaError): ServerResponse {

@@ -33,13 +33,17 @@ import {
   RangeResponse,
   TxnRequest,
   TxnResponse,
+  RangeStreamResponse,
 } from "./proto/kv_messages.ts";
 import { RangeReader, readRange } from "./ranges.ts";
-import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
+import { checkRequestSize } from "./request_size.ts";
 import { type Rpc, type RpcCall, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { streamRange } from "./streamed_range.ts";
 import { runTxn } from "./txn.ts";
+import { exceedsQuota, rejectOverQuota } from "./quota.ts";
+import { serverStream } from "./server_stream.ts";
+import { rangeParts } from "./range_stream.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, handleRange);
@@ -72,7 +76,8 @@ export function kvService(): readonly Rpc[] {
     CompactionResponse,
     async (request, { context }) => ({ header: headerOf(context, await compact(context, request.revision)) }),
   );
-  return [{ ...range, fast: fastRange() }, { ...put, fast: fastPut() }, remove, txn, compaction];
+  const rangeStream = serverStream(["/etcdserverpb.KV/RangeStream"], RangeRequest, RangeStreamResponse, rangeParts);
+  return [{ ...range, fast: fastRange() }, rangeStream, { ...put, fast: fastPut() }, remove, txn, compaction];
 }
 
 async function handleRange(received: RangeRequest, call: RpcCall): Promise<Partial<RangeResponse>> {
@@ -126,7 +131,7 @@ async function putKeepingExisting(context: EtcdContext, request: PutRequest): Pr
   const { store } = context;
   const { key, ignore_value, ignore_lease } = request;
   const requestedLease = leaseOf(request.lease);
-  for (;;) {
+  for (const retry = store.retries(); ; retry()) {
     const { state } = await readKey(store, key);
     await ensurePermitted(context, permissionsOfPut(request));
     if (state === null) throw etcdError("keyNotFound");

@@ -1,16 +1,11 @@
 /** The parts of etcd's Maintenance service that apply to an in-memory store. */
-import { createHash } from "node:crypto";
 import type { NodeMetrics } from "../../store/groups/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
-import { openBackup } from "../../service/backup/backup_stream.ts";
-import { openSnapshot } from "../../service/cluster/snapshots.ts";
-import { paddingAfter, sectorBytes, fillerAfter } from "../../storage/padded_snapshot.ts";
-import { tryToCatchUp } from "./catch_up.ts";
 import { compactedRevision } from "./commands.ts";
 import type { Compactions } from "./compactions.ts";
 import { callOf, type EtcdContext, headerOf } from "./context.ts";
-import { EtcdError, etcdError, statusOfError } from "./errors.ts";
+import { EtcdError, etcdError } from "./errors.ts";
 import {
   DefragmentRequest,
   DefragmentResponse,
@@ -31,23 +26,21 @@ import type { MessageOf } from "./proto/schema.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import { ensureRoot } from "./permission.ts";
 import { RangeReader } from "./ranges.ts";
-import { asDiagnostic, type Rpc, type Sink, streaming, type StreamReceiver, unary } from "./rpc.ts";
+import { asDiagnostic, type Rpc, unary } from "./rpc.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { transferLeadership } from "../../service/cluster/leadership.ts";
 import { alarmRpc, alarmText, etcdAlarms } from "./alarms.ts";
-import { recipientsIn } from "../../service/backup/schedule.ts";
-import { encrypt } from "../../service/backup/encryption.ts";
-
-/** The etcd version whose API is implemented. Clients check it before they use newer features. */
-export const etcdVersion = "3.6.5";
-/** The cluster and storage versions have no patch level. */
-export const etcdClusterVersion = "3.6.0";
+import { serverStream } from "./server_stream.ts";
+import { snapshotParts } from "./snapshot_stream.ts";
+import { etcdVersion, reportedQuota, etcdClusterVersion } from "./settings.ts";
 
 /** The reported size of an empty store. etcdctl divides by the size. Bytes. */
 const sizeMin = 4096;
 
-/** The snapshot pauses while the client has this much unread output. Bytes. */
-const unreadBytesMax = 1024 * 1024;
+/** The hash that etcd reports for a store without keys. Clients take 0 for a missing hash. */
+const emptyHash = 1_084_519_789;
+
+const cancelDowngrade = 2;
 
 export function maintenanceService(compactions: Compactions): readonly Rpc[] {
   return [
@@ -67,7 +60,7 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       DefragmentResponse,
       async (_, { context }) => {
         await ensureRoot(context);
-        return { header: headerOf(context) };
+        return {};
       },
     ),
     unary(
@@ -95,24 +88,24 @@ export function maintenanceService(compactions: Compactions): readonly Rpc[] {
       async ({ targetID }, { context }) => {
         await ensureRoot(context);
         await moveLeader(context, Number(targetID));
-        return { header: headerOf(context) };
+        return {};
       },
     ),
     unary(
       ["/etcdserverpb.Maintenance/Downgrade", "/v3/maintenance/downgrade"],
       DowngradeRequest,
       DowngradeResponse,
-      async () => {
+      async ({ action, version }) => {
+        if (action === cancelDowngrade) throw etcdError("noDowngrade");
+        if (!/^3\.5(?:\.|$)/.test(version)) throw etcdError("invalidDowngradeTarget");
         throw unsupportedError("to downgrade proa, see docs/operating/upgrading.md");
       },
     ),
-    streaming(
+    serverStream(
       ["/etcdserverpb.Maintenance/Snapshot", "/v3/maintenance/snapshot"],
       SnapshotRequest,
       SnapshotResponse,
-      ({ context }, sink) => {
-        return new SnapshotSender(context, sink);
-      },
+      snapshotParts,
     ),
   ];
 }
@@ -121,20 +114,23 @@ function unsupportedError(reason: string): EtcdError {
   return new EtcdError(grpcCodes.unimplemented, `etcdserver: ${reason}`);
 }
 
-/** The sizes that etcd reports for its database file. Bytes. */
-export function databaseSizes({ memory }: NodeMetrics): { readonly dbSize: number; readonly dbSizeInUse: number } {
-  return { dbSize: Math.max(sizeMin, memory.values + memory.history), dbSizeInUse: Math.max(sizeMin, memory.values) };
+/** What takes the place of etcd's database file: the keys and values with their history. Bytes. */
+export function databaseSize({ memory }: NodeMetrics): number {
+  return Math.max(sizeMin, memory.data + memory.history);
 }
 
 function statusOf(context: EtcdContext): Partial<MessageOf<typeof StatusResponse>> {
   const { node, group: wanted } = context.service;
   const group = node.hosts(wanted) ? wanted : 0;
   const status = node.status(group);
+  const dbSize = databaseSize(node.metrics(group));
   return {
     header: headerOf(context),
     version: etcdVersion,
-    ...databaseSizes(node.metrics(group)),
-    dbSizeQuota: (node.spaces.byId(group)?.quotaBytes ?? 0) || context.settings.quotaBytes,
+    dbSize,
+    dbSizeInUse: dbSize,
+    dbSizeQuota:
+      (node.spaces.byId(group)?.quotaBytes ?? 0) || (reportedQuota(context.settings, context.service.limits) ?? 0),
     storageVersion: etcdClusterVersion,
     downgradeInfo: { enabled: false, targetVersion: "" },
     leader: status.leader ?? 0,
@@ -192,91 +188,10 @@ async function hashAt(
   // etcd keeps the response that it computed during a compaction, and reports -1 before the first compaction.
   const compacted =
     compactions.before(context.service.group, requestedRevision) ?? (await compactedRevision(store, "stale"));
-  return { revision, hash, hash_revision: at, compact_revision: compacted > 1 ? compacted : -1 };
-}
-
-/** Streams the store as a file for `proa snapshot restore`, in the form that etcd's tools expect when saving it. */
-class SnapshotSender implements StreamReceiver<unknown> {
-  private cancelRequested = false;
-  private wake: (() => void) | null = null;
-
-  constructor(
-    private readonly context: EtcdContext,
-    private readonly sink: Sink<Partial<MessageOf<typeof SnapshotResponse>>>,
-  ) {}
-
-  message(): void {
-    this.run().catch((error: unknown) => {
-      const status = statusOfError(error, this.context.user);
-      if (status === null) throw error;
-      this.sink.end(status);
-    });
-  }
-
-  ended(): void {
-    // Further messages carry no information.
-  }
-
-  drained(): void {
-    this.wake?.();
-  }
-
-  cancelled(): void {
-    this.cancelRequested = true;
-    this.wake?.();
-  }
-
-  private async run(): Promise<void> {
-    await ensureRoot(this.context); // a snapshot contains all password digests
-    const { node, group, space } = this.context.service;
-    if (!node.hosts(group))
-      throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not host the space ${space}`);
-    // As in etcd, a snapshot is the state that this member has applied, and needs no quorum.
-    if (node.view(group).revision < this.context.store.acknowledged.revision) await tryToCatchUp(callOf(this.context));
-    const snapshot = await (group === 0 ? openBackup : openSnapshot)(callOf(this.context), "stale");
-    const hash = createHash("sha256");
-    let sentBytes = 0;
-    const send = (blob: Uint8Array, remaining_bytes: number): void => {
-      hash.update(blob);
-      sentBytes += blob.length;
-      this.sink.send({ header: headerOf(this.context), blob, remaining_bytes, version: etcdClusterVersion });
-    };
-    const stream = (await encryptedForEtcd(snapshot.stream(), recipientsIn(node.records))).getReader();
-    for (let next = await stream.read(); !next.done; next = await stream.read()) {
-      send(next.value, 1); // the total size is unknown
-      while (this.sink.unreadBytes > unreadBytesMax && !this.isCancelled) await this.waitForDrain();
-      if (this.isCancelled) return stream.cancel();
-    }
-    const isPadded = sentBytes % sectorBytes === 32; // an encrypted backup, or one of several spaces, already ends as etcdctl expects
-    if (!isPadded) send(paddingAfter(sentBytes), 1);
-    const blob = isPadded ? new Uint8Array(0) : hash.digest();
-    this.sink.send({ header: headerOf(this.context), blob, remaining_bytes: 0, version: etcdClusterVersion });
-    this.sink.end();
-  }
-
-  private get isCancelled(): boolean {
-    return this.cancelRequested;
-  }
-
-  private waitForDrain(): Promise<void> {
-    return new Promise((resolve) => (this.wake = resolve));
-  }
-}
-
-/** Nothing may follow an encrypted file, so its contents are filled up to the length that etcdctl expects. */
-async function encryptedForEtcd(
-  plain: ReadableStream<Uint8Array>,
-  recipients: readonly string[],
-): Promise<ReadableStream<Uint8Array>> {
-  if (recipients.length === 0) return plain;
-  let plainBytes = 0;
-  const filling = new TransformStream<Uint8Array, Uint8Array>({
-    transform(chunk, controller) {
-      plainBytes += chunk.length;
-      controller.enqueue(chunk);
-    },
-    flush: async (controller): Promise<void> => controller.enqueue(fillerAfter(plainBytes, (await encrypted).size)),
-  });
-  const encrypted = encrypt(plain.pipeThrough(filling), recipients);
-  return encrypted;
+  return {
+    revision,
+    hash: hash === 0 ? emptyHash : hash,
+    hash_revision: at,
+    compact_revision: compacted > 1 ? compacted : -1,
+  };
 }

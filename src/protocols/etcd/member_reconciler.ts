@@ -9,12 +9,14 @@ import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { Members } from "./members.ts";
-import { addressOfUrl, freeServiceAddress } from "../../lib/member_url.ts";
+import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 
 /** Unfinished work is retried with exponential backoff between these intervals. Milliseconds. */
 const retryMs = { min: 100, max: 2000 };
 /** Short, because a stopping node waits for the requests in flight. Milliseconds. */
 const attemptMs = 2000;
+/** A new cluster agrees on its feature level within this time after its first election. Milliseconds. */
+const foundingMs = 2000;
 
 export class MemberReconciler {
   private readonly stopListening: () => void;
@@ -24,10 +26,12 @@ export class MemberReconciler {
   private hasChanged = false;
   private isStopped = false;
   private isPublished = false;
+  private readySince = Infinity;
 
   constructor(
     private readonly service: ServiceContext,
     private readonly members: Members,
+    private onReady?: () => void,
   ) {
     const { node } = service;
     this.stopListening = node.onChange((group) => {
@@ -64,10 +68,10 @@ export class MemberReconciler {
   private async run(): Promise<boolean> {
     const { service: context } = this;
     try {
-      const found = await Promise.all(context.node.servers.map((server) => this.follow(server)));
+      const found = await Promise.all(context.node.servers.map((server) => this.follow(storedAddresses(server))));
       if (context.node.view(groupZero).ready)
         await this.publish({ context, caller: ownCaller, deadline: context.clock.now() + attemptMs });
-      return found.every(Boolean);
+      return found.every(Boolean) && (this.onReady === undefined || this.readySince === Infinity);
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("request", error);
       return false;
@@ -86,6 +90,11 @@ export class MemberReconciler {
     }
     if (members.recordOf(node.id).addedAs === "voter" && node.status(groupZero).members.learners.includes(node.id))
       await changeMembers(call, { request: { kind: "promote", id: node.id }, plan: false });
+    const now = this.service.clock.now();
+    this.readySince = Math.min(this.readySince, now);
+    if (!this.isPublished && now < this.readySince + foundingMs) return;
+    this.onReady?.();
+    this.onReady = undefined;
   }
 
   /**

@@ -15,10 +15,14 @@ import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import type { Member } from "./proto/cluster_messages.ts";
 import type { EtcdSettings } from "./settings.ts";
+import { addressOfUrl } from "../../lib/member_url.ts";
+import { featureLevels } from "../../wire/mod.ts";
 
 /** How long the status of a member without a record is cached. Milliseconds. */
 const statusCacheMs = 10_000;
 const statusTimeoutMs = 1000;
+/** How long the list waits for a running member to store its attributes, and how often it looks. Milliseconds. */
+const publishingMs = { max: 1000, step: 10 };
 
 export class Members {
   /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
@@ -57,9 +61,9 @@ export class Members {
           const isLearner = learners.includes(server.id);
           const stored = this.recordOf(server.id);
           const record = server.id === node.id ? this.withOwnAttributes(stored) : stored;
-          const { name = "", clientURLs = [] } =
-            record.name === undefined ? await this.fetchRecord(server, isLearner) : record;
-          const peerURLs = record.updatedURLs ?? record.peerURLs ?? [this.urlOf(server.replicate)];
+          const started = record.name === undefined ? await this.describe(server, isLearner) : record;
+          const { name = "", clientURLs = [] } = started;
+          const peerURLs = record.updatedURLs ?? record.peerURLs ?? started.peerURLs ?? [this.urlOf(server.replicate)];
           return { ID: server.id, name, peerURLs, clientURLs, isLearner: isLearner && record.addedAs !== "voter" };
         }),
     );
@@ -109,18 +113,38 @@ export class Members {
     throw new ProaError("NO_QUORUM", "Cannot update the member: the request timed out");
   }
 
-  private async fetchRecord(server: Server, isLearner: boolean): Promise<MemberRecord> {
-    const { clock, router } = this.service;
+  /** Describes a member that has not stored its attributes. Clients show a member without a name as unstarted. */
+  private async describe(server: Server, isLearner: boolean): Promise<MemberRecord> {
+    const { clock, router, node } = this.service;
+    if (this.recordOf(server.id).addedAs !== undefined) return {};
     if (clock.now() >= (this.addressCache.get(server.id)?.at ?? -Infinity) + statusCacheMs) {
       const { value: status } = await router.http.statusOf(server, { timeoutMs: statusTimeoutMs });
       if (status !== null) this.addressCache.set(server.id, { address: status.etcd ?? null, at: clock.now() });
     }
     const address = this.addressCache.get(server.id)?.address;
-    if (address === undefined && isLearner) return {}; // Clients show a member without a name as unstarted.
+    if (address === undefined && isLearner) return {};
+    if (typeof address === "string") await this.awaitRecord(server.id);
+    if (this.recordOf(server.id).name !== undefined) return this.recordOf(server.id);
+    const { replicate } = server;
+    const initial = this.own.settings.initialMembers.find(({ peerURLs }) =>
+      peerURLs.map(addressOfUrl).includes(replicate),
+    );
     return {
-      name: defaultMemberName(this.service.node, server.id),
+      name: defaultMemberName(node, server.id),
+      ...initial,
       clientURLs: typeof address === "string" ? [this.urlOf(address)] : [],
     };
+  }
+
+  /** A member stores its attributes as soon as there is a leader, unless the cluster stays below feature level 4. */
+  private async awaitRecord(id: number): Promise<void> {
+    const { clock, node } = this.service;
+    const step = (): Promise<void> => new Promise((resolve) => clock.at(clock.now() + publishingMs.step, resolve));
+    for (const deadline = clock.now() + publishingMs.max; clock.now() < deadline; await step()) {
+      const { ready, level, revision } = node.view(groupZero);
+      const isFounding = level === 0 && revision === 1;
+      if (this.recordOf(id).name !== undefined || !ready || (level < featureLevels.etcd && !isFounding)) return;
+    }
   }
 
   private urlOf(address: string): string {

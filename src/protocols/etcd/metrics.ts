@@ -1,8 +1,9 @@
 /** The metrics that etcd's alerts and dashboards read, under etcd's names. They describe the space `default`. */
 import type { Metric } from "../../service/metrics/metric.ts";
-import { databaseSizes, etcdClusterVersion, etcdVersion } from "./maintenance_service.ts";
 import type { PeerSamples } from "./peer_samples.ts";
 import type { Traffic } from "./traffic.ts";
+import { etcdVersion, etcdClusterVersion } from "./settings.ts";
+import { databaseSize } from "./maintenance_service.ts";
 
 /** By status code, as Go prints them. */
 const codeNames = (
@@ -52,12 +53,16 @@ const server: readonly Metric[] = [
 ];
 
 const store: readonly Metric[] = [
-  gauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store", ({ node }) => databaseSizes(node).dbSize),
+  gauge("etcd_mvcc_db_total_size_in_bytes", "The size of the keys and values with their history", ({ node }) =>
+    databaseSize(node),
+  ),
   gauge(
     "etcd_mvcc_db_total_size_in_use_in_bytes",
-    "The size of all readable versions",
-    ({ node }) => databaseSizes(node).dbSizeInUse,
+    "The same size, because nothing needs to be defragmented",
+    ({ node }) => databaseSize(node),
   ),
+  counter("etcd_mvcc_put_total", "Puts that this member has applied", ({ node }) => node.changeCounts.puts),
+  counter("etcd_mvcc_delete_total", "Keys that this member has deleted", ({ node }) => node.changeCounts.deletes),
   gauge("etcd_debugging_mvcc_keys_total", "Number of keys", ({ status }) => status.key_count),
   gauge("etcd_debugging_mvcc_current_revision", "The current revision", ({ status }) => status.revision),
   histogram("etcd_disk_wal_fsync_duration_seconds", "Time to write and sync the log", ({ node }) => node.syncs),
@@ -90,8 +95,15 @@ function peerMetrics({ byPeer }: PeerSamples): readonly Metric[] {
 }
 
 function clientMetrics(traffic: Traffic): readonly Metric[] {
-  const { methods, byApiVersion } = traffic;
+  const { methods, byApiVersion, healthChecks } = traffic;
   return [
+    counter("etcd_server_health_success", "Requests for /health that succeeded", () => healthChecks.passed),
+    counter("etcd_server_health_failures", "Requests for /health that failed", () => healthChecks.failed),
+    histogram(
+      "etcd_server_range_duration_seconds",
+      "Duration of range calls",
+      () => methods.find(({ labels }) => labels.grpc_method === "Range")?.durations ?? null,
+    ),
     gauge("etcd_debugging_mvcc_watcher_total", "Open watches of etcd clients", () => traffic.watches),
     counter(
       "etcd_network_client_grpc_received_bytes_total",

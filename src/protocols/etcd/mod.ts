@@ -1,8 +1,8 @@
 /** The etcd API, on a separate port. Loaded only by nodes that enable it. */
-export { etcdVersion } from "./maintenance_service.ts";
+export { etcdVersion } from "./settings.ts";
 export { type EtcdListener, type EtcdServer, type EtcdServerOptions, startEtcdServer } from "./server.ts";
 export { AuthenticateRequest, AuthenticateResponse } from "./proto/auth_messages.ts";
-export { rightOf } from "./auth_service.ts";
+export { rightOf, rootRoleRecord } from "./auth_service.ts";
 export { StoredLease, StoredRole, StoredUser } from "./proto/stored_messages.ts";
 export { decodeMessage, writeMessage } from "./proto/binary.ts";
 export { KeyValue, RangeRequest, RangeResponse, WatchRequest, WatchResponse } from "./proto/kv_messages.ts";

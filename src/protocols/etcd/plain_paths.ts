@@ -6,10 +6,12 @@ import type { ServiceContext } from "../../service/context.ts";
 import type { Scrape } from "../../service/metrics/scrape.ts";
 import { clusterCallOf } from "./context.ts";
 import { statusOfError } from "./errors.ts";
-import { errorResponse, methodNotAllowed } from "./json_gateway.ts";
-import { etcdVersion, etcdClusterVersion } from "./maintenance_service.ts";
+import { errorResponse } from "./json_gateway.ts";
 import type { ContextOf } from "./rpc.ts";
 import { probes } from "./probes.ts";
+import type { Traffic } from "./traffic.ts";
+import { etcdVersion, etcdClusterVersion } from "./settings.ts";
+import { groupZero } from "../../service/group.ts";
 
 const json = { "content-type": "application/json" };
 const text = { "content-type": "text/plain; charset=utf-8" };
@@ -20,6 +22,7 @@ export interface PlainPort {
   readonly service: ServiceContext;
   readonly contextOf: ContextOf;
   readonly scrape: Scrape;
+  readonly traffic: Traffic;
 }
 
 const versions = { etcdserver: etcdVersion, etcdcluster: etcdClusterVersion, storage: etcdClusterVersion };
@@ -28,9 +31,14 @@ const handlers: ReadonlyMap<string, PathHandler> = new Map<string, PathHandler>(
   ["/version", () => new ServerResponse(JSON.stringify(versions), { headers: json })],
   ...[...probes].map(([path, probe]): [string, PathHandler] => [
     path,
-    ({ url }, { service }) => probe(service, new URL(url).searchParams),
+    async ({ url }, { service, traffic }) => {
+      const response = await probe(service, new URL(url).searchParams);
+      if (path === "/health") traffic.healthChecks[response.status === 200 ? "passed" : "failed"]++;
+      return response;
+    },
   ]),
   ["/metrics", metrics],
+  ["/debug/vars", debugVariables],
 ]);
 
 export const plainPathNames: readonly string[] = [...handlers.keys()];
@@ -42,7 +50,18 @@ export function servePlainPath(
 ): ServerResponse | Promise<ServerResponse> {
   const found = handlers.get(path);
   if (found === undefined) return new ServerResponse("404 page not found\n", { status: 404, headers: text });
-  return request.method === "GET" || request.method === "HEAD" ? found(request, port) : methodNotAllowed("GET");
+  if (request.method === "GET" || request.method === "HEAD") return found(request, port);
+  return new ServerResponse("Method Not Allowed\n", { status: 405, headers: { ...text, allow: "GET" } });
+}
+
+const raftStates: Readonly<Record<string, string>> = { leader: "StateLeader", candidate: "StateCandidate" };
+
+/** The variable `raft.status` of etcd. The variables of the Go runtime do not exist. */
+function debugVariables(_: ServerRequest, { service: { node } }: PlainPort): ServerResponse {
+  const { term, vote, leader, role, commit_index: commit, applied_index: applied } = node.status(groupZero);
+  const [id, lead, votedFor] = [node.id, leader, vote].map((member) => (member ?? 0).toString(16));
+  const status = { id, term, vote: votedFor, commit, lead, raftState: raftStates[role] ?? "StateFollower", applied };
+  return new ServerResponse(JSON.stringify({ "raft.status": status }), { headers: json });
 }
 
 async function metrics(request: ServerRequest, { contextOf, scrape }: PlainPort): Promise<ServerResponse> {

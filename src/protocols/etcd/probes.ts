@@ -3,6 +3,11 @@ import { ServerResponse } from "../../net/http/response.ts";
 import { unreadyReason } from "../../service/cluster/readiness.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { etcdAlarms } from "./alarms.ts";
+import { awaitApplied } from "../../service/call.ts";
+import { ownCaller } from "../../service/access/access.ts";
+import { requestTimeoutMs } from "./store_access.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { statusOfError } from "./errors.ts";
 
 /** Each check returns why it fails, or null. */
 type Checks = Readonly<Record<string, (service: ServiceContext) => Promise<string | null> | string | null>>;
@@ -15,7 +20,7 @@ const readyChecks: Checks = {
   data_corruption: ({ node }) => (node.health.outOfService === null ? null : "alarm activated: CORRUPT"),
   serializable_read: ({ node }) =>
     node.health.outOfService?.message ?? (node.catchUpOf(0) === "current" ? null : "this node is still catching up"),
-  linearizable_read: unreadyReason,
+  linearizable_read: readFailure,
   non_learner: ({ node }) => (node.status(0).members.learners.includes(node.id) ? "not supported for learner" : null),
 };
 
@@ -26,13 +31,26 @@ export const probes: ReadonlyMap<string, Probe> = new Map([
   ...probesOf("/readyz", readyChecks),
 ]);
 
+/** As in etcd, the probe waits for a real read, so a member that has just been cut off does not pass. */
+async function readFailure(service: ServiceContext): Promise<string | null> {
+  const reason = await unreadyReason(service);
+  if (reason !== null) return reason;
+  try {
+    await awaitApplied({ context: service, caller: ownCaller, deadline: service.clock.now() + requestTimeoutMs });
+    return null;
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    return statusOfError(error)?.message ?? error.message;
+  }
+}
+
 async function health(service: ServiceContext, query: URLSearchParams): Promise<ServerResponse> {
   const { node } = service;
   // Only the corrupt member stops serving, so its alarm does not make the other members unhealthy.
   const alarm = etcdAlarms(node).find(
     ({ type, member }) => !query.getAll("exclude").includes(type) && (type === "NOSPACE" || member === node.id),
   );
-  const failure = query.get("serializable") === "true" ? null : await unreadyReason(service);
+  const failure = query.get("serializable") === "true" ? null : await readFailure(service);
   const cause = node.view(0).leader === null ? "RAFT NO LEADER" : `RANGE ERROR:${failure ?? ""}`;
   const reason = alarm !== undefined ? `ALARM ${alarm.type}` : failure === null ? "" : cause;
   return new ServerResponse(JSON.stringify({ health: String(reason === ""), reason }), {

@@ -145,7 +145,8 @@ export class RangeWatch implements Subscriber, Recipient {
   }
 
   private finish(events: Uint8Array[], next: number): null {
-    this.deliver(events, next - 1);
+    const { router, group } = this.owner.context.service;
+    this.deliver(events, Math.max(next - 1, router.viewOf(group).revision)); // as in etcd, the header has the current revision
     this.resume(next);
     return null;
   }

@@ -19,7 +19,7 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
-const keyOverheadBytes = 32;
+export const keyOverheadBytes = 32;
 /** How many values are fetched at once when the keys are known. */
 const valuesPerBatch = 32;
 /** The most keys of one page. The store reads a page in one event-loop turn. */
@@ -89,7 +89,7 @@ export function isPlain(request: RangeRequest): boolean {
   return isDefaultOrder(request) && !hasFilters(request);
 }
 
-function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {
+export function isDefaultOrder({ sort_order: order, sort_target: target }: RangeRequest): boolean {
   return sortTargets[target] === "KEY" && sortOrders[order] !== "DESCEND";
 }
 
@@ -138,12 +138,14 @@ export class RangeReader {
     range: KeyRange,
     options: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
-    for (const isPinned = this.at !== null; ; [this.at, this.revision] = [null, 0]) {
+    const isPinned = this.at !== null;
+    for (const retry = this.store.retries(); ; retry()) {
       try {
         return await this.collect(range, options);
       } catch (error) {
         // A read of the current revision starts again if that revision is compacted between two pages.
         if (isPinned || !(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+        [this.at, this.revision] = [null, 0];
       }
     }
   }

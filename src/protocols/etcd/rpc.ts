@@ -99,6 +99,7 @@ export interface StreamRpc {
   readonly http: readonly string[];
   readonly request: MessageType<Fields>;
   readonly response: MessageType<Fields>;
+  readonly purpose?: "probe";
   readonly open: (
     call: Omit<RpcCall, "onGone">,
     sink: Sink<Record<string, unknown>>,
@@ -123,7 +124,7 @@ export function unary<Q extends Fields, S extends Fields>(
   return { kind: "unary", path, http, request, response, handle: handle as unknown as UnaryRpc["handle"] };
 }
 
-export function asProbe(rpc: UnaryRpc): UnaryRpc {
+export function asProbe(rpc: Rpc): Rpc {
   return { ...rpc, purpose: "probe" };
 }
 
@@ -146,7 +147,7 @@ export function streaming<Q extends Fields, S extends Fields>(
 }
 
 /** The calls that have one request and many responses. */
-const serverStreams = /\/(Observe|Snapshot)$/;
+const serverStreams = /\/(Observe|Snapshot|RangeStream)$|Health\/Watch$/;
 
 /** Ignores requests after the first, each of which would start the work again, and drops a client that lags far behind. */
 function openServerStream(

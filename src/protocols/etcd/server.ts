@@ -28,15 +28,16 @@ import { Members } from "./members.ts";
 import { etcdMetrics } from "./metrics.ts";
 import { PeerSamples } from "./peer_samples.ts";
 import { servePlainPath, type PlainPort } from "./plain_paths.ts";
-import { grpcMethodOf, type Rpc, asProbe, unary } from "./rpc.ts";
-import { type EtcdOptions, etcdSettings, messageBytesMaxOf } from "./settings.ts";
+import { grpcMethodOf, type Rpc } from "./rpc.ts";
+import { type EtcdOptions, etcdSettings, messageBytesMaxOf, reportedQuota } from "./settings.ts";
 import { StartupGate } from "./startup_gate.ts";
 import { Traffic } from "./traffic.ts";
 import { watchService } from "./watch_service.ts";
-import { enumeration, message, string } from "./proto/schema.ts";
 import type { EtcdContext } from "./context.ts";
 import { groupZero } from "../../service/group.ts";
 import { featureLevels } from "../../wire/mod.ts";
+import type { Listen } from "../../net/http/stream.ts";
+import { healthService } from "./health_service.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -55,6 +56,8 @@ export interface EtcdListener {
   readonly port: number;
   /** Default: no TLS. */
   readonly tls?: Omit<ServiceTls, "security"> | null;
+  /** Default: the listener of `tls`, or else that of the runtime. */
+  readonly listen?: Listen;
   /** `http` omits gRPC. `metrics` serves only metrics, probes and the version. Default: `all`. */
   readonly serves?: "all" | "http" | "metrics";
 }
@@ -83,9 +86,13 @@ export interface EtcdServerOptions extends EtcdListener {
   readonly allowedHosts: readonly string[];
   /** The connection budget that this port shares with the service port. Default: no limit. */
   readonly connectionLimit?: ConnectionLimit;
+  /** Called once, when the member has a quorum and the member list shows it as started. */
+  readonly onReady?: () => void;
 }
 
 export interface EtcdServer {
+  /** The bound port of each listener. */
+  readonly ports: readonly number[];
   readonly port: number;
   /** The gRPC methods by path. The simulator calls them without HTTP/2. */
   readonly methods: ReadonlyMap<string, GrpcMethod>;
@@ -114,14 +121,13 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       deadline: clock.now() + service.limits.timeoutMsDefault,
     });
   const peers = new PeerSamples(service);
-  const quotaBytes = settings.quotaBytes > 0 ? settings.quotaBytes : service.limits.memoryLimitBytes;
-  const metrics = etcdMetrics(traffic, peers, Number.isFinite(quotaBytes) ? quotaBytes : null);
+  const metrics = etcdMetrics(traffic, peers, reportedQuota(settings, service.limits));
   const gate = new StartupGate(service, groupOf);
   const api = {
     gate,
     methods: new Map(rpcs.map((rpc) => [rpc.path, gate.method(rpc, grpcMethodOf(rpc, contextOf))])),
     gateway: settings.hasGateway ? new JsonGateway(rpcs, receive, contextOf, service) : null,
-    plain: { service, contextOf, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
+    plain: { service, contextOf, traffic, scrape: scraper(metrics, settings.hasPublicMetrics ? "nothing" : "user") },
     traffic,
     messageBytesMax,
   };
@@ -135,11 +141,12 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     await close();
     throw error;
   }
-  const reconciler = new MemberReconciler(service, members);
+  const reconciler = new MemberReconciler(service, members, options.onReady);
   peers.start();
   compactions.start();
   return {
     port: first.port,
+    ports: servers.map(({ port }) => port),
     methods: api.methods,
     async stop() {
       reconciler.stop();
@@ -151,7 +158,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
 }
 
 function serve(
-  { hostname, port, tls = null, serves = "all" }: EtcdListener,
+  { hostname, port, tls = null, serves = "all", listen: ownListen }: EtcdListener,
   api: Api,
   options: EtcdServerOptions,
 ): HttpServer {
@@ -186,7 +193,7 @@ function serve(
       rejection === null ? await handleHttp(request, { ...api, gateway }) : forbidden(rejection);
     return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
   }
-  const listen = tls?.listen ?? runtime.listen;
+  const listen = ownListen ?? tls?.listen ?? runtime.listen;
   return runtime.serve({
     hostname,
     port,
@@ -241,20 +248,6 @@ function admit(context: ServiceContext, client: ClientConnection, check: () => v
 function rejectionOf(error: ProaError | null): { readonly code: number; readonly message: string } | null {
   const code = error?.code === "NO_LEADER" ? grpcCodes.unavailable : grpcCodes.permissionDenied;
   return error === null ? null : { code, message: `etcdserver: ${error.message}` };
-}
-
-const HealthCheckRequest = message({ service: string(1) });
-const HealthCheckResponse = message({ status: enumeration(1, ["UNKNOWN", "SERVING", "NOT_SERVING"]) });
-
-/** The gRPC health service, which etcd also serves. Load balancers use it. */
-function healthService(): readonly Rpc[] {
-  return [
-    asProbe(
-      unary(["/grpc.health.v1.Health/Check"], HealthCheckRequest, HealthCheckResponse, async (_, { context }) => ({
-        status: context.cluster.node.view(0).ready ? 1 : 2,
-      })),
-    ),
-  ];
 }
 
 function featureLevelOf({ node }: ServiceContext): EtcdContext["level"] {

@@ -1,4 +1,5 @@
 /** The settings of a node's etcd API, with their defaults. */
+import type { ServiceLimits } from "../../service/limits.ts";
 
 export interface EtcdSettings {
   /** The member name. Null selects `<cluster>-<id>`. */
@@ -19,6 +20,10 @@ export interface EtcdSettings {
   readonly learnersMax: number;
   /** Puts are refused once the keys and values of a space would exceed this size. 0 means no quota. Bytes. */
   readonly quotaBytes: number;
+  /** The same for the keys and values with their history. A put beyond it raises the alarm NOSPACE. Bytes. */
+  readonly backendQuotaBytes: number;
+  /** The members that this node was started with. They are listed until they have stored their attributes. */
+  readonly initialMembers: readonly { readonly name: string; readonly peerURLs: readonly string[] }[];
   /** Whether calls are also served as JSON under `/v3/`. */
   readonly hasGateway: boolean;
   /** Whether `/metrics` needs no user when authentication is enabled, as in etcd. */
@@ -38,6 +43,8 @@ export function etcdSettings({
   tokenTtlMs = 3_600_000,
   learnersMax = Infinity,
   quotaBytes = 0,
+  backendQuotaBytes = 0,
+  initialMembers = [],
   hasGateway = true,
   hasPublicMetrics = false,
 }: EtcdOptions = {}): EtcdSettings {
@@ -51,6 +58,8 @@ export function etcdSettings({
     tokenTtlMs,
     learnersMax,
     quotaBytes,
+    backendQuotaBytes,
+    initialMembers,
     hasGateway,
     hasPublicMetrics,
   };
@@ -59,4 +68,18 @@ export function etcdSettings({
 /** The largest gRPC message that is accepted, and the size of watch fragments. etcd adds the same overhead. Bytes. */
 export function messageBytesMaxOf({ requestBytesMax }: EtcdSettings): number {
   return requestBytesMax + 512 * 1024;
+}
+
+/** The etcd version whose API is implemented. Clients check it before they use newer features. */
+export const etcdVersion = "3.6.6";
+
+/** The cluster and storage versions have no patch level. */
+export const etcdClusterVersion = "3.6.0";
+
+/** The limit that status and metrics report: a quota, or else the memory limit. Null if there is neither. Bytes. */
+export function reportedQuota(
+  { backendQuotaBytes, quotaBytes }: EtcdSettings,
+  { memoryLimitBytes }: ServiceLimits,
+): number | null {
+  return [backendQuotaBytes, quotaBytes, memoryLimitBytes].find((bytes) => bytes > 0 && bytes < Infinity) ?? null;
 }

@@ -39,7 +39,7 @@ export class StartupGate {
     return {
       kind: "stream",
       open: (call) => {
-        if (this.isOpenFor(call)) return method.open(call);
+        if (this.isOpenFor(call) || this.isExempt(rpc)) return method.open(call);
         let receiver: ReturnType<typeof method.open> = rejectedStream;
         call.pause();
         const stopWaiting = this.hold(call, 0, (status) => {
@@ -78,7 +78,7 @@ export class StartupGate {
   }
 
   private isExempt(rpc: Rpc | undefined): boolean {
-    const purpose = rpc?.kind === "unary" ? rpc.purpose : undefined;
+    const purpose = rpc?.purpose;
     if (purpose !== "diagnostic") return purpose === "probe";
     const { node, access } = this.service;
     return node.catchUpOf(groupZero) === "founding" && access.freshness.isCutOff;

@@ -7,6 +7,7 @@ import type { Caller } from "../../service/access/caller.ts";
 import { type CallTemplate, Coalescer } from "../../service/coalescer.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { type CommandResult, readResult } from "../../wire/mod.ts";
+import { etcdError } from "./errors.ts";
 
 /** The request timeout of etcd. Clients with a shorter deadline give up on their own. Milliseconds. */
 export const requestTimeoutMs = 7000;
@@ -32,6 +33,18 @@ export class StoreAccess {
   /** The size limit of a response that is assembled in memory. */
   get responseBytesMax(): number {
     return this.service.limits.rangeResponseBytesMax;
+  }
+
+  /**
+   * For a call that starts again if other clients change its keys. The returned function throws once the request timeout
+   * has passed. Call it only after an attempt that had no effect.
+   */
+  retries(): () => void {
+    const { clock } = this.service;
+    const deadline = clock.now() + requestTimeoutMs;
+    return () => {
+      if (clock.now() >= deadline) throw etcdError("tooManyRequests");
+    };
   }
 
   /** Runs the command that `append` writes. Throws what `append` throws. */

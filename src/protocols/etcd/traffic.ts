@@ -24,6 +24,7 @@ export class Traffic {
   readonly methods: MethodCounts[] = [];
   private readonly unknown = { unary: 0, stream: 0 };
   readonly byApiVersion = new Map([["unknown", this.unknown]]);
+  readonly healthChecks = { passed: 0, failed: 0 };
   watches = 0;
   receivedBytes = 0;
   sentBytes = 0;

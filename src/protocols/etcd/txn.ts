@@ -27,7 +27,8 @@ import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, isRelated, type ObservedKey, type ObservedState } from "./txn_compare.ts";
 import { TxnPlan } from "./txn_plan.ts";
-import { checkRequestSize, exceedsQuota, rejectOverQuota } from "./request_size.ts";
+import { checkRequestSize } from "./request_size.ts";
+import { exceedsQuota, rejectOverQuota } from "./quota.ts";
 
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
@@ -115,7 +116,7 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
   await spend(needed.length);
   await ensurePermitted(context, needed);
   let needsPrevious = false;
-  for (;;) {
+  for (const retry = store.retries(); ; retry()) {
     const observed = await readObservedState(store, request, needsPrevious);
     await ensurePermitted(context, needed); // the read may have brought a newer policy
     const operations: RequestOp[] = [];

@@ -49,7 +49,7 @@ export interface Recipient {
   readonly takesFragments: boolean;
 }
 
-/** The encoded events of whole revisions, up to `revision`. */
+/** The encoded events of whole revisions. `revision` is for the header, and no event is newer. */
 interface Batch {
   readonly events: Uint8Array[];
   revision: number;

@@ -40,12 +40,13 @@ import {
   wrongPassword,
   wrongPasswordThrottled,
 } from "./access_errors.ts";
-import { Caller, type Credentials, type Identity } from "./caller.ts";
+import { Caller, type Credentials, type Identity, type Login } from "./caller.ts";
 import { Freshness, type FreshnessOptions } from "./freshness.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
 import { noCertificate } from "./tls.ts";
 import type { AccessRequirement } from "../../api/route_definition.ts";
 import type { ServicePlatform } from "../platform.ts";
+import type { JwtTokens } from "../../auth/jwt.ts";
 
 /** How long a node waits for the newest policy before it denies a request under its current policy. Milliseconds. */
 const freshWithinMs = 1000;
@@ -58,6 +59,8 @@ const leaseKeysMax = 30_000;
 export interface AccessOptions extends FreshnessOptions {
   readonly platform: Pick<ServicePlatform, "wallTime" | "passwords">;
   readonly audit?: AuditLog | null;
+  /** Issues the tokens of etcd clients, which are then accepted besides the cluster's own. */
+  readonly jwt?: JwtTokens | null;
   /** Whether clients need a certificate while authentication is disabled. */
   readonly needsCertificateWithoutUsers?: boolean;
 }
@@ -65,6 +68,7 @@ export interface AccessOptions extends FreshnessOptions {
 export class Access {
   readonly audit: AuditLog | null;
   readonly freshness: Freshness;
+  private readonly jwt: JwtTokens | null;
   private readonly node: NodeService;
   private readonly clock: Clock;
   private readonly platform: AccessOptions["platform"];
@@ -78,10 +82,19 @@ export class Access {
   private readonly slidingTokens = new SlidingTokens();
   private clusterId: string | null = null;
 
-  constructor({ node, clock, platform, limits, audit = null, needsCertificateWithoutUsers = false }: AccessOptions) {
+  constructor({
+    node,
+    clock,
+    platform,
+    limits,
+    audit = null,
+    jwt = null,
+    needsCertificateWithoutUsers = false,
+  }: AccessOptions) {
     this.freshness = new Freshness({ node, clock, limits });
     this.needsCertificateWithoutUsers = needsCertificateWithoutUsers;
     this.audit = audit;
+    this.jwt = jwt;
     this.node = node;
     this.clock = clock;
     this.platform = platform;
@@ -232,21 +245,23 @@ export class Access {
     return caller;
   }
 
-  /** Tokens and certificates are checked synchronously on first use, so the request needs no round trip to the leader. */
+  /** The cluster's tokens and certificates are checked synchronously on first use, so the request needs no round trip to the leader. */
   private identifyWithoutPassword(caller: Caller): void {
     const found = this.readCredentials(caller.credentials);
-    if ("password" in found) return;
+    if (!("kind" in found)) return;
     caller.identity = found;
     caller.checkedBy = this.rules;
   }
 
   private async identityOf({ from, credentials }: Caller): Promise<Identity> {
     const found = this.readCredentials(credentials);
+    if ("jwt" in found) return this.identityOfJwt(found.jwt);
     return "password" in found ? this.identityOfPassword(found.name, found.password, from) : found;
   }
 
-  private readCredentials(credentials: Credentials): Identity | { readonly name: string; readonly password: string } {
-    const { authorization, commonName } = credentials;
+  private readCredentials(credentials: Credentials): Identity | Login | { readonly jwt: string } {
+    const { authorization, commonName, login } = credentials;
+    if (login !== undefined) return login;
     if (authorization === null) {
       if (commonName === null) return { kind: "nobody", error: null };
       return { kind: "user", name: commonName, since: null, expiresAt: Infinity };
@@ -254,7 +269,7 @@ export class Access {
     const [, scheme = "", value = ""] = /^\s*(\S+)\s+(\S+)\s*$/.exec(authorization) ?? [];
     switch (scheme.toLowerCase()) {
       case "bearer":
-        return this.identityOfToken(value);
+        return this.jwt !== null && value.split(".").length === 3 ? { jwt: value } : this.identityOfToken(value);
       case "basic": {
         const text = Buffer.from(value, "base64").toString("utf8");
         const colon = text.indexOf(":");
@@ -278,6 +293,15 @@ export class Access {
       : { ...claims, kind: "user", secret, lifetime, isForwarded: claims.kind === "forwarded" };
   }
 
+  /** Like the cluster's own tokens, a JWT ends when the password of its user changes. */
+  private async identityOfJwt(token: string): Promise<Identity> {
+    const claims = (await this.jwt?.verify(token, this.platform.wallTime())) ?? null;
+    const user = claims === null ? undefined : this.rules.users.get(claims.name);
+    if (claims === null || user === undefined || claims.revision < user.since)
+      return { kind: "nobody", error: badToken() };
+    return { kind: "user", name: user.name, since: user.since, expiresAt: claims.expiresAt };
+  }
+
   /** Verifies a name and password, and returns the resulting identity. */
   async identityOfPassword(name: string, password: string, from: string): Promise<Identity> {
     const user = this.rules.users.get(name);
@@ -294,12 +318,12 @@ export class Access {
     }
   }
 
-  /** Issues a token for `user` that is valid for `ttlMs`. */
-  tokenOf({ name, since }: User, ttlMs: number, { isSliding = false } = {}): string {
-    return writeToken(
-      { kind: "user", name, since, expiresAt: this.platform.wallTime() + ttlMs, ...(isSliding && { idleMs: ttlMs }) },
-      this.signingKey,
-    );
+  /** Issues a token for `user` that is valid for `ttlMs`. For an etcd client, it is a JWT, or each use extends it. */
+  async tokenOf({ name, since }: User, ttlMs: number, { isForEtcd = false } = {}): Promise<string> {
+    const now = this.platform.wallTime();
+    if (isForEtcd && this.jwt !== null) return this.jwt.sign(name, this.rules.revision, now);
+    const claims = { kind: "user", name, since, expiresAt: now + ttlMs, ...(isForEtcd && { idleMs: ttlMs }) } as const;
+    return writeToken(claims, this.signingKey);
   }
 
   /**

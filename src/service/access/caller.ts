@@ -14,6 +14,13 @@ export interface Credentials {
   readonly commonName: string | null;
   /** Set for a TLS connection without a client certificate. */
   readonly lacksCertificate?: boolean;
+  /** The name and password of a request to sign in. A name from etcd may contain a colon, unlike one in a header. */
+  readonly login?: Login;
+}
+
+export interface Login {
+  readonly name: string;
+  readonly password: string;
 }
 
 export type Identity =

@@ -60,6 +60,6 @@ function checkDigest(digest: Uint8Array): ValidationFailure | null {
   if (digest.length === 0 || isStandardDigest(digest)) return null;
   return validationFailure(
     "INVALID_REQUEST",
-    "Cannot set the password: its digest does not use the scrypt parameters of proa",
+    "Cannot set the password: its digest is neither scrypt with the parameters of proa, nor bcrypt of cost 4 to 12",
   );
 }

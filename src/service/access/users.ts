@@ -53,15 +53,14 @@ export const tokenTtlMs = { usual: 3600_000, min: 1000, max: 24 * 3600_000 };
 
 /** Exchanges a name and a password for a token. Rejects with UNAUTHORIZED. */
 export const signIn = operation<
-  { readonly name: string; readonly password: string; readonly ttlMs?: number; readonly isSliding?: boolean },
+  { readonly name: string; readonly password: string; readonly ttlMs?: number; readonly isForEtcd?: boolean },
   { readonly token: string; readonly roles: readonly string[] }
 >({
   action: "sign in",
   need: "nothing",
-  async run(call, { name, password, ttlMs = tokenTtlMs.usual, isSliding = false }) {
+  async run(call, { name, password, ttlMs = tokenTtlMs.usual, isForEtcd = false }) {
     const { access } = call.context;
-    const basic = Buffer.from(`${name}:${password}`).toString("base64");
-    const caller = new Caller(call.caller.from, { authorization: `Basic ${basic}`, commonName: null });
+    const caller = new Caller(call.caller.from, { authorization: null, commonName: null, login: { name, password } });
     await access.catchUp();
     await access.identify(caller);
     if (access.rules.enabled && access.authorizeNeed(caller, "user") !== null) await access.renew(caller);
@@ -69,7 +68,7 @@ export const signIn = operation<
     const denial = access.authorizeNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
-    return { token: access.tokenOf(user, ttlMs, { isSliding }), roles: user.roles };
+    return { token: await access.tokenOf(user, ttlMs, { isForEtcd }), roles: user.roles };
   },
 });
 

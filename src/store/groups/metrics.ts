@@ -12,6 +12,7 @@ export interface NodeMetrics {
   readonly load: GroupLoad;
   /** Bytes. */
   readonly memory: StoreMemory & { readonly log: number };
+  readonly changeCounts: StateMachine["changeCounts"];
   /** For each other node. */
   readonly peers: readonly PeerLoad[];
 }
@@ -39,6 +40,7 @@ export function nodeMetrics(node: {
     syncs,
     load,
     memory: { ...machine.memory, log: raft.log.memoryBytes },
+    changeCounts: machine.changeCounts,
     peers: peerLoads(peers, raft, transport),
   };
 }

@@ -155,6 +155,7 @@ export class Node implements NodeService {
     const { raft, machine, ready, catchUp } = this.groupOf(group);
     const { role, term, leader, isRemoved } = raft.view;
     const { store } = machine;
+    const { memory } = store;
     return {
       role: role.kind,
       term,
@@ -165,7 +166,8 @@ export class Node implements NodeService {
       ready: ready && catchUp.state === "current" && this.health.outOfService === null,
       removed: isRemoved,
       level: store.level,
-      bytes: store.memory.data,
+      bytes: memory.data,
+      historyBytes: memory.history,
     };
   }
 

@@ -135,6 +135,8 @@ export interface GroupView {
   readonly removed: boolean;
   /** The feature level of the cluster, as applied on this node. See src/wire/level.ts. */
   readonly level: number;
+  /** The size of the versions that a compaction could drop. */
+  readonly historyBytes: number;
   /** The total size of the keys and values. */
   readonly bytes: number;
 }

@@ -15,6 +15,7 @@ import { AcceptorHandshake, type HandshakeOptions } from "./handshake.ts";
 import type { PeerTls } from "../../net/tls/peer_tls.ts";
 import { sweepMs, type TcpLimits } from "./limits.ts";
 import type { TransportCounters } from "../transport.ts";
+import type { ClientConnection } from "../../net/http/client_connection.ts";
 
 export interface AcceptorOptions {
   readonly receiver: FrameReceiver;
@@ -31,7 +32,12 @@ export interface AcceptorOptions {
   readonly counters: TransportCounters;
   /** Called synchronously from the socket's data event. Exceptions are not caught. */
   readonly onMessage: (message: Message) => void;
+  /** Takes over connections that begin with an HTTP request. Without it, they are closed. */
+  readonly onHttp?: HttpHandover | undefined;
 }
+
+/** `socket` carries the plaintext of `raw`, and is paused. `client` is null on a port without TLS. */
+export type HttpHandover = (raw: Socket, socket: Socket, client: ClientConnection | null) => void;
 
 interface InboundConnection {
   /** With TLS, replaced by the TLS socket after its handshake. */
@@ -60,6 +66,9 @@ const ackByte = Uint8Array.of(0);
 /** The idle time before TCP keep-alive probes start. Milliseconds. */
 const keepAliveMs = 10_000;
 
+/** How many connections may be unidentified. Each HTTP request of a peer opens one, and they come in bursts. */
+const unidentifiedMax = { frames: 16, withHttp: 512 };
+
 /** The maximum number of foreign hosts that are logged. */
 const foreignHostsMax = 64;
 
@@ -76,6 +85,12 @@ export class Acceptor {
   private endListen: () => void = () => undefined;
 
   constructor(private readonly options: AcceptorOptions) {}
+
+  /** The bound port; 0 before {@link listen} has resolved. */
+  get port(): number {
+    const address = this.server.address();
+    return typeof address === "object" && address !== null ? address.port : 0;
+  }
 
   /** Resolves once the port is bound, or when closed before that. Rejects with a `ProaError`. */
   listen(): Promise<"bound" | "closed"> {
@@ -140,17 +155,31 @@ export class Acceptor {
     socket.setKeepAlive(true, keepAliveMs);
     this.evictIfFull();
     this.inbounds.add(inbound);
-    if (tls === null) this.startReading(inbound);
-    else tls.accept(socket, (plaintextSocket, error) => this.unwrap(inbound, plaintextSocket, error));
+    if (tls === null) this.dispatch(inbound, socket, null);
+    else tls.accept(socket, (plaintextSocket, client) => this.dispatch(inbound, plaintextSocket, client));
   }
 
-  /** Called after the TLS handshake, or when the peer turns out not to use TLS. */
-  private unwrap(inbound: InboundConnection, socket: Socket, error: string | null): void {
-    if (socket !== inbound.socket) socket.on("error", () => undefined); // "close" of the connection follows
+  /** Called after the TLS handshake, or once it is clear that the connection has none. */
+  private dispatch(inbound: InboundConnection, socket: Socket, client: ClientConnection | null): void {
+    const { onHttp } = this.options;
+    const raw = inbound.socket;
+    if (socket !== raw) socket.on("error", () => undefined); // "close" of the connection follows
     inbound.socket = socket;
+    if (onHttp === undefined) return this.admit(inbound, client);
+    socket.once("data", (first: Uint8Array) => {
+      socket.pause();
+      socket.unshift(first);
+      if (!isHttp(first)) this.admit(inbound, client);
+      else if (this.inbounds.delete(inbound)) onHttp(raw, socket, client);
+    });
+    socket.resume();
+  }
+
+  private admit(inbound: InboundConnection, client: ClientConnection | null): void {
+    const error = client === null ? null : (this.options.tls?.verifyClient(client) ?? null);
     if (error === null) {
       this.startReading(inbound);
-      socket.resume();
+      inbound.socket.resume();
     } else {
       this.options.counters.framesForeign++;
       this.disconnectUnknown(inbound, "peer refused", error);
@@ -169,10 +198,10 @@ export class Acceptor {
    * oldest unidentified connection is closed, or else the oldest one from a node that is not a known peer.
    */
   private evictIfFull(): void {
-    const { peers } = this.options;
+    const { peers, onHttp } = this.options;
     // Leaves room for peers that reconnect before their old connections are detected as dead, and for unidentified
     // connections.
-    if (this.inbounds.size < 4 * peers.size + 16) return;
+    if (this.inbounds.size < 4 * peers.size + unidentifiedMax[onHttp === undefined ? "frames" : "withHttp"]) return;
     const inbounds = [...this.inbounds];
     const victim =
       inbounds.find(({ sender }) => sender === null) ??
@@ -316,4 +345,9 @@ export class Acceptor {
     this.inbounds.delete(inbound);
     inbound.socket.destroy();
   }
+}
+
+/** An HTTP method begins with a capital letter. A frame begins with its length, and a key handshake with "p". */
+function isHttp([first = 0]: Uint8Array): boolean {
+  return first >= 0x41 && first <= 0x5a;
 }

@@ -26,6 +26,8 @@ export interface DialerOptions {
   readonly counters: TransportCounters;
   /** Called at the first refused attempt after a connection was lost. */
   readonly onDown: () => void;
+  /** Called when the peer is connected, unless it had only closed an idle connection. */
+  readonly onUp: () => void;
 }
 
 /** An established connection. Its queued messages are lost when it ends. */
@@ -263,6 +265,7 @@ export class Dialer {
     if (this.loggedConnected === isConnected) return;
     this.loggedConnected = isConnected;
     this.log("info", isConnected ? "peer connected" : "peer disconnected", fields);
+    if (isConnected) this.options.onUp();
   }
 
   private log(level: "info" | "warn" | "debug", event: string, fields: { readonly reason?: string }): void {

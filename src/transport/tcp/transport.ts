@@ -8,7 +8,7 @@ import type { Logger } from "../../lib/logger.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import type { ClusterKey } from "../keys/cluster_key.ts";
-import { Acceptor } from "./acceptor.ts";
+import { Acceptor, type HttpHandover } from "./acceptor.ts";
 import type { TcpAddress, TcpPeer } from "./address.ts";
 import { Dialer } from "./dialer.ts";
 import type { HandshakeOptions } from "./handshake.ts";
@@ -30,6 +30,10 @@ export interface TcpOptions {
   readonly tls?: PeerTls | null;
   /** With TLS, filters the messages of a peer during the grace period after its removal. Default: none is admitted. */
   readonly admitsFormerPeer?: (message: Message) => boolean;
+  /** See {@link AcceptorOptions.onHttp}. */
+  readonly onHttp?: HttpHandover | undefined;
+  /** Called when the connection to a peer is established, which may have restarted since the last one. */
+  readonly onPeerUp?: ((peer: NodeId) => void) | undefined;
   readonly limits: TcpLimits;
   readonly logger: Logger;
 }
@@ -60,6 +64,7 @@ export class TcpTransport implements Transport {
       proof: this.proof,
       tls,
       address: listen,
+      onHttp: options.onHttp,
       limits,
       logger,
       counters,
@@ -83,6 +88,10 @@ export class TcpTransport implements Transport {
     for (const { dialer } of this.dialers.values()) dialer.start();
   }
 
+  get port(): number {
+    return this.acceptor.port;
+  }
+
   /** Replaces the peer list. Dials new and moved peers, and disconnects removed peers after a grace period. */
   setPeers(peers: readonly TcpPeer[]): void {
     const { self, limits, logger, tls = null } = this.options;
@@ -102,7 +111,8 @@ export class TcpTransport implements Transport {
       existing?.dialer.close();
       if (existing !== undefined && existing.peer.host !== peer.host) this.acceptor.revoke(peer.id);
       const onDown = (): void => this.onPeerDown(peer.id);
-      const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters, onDown });
+      const onUp = (): void => this.options.onPeerUp?.(peer.id);
+      const dialer = new Dialer({ peer, clusterId, proof: this.proof, tls, limits, logger, counters, onDown, onUp });
       this.dialers.set(peer.id, { peer, dialer });
       if (this.sweeper !== null && !this.closed) dialer.start();
     }

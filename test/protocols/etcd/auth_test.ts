@@ -2,6 +2,7 @@
  * The cluster's users, roles and tokens over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see
  * REAL_ETCD_PORT in etcd_cluster.ts.
  */
+import { hashSync } from "bcryptjs";
 import { expect, test } from "bun:test";
 import {
   AuthenticateRequest,
@@ -25,6 +26,7 @@ import { SnapshotRequest, SnapshotResponse } from "../../../src/protocols/etcd/p
 import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { bytes, EtcdClient, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
 import { is, opGet, put, range, txn } from "./kv_calls.ts";
+import { enableUsers } from "./more_calls.ts";
 
 /** The calls of the service, as far as tests need their answers. */
 const calls = {
@@ -41,12 +43,15 @@ const calls = {
   UserRevokeRole: [UserRevokeRoleRequest, HeaderOnlyResponse],
   RoleAdd: [NameRequest, HeaderOnlyResponse],
   RoleGet: [RoleRequest, RoleGetResponse],
+  RoleList: [EmptyMessage, RolesResponse],
   RoleDelete: [RoleRequest, HeaderOnlyResponse],
   RoleGrantPermission: [RoleGrantRequest, HeaderOnlyResponse],
   RoleRevokePermission: [RoleRevokeRequest, HeaderOnlyResponse],
 } as const;
 
 type Answers = Readonly<Record<string, unknown>>;
+
+const bcryptHash = hashSync("hashed", 4);
 
 /** The answer of a call that has nothing to say. */
 const done = "done";
@@ -220,13 +225,35 @@ test("permissions are returned as granted, including a permission on the empty k
     await ask(client, "RoleDelete", { role: "app" });
   }));
 
-test("hashed passwords and unknown permission types are rejected", () =>
+test("invalid password hashes and unknown permission types are rejected", () =>
   withEtcd(1, async (client) => {
     expect(await ask(client, "AuthStatus")).toMatchObject({ enabled: false });
-    expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: "JDJh" })).toContain(
-      "hashed passwords are not supported",
-    );
+    for (const hash of ["$2a", bcryptHash.replace("$04$", "$13$")])
+      expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(hash) })).toContain(
+        "bcrypt of cost 4 to 12",
+      );
     await ask(client, "RoleAdd", { name: "app" });
     expect(await ask(client, "RoleGrantPermission", { name: "app" })).toBe("permission not given");
     expect(await ask(client, "RoleGrantPermission", allow(7, "a"))).toBe("permission not given");
+  }));
+
+test("a user signs in with a hashed password, and cannot with an empty one", () =>
+  withEtcd(1, async (client) => {
+    expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(bcryptHash) })).toBe(done);
+    expect(await ask(client, "UserAdd", { name: "bob", password: "" })).toBe(done);
+    await enableUsers(client);
+    expect(await ask(client, "Authenticate", { name: "ada", password: "hashed" })).toHaveProperty("token");
+    expect(await ask(client, "Authenticate", { name: "bob", password: "" })).toContain("authentication failed");
+  }));
+
+test("the role root is listed only between its addition and its deletion", () =>
+  withEtcd(3, async (client, { clients }) => {
+    const lists = () => Promise.all(clients.map(async (node) => (await ask(node, "RoleList"))["roles"].join()));
+    await ask(client, "RoleAdd", { name: "web" });
+    expect(await lists()).toEqual(["web", "web", "web"]);
+    expect(await ask(client, "RoleAdd", { name: "root" })).toBe(done);
+    expect(await ask(client, "RoleAdd", { name: "root" })).toBe("role name already exists");
+    expect(await lists()).toEqual(["root,web", "root,web", "root,web"]);
+    await ask(client, "RoleDelete", { role: "root" });
+    expect(await lists()).toEqual(["web", "web", "web"]);
   }));

@@ -14,5 +14,9 @@ test("a token is cached, but an oversized token and a password are not", () =>
       const call = { metadata: (name: string) => (name === "token" ? token : null), client: { address: "127.0.0.1" } };
       return contextOf(call) === contextOf(call);
     };
-    expect(["t".repeat(512), "t".repeat(513), basic("root").authorization].map(isCached)).toEqual([true, false, false]);
+    expect(["t".repeat(1024), "t".repeat(1025), basic("root").authorization].map(isCached)).toEqual([
+      true,
+      false,
+      false,
+    ]);
   }));

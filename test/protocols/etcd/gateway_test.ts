@@ -40,12 +40,12 @@ test("an error response has the HTTP status of its gRPC code and etcd's message"
     expect(await ask(client, "/v3/lease/revoke", '{"ID":"4242"}')).toBe(refused(404, 5, noLease));
     expect(await ask(client, "/v3/lock/lock", '{"name":"YQ==","lease":4242}')).toBe(refused(500, 2, noLease));
     expect(await ask(client, "/v3/election/proclaim", "{}")).toBe(refused(500, 2, '"leader" field must be provided'));
-    const noRoot = refused(412, 9, "etcdserver: root user does not exist");
+    const noRoot = refused(400, 9, "etcdserver: root user does not exist");
     expect(await ask(client, "/v3/auth/enable", "{}")).toBe(noRoot);
     for (const body of ["{", "nonsense", "[]", '{"key":5}', '{"key":"!"}', '{"limit":1.5}'])
       expect(await ask(client, "/v3/kv/range", body)).toMatch(/^400 \{"error":/);
     for (const method of ["GET", "PUT"])
-      expect(await ask(client, "/v3/kv/range", "", { method })).toBe("405 Method Not Allowed");
+      expect(await ask(client, "/v3/kv/range", "", { method })).toBe(refused(501, 12, "Method Not Allowed"));
     expect(await ask(client, "/v3/kv/range", "", { method: "OPTIONS" })).toBe("200 ");
     expect(await ask(client, "/v3/kv/none", "{}")).toMatch(/^404 /);
   }));

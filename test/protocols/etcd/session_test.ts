@@ -163,7 +163,7 @@ test("puts that exceed the quota are rejected until keys are deleted", () =>
       await put(client, "b", value);
       expect(await post(client, "maintenance/status")).toMatchObject({
         dbSizeQuota: "1000",
-        version: "3.6.5",
+        version: "3.6.6",
         storageVersion: "3.6.0",
       });
     },

@@ -229,3 +229,16 @@ test("12,000 watches receive a change", () =>
     await put(client, "k", "1");
     for (let id = 0; id < 12_000; id++) expect(await next(stream)).toBe(`${id} PUT k=1`);
   }));
+
+test("responses from the history have the current revision in their header", () =>
+  onEtcd(async (client) => {
+    const { revision } = await put(client, "h", "0");
+    await Promise.all(Array.from({ length: 1100 }, (_, at) => put(client, "h", String(at))));
+    const stream = watches(client);
+    watch(stream, { start_revision: revision });
+    const responses = [await stream.next(), await stream.next(), await stream.next()];
+    expect(responses.map(({ header, events }) => [header?.revision, events.length])).toEqual(
+      [0, 1000, 101].map((count) => [revision + 1100, count]),
+    );
+    stream.cancel();
+  }));

@@ -8,7 +8,7 @@ export const AuthStatusResponse = message({ header, enabled: bool(2), authRevisi
 export const AuthenticateRequest = message({ name: string(1), password: string(2) });
 export const AuthenticateResponse = message({ header, token: string(2) });
 
-const UserAddOptions = message({ no_password: bool(1) });
+export const UserAddOptions = message({ no_password: bool(1) });
 export const UserAddRequest = message({
   name: string(1),
   password: string(2),

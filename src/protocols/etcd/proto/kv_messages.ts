@@ -186,3 +186,5 @@ export const WatchResponse = message({
   events: many(one(11, () => Event)),
 });
 export type WatchResponse = MessageOf<typeof WatchResponse>;
+
+export const RangeStreamResponse = message({ range_response: one(1, () => RangeResponse) });

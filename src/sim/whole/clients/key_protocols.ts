@@ -11,6 +11,7 @@ import {
   RangeResponse,
   TxnRequest,
   TxnResponse,
+  RangeStreamResponse,
 } from "../../../protocols/etcd/proto/kv_messages.ts";
 import { happens } from "../../run/random_draws.ts";
 import { contentsText, textOfBytes } from "../checks/ledger.ts";
@@ -126,7 +127,12 @@ function overEtcd(session: Session, host: Host): KeyProtocol {
       return found === undefined ? null : textOfBytes(found.value);
     },
     async list(prefix) {
-      const { kvs, header } = await session.etcd(host, rangeCall, etcdPrefix(prefix));
+      // The keys of a run fit into the first message of a stream.
+      const streamCall = [`${kv}/RangeStream`, RangeRequest, RangeStreamResponse] as const;
+      const response = happens(session.random, 0.5)
+        ? await session.etcd(host, rangeCall, etcdPrefix(prefix))
+        : (await session.etcd(host, streamCall, etcdPrefix(prefix))).range_response;
+      const { kvs = [], header } = response ?? {};
       const contents = contentsText(kvs.map(({ key, value }) => [textOfBytes(key), textOfBytes(value)]));
       return { contents, revision: header?.revision ?? 0 };
     },

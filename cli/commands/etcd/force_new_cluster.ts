@@ -1,0 +1,31 @@
+/** `--force-new-cluster`: makes this member a cluster of its own, as `proa node recover` does. */
+import type { Runtime } from "../../../src/runtime/runtime.ts";
+import type { Logger } from "../../../src/lib/logger.ts";
+import { readSurvivors } from "../../../src/recovery/survivor.ts";
+import { membersOf } from "../../../src/raft/mod.ts";
+import { recoverDirectory } from "../../../src/recovery/recover.ts";
+import { etcdUsageError } from "./flags.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+
+/** A member that is already alone is left as it is, because the flag often stays in place for several starts. */
+export async function forceNewCluster(runtime: Runtime, data: string, logger: Logger): Promise<void> {
+  const { identity, membership } = readSurvivors(runtime, data, { isWanted: () => false }).survivor;
+  if (membersOf(membership).every((id) => id === identity.nodeId)) return;
+  const { kept, survivor } = await recoverDirectory(runtime, {
+    data,
+    confirm({ leftOut, alarm }, spaces) {
+      const isIntact = [{ leftOut, alarm }, ...spaces.map((space) => space.survivor)].every(
+        (one) => one.leftOut.length === 0 && one.alarm === null,
+      );
+      if (!isIntact)
+        throw etcdUsageError(
+          `--force-new-cluster would leave out corrupt data of ${data}`,
+          `use another member, or see what is lost with proa node recover --data ${quoteWord(data)}`,
+        );
+    },
+  });
+  logger.log("warn", "this member is now a new cluster; do not start the other members on their old data", {
+    revision: survivor.store.revision,
+    old_directory: kept,
+  });
+}

@@ -1,0 +1,53 @@
+/** `RangeStream` of etcd 3.7: a range at one revision, in several messages. The last has the header and the count. */
+import type { MessageOf } from "./proto/schema.ts";
+import type { RangeStreamResponse, RangeRequest, KeyValue } from "./proto/kv_messages.ts";
+import { type EtcdContext, headerOf } from "./context.ts";
+import { checkRange, isPlain, isDefaultOrder, RangeReader, keyOverheadBytes } from "./ranges.ts";
+import { EtcdError } from "./errors.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
+import { rangeOf, keyValueOf } from "./key_values.ts";
+import type { KeyRange } from "../../wire/mod.ts";
+import { resolveLeaseIds } from "./lease_ids.ts";
+import { successor } from "../../lib/key_order.ts";
+import { keepAuthenticated } from "./permission.ts";
+
+/** A message ends at the first key after this size, which stays below the 4 MiB that gRPC clients accept by default. */
+const messageBytes = 512 * 1024;
+
+type Part = Partial<MessageOf<typeof RangeStreamResponse>>;
+
+export async function* rangeParts(request: RangeRequest, context: EtcdContext): AsyncGenerator<Part> {
+  checkRange(request);
+  if (!isPlain(request)) {
+    const feature = isDefaultOrder(request) ? "revision filters" : "custom sort orders";
+    throw new EtcdError(grpcCodes.unimplemented, `RangeStream does not support ${feature}`);
+  }
+  const consistency = request.serializable ? "stale" : "linearizable";
+  const reader = new RangeReader(context.store, consistency, request.revision > 0 ? request.revision : null);
+  const range = rangeOf(request.key, request.range_end);
+  const { keys_only: keysOnly, count_only: countOnly } = request;
+  let kvs: KeyValue[] = [];
+  let [bytes, count] = [0, 0];
+  let rest: KeyRange | null = range;
+  const pages = countOnly ? [] : reader.pages(range, { limit: request.limit > 0 ? request.limit : null, keysOnly });
+  for await (const { items, more } of pages) {
+    const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
+    await resolveLeaseIds(context, page);
+    for (const kv of page) {
+      if (bytes >= messageBytes) {
+        yield { range_response: { kvs, header: null, more: false, count: 0 } };
+        [kvs, bytes] = [[], 0];
+      }
+      kvs.push(kv);
+      bytes += keyOverheadBytes + kv.key.length + kv.value.length;
+    }
+    count += page.length;
+    const last = page.at(-1);
+    rest = more && last !== undefined ? { start: successor(last.key), end: range.end } : null;
+    keepAuthenticated(context);
+  }
+  if (rest !== null) count += await reader.count(rest);
+  yield {
+    range_response: { kvs, count, more: rest !== null && !countOnly, header: headerOf(context, reader.revision) },
+  };
+}

@@ -1,0 +1,172 @@
+/** How a member of `proa etcd` starts, listens and logs. */
+import { expect } from "bun:test";
+import { createPublicKey, verify } from "node:crypto";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { as, proa, proaAsEtcd, type Site, siteTest } from "../helpers/etcd_site.ts";
+import { previousRelease, releasedBinary } from "../helpers/released_build.ts";
+import { until } from "../helpers/until.ts";
+
+const members = [1, 2, 3];
+const readyLine = "ready to serve client requests";
+
+async function untilReady(site: Site, name: string, count = 1): Promise<void> {
+  await until(`${name} is ready`, () => Promise.resolve(site.log(name).split(readyLine).length > count));
+}
+
+/** The TCP addresses on which the process listens. */
+async function listening(site: Site, name: string): Promise<string[]> {
+  const lines = (await site.run("ss", "-Hltnp")).split("\n");
+  return lines
+    .flatMap((line) => (line.includes(`pid=${site.children.get(name)?.pid},`) ? line.split(/\s+/)[3] : []))
+    .sort();
+}
+
+siteTest(
+  "members with --peer-auto-tls use only the ports of their flags, and one survivor forces a new cluster",
+  async (site) => {
+    const flags = (member: number): string[] => [
+      ...site.identityFlags(member, members),
+      ...[`--listen-peer-urls=${site.peerUrl(member)}`, `--listen-client-urls=${site.clientUrl(member)}`],
+      ...["--peer-auto-tls", "--cert-file=server.crt", "--key-file=server.key"],
+    ];
+    const start = (member: number, ...more: string[]): void =>
+      site.start(`m${member}`, [proaAsEtcd, ...flags(member), ...more]);
+    for (const member of [1, 2]) start(member);
+    await untilReady(site, "m1");
+    expect((await site.etcdctl(1, "member", "list")).split("\n")).toEqual([
+      `1, started, m1, ${site.peerUrl(1)}, ${site.clientUrl(1)}, false`,
+      `2, started, m2, ${site.peerUrl(2)}, ${site.clientUrl(2)}, false`,
+      `3, started, m3, ${site.peerUrl(3)}, , false`,
+      "",
+    ]);
+    start(3);
+    await untilReady(site, "m3");
+    for (const member of members) {
+      await site.etcdctl(member, "put", `k${member}`, "v");
+      expect(await listening(site, `m${member}`)).toEqual([2379, 2380].map((port) => `${site.host(member)}:${port}`));
+    }
+    const ca = members.map((member) => readFileSync(site.path(`m${member}/fixtures/peer/cert.pem`), "utf8"));
+    writeFileSync(site.path("peers.crt"), ca.join(""));
+    const status = await site.run(proa, "cluster", "status", "-e", site.peerUrl(1), "--ca", "peers.crt");
+    expect(status.match(/(leader|follower) .*:2380 .* ok$/gm)).toHaveLength(3);
+    expect(readFileSync(`/proc/${site.children.get("m1")?.pid}/comm`, "utf8")).toBe("etcd\n");
+    for (const line of site.log("m1").trim().split("\n"))
+      expect(Object.keys(JSON.parse(line)).slice(0, 4)).toEqual(["level", "ts", "caller", "msg"]);
+
+    for (const member of members) await site.stop(`m${member}`);
+    for (const starts of [2, 3]) {
+      start(3, "--force-new-cluster");
+      await untilReady(site, "m3", starts);
+      expect(await site.etcdctl(3, "get", "k", "--prefix", "--keys-only")).toBe("k1\n\nk2\n\nk3\n\n");
+      await site.stop("m3");
+    }
+    expect(site.log("m3").match(/now a new cluster/g)).toHaveLength(1);
+  },
+);
+
+siteTest(
+  "a member of version 0.2.0 works with this build, and keeps its service port after the upgrade",
+  async (site) => {
+    const start = (member: number, program: string): void =>
+      site.start(`m${member}`, [program, "etcd", ...site.flags(member, [1, 2])]);
+    const putsThroughBoth = async (): Promise<void> => {
+      for (const leader of [1, 2]) {
+        for (const member of [1, 2]) await site.untilHealthy(member);
+        if (!(await site.probe(leader, "/metrics")).includes("\netcd_server_is_leader 1\n"))
+          await site.etcdctl(3 - leader, "move-leader", String(leader));
+        await site.etcdctl(3 - leader, "put", "k", "v");
+      }
+    };
+    start(1, releasedBinary(previousRelease));
+    start(2, proa);
+    await putsThroughBoth();
+    for (const member of [1, 2]) await site.stop(`m${member}`, "SIGTERM");
+    for (const member of [1, 2]) start(member, proa);
+    await putsThroughBoth();
+    expect(await listening(site, "m1")).toContain(`${site.host(1)}:3380`);
+    expect(await listening(site, "m2")).not.toContain(`${site.host(2)}:3380`);
+  },
+);
+
+siteTest("a member listens on Unix sockets, on port 0 and on IPv6, in a directory of a launcher", async (site) => {
+  mkdirSync(site.path("m1/member"), { recursive: true });
+  writeFileSync(site.path("m1/name"), "m1");
+  const flags = [
+    "--data-dir=m1",
+    "--listen-peer-urls=http://localhost:0",
+    "--cert-file=server.crt",
+    "--key-file=server.key",
+  ];
+  flags.push("--listen-client-urls=unix://plain:0,unixs://secure:0", "--listen-metrics-urls=http://0.0.0.0:0");
+  const read = ["-k", "-d", '{"key":"aw==","serializable":true}'];
+  for (const starts of [1, 2]) {
+    site.start("m1", [proaAsEtcd, ...flags]);
+    await untilReady(site, "m1", starts);
+    await site.run("etcdctl", "--endpoints=unix://plain:0", "put", "k", `v${starts}`);
+    const reads = [1, 2, 3, 4].map(() =>
+      site.curl("--unix-socket", "secure:0", "https://localhost/v3/kv/range", ...read),
+    );
+    for (const { stdout } of await Promise.all(reads)) expect(stdout).toContain(btoa(`v${starts}`));
+    const [, port] = [...site.log("m1").matchAll(/serving metrics.*:(\d+)"/g)].at(-1) ?? [];
+    const hasIpv6 = readFileSync("/proc/net/if_inet6", "utf8").includes(" lo");
+    for (const host of ["127.0.0.1", ...(hasIpv6 ? ["[::1]"] : [])])
+      expect((await site.curl("-g", `http://${host}:${port}/health`)).stdout).toContain('"true"');
+    expect(await site.run(proa, "node", "status", "--data", "m1")).toContain("leader");
+    await site.stop("m1");
+  }
+});
+
+siteTest("a JWT is valid on every member until the password changes", async (site) => {
+  await site.startCluster(
+    proaAsEtcd,
+    [1, 2],
+    ["--client-cert-auth=false", "--auth-token=jwt,sign-method=ES256,priv-key=root.key,pub-key=root.crt,ttl=1h"],
+  );
+  await site.etcdctl(1, "user", "add", "root:secret");
+  await site.etcdctl(1, "auth", "enable");
+  const post = async (member: number, path: string, body: object, token = ""): Promise<string> => {
+    const request = [
+      "-H",
+      `authorization: ${token}`,
+      "-d",
+      JSON.stringify(body),
+      `${site.clientUrl(member)}/v3/${path}`,
+    ];
+    return (await site.curl("-k", ...as("client"), ...request)).stdout;
+  };
+  const { token } = JSON.parse(await post(1, "auth/authenticate", { name: "root", password: "secret" }));
+  const [head, claims, signature] = token.split(".");
+  const key = { key: createPublicKey(readFileSync(site.path("root.crt"))), dsaEncoding: "ieee-p1363" } as const;
+  expect(verify("sha256", Buffer.from(`${head}.${claims}`), key, Buffer.from(signature, "base64url"))).toBe(true);
+  const decoded = JSON.parse(Buffer.from(claims, "base64url").toString());
+  expect(Object.keys(decoded)).toEqual(["username", "revision", "exp"]);
+  const encode = (json: object): string => Buffer.from(JSON.stringify(json)).toString("base64url");
+  const altered = [
+    `${head}.${encode({ ...decoded, exp: 2 ** 40 })}.${signature}`,
+    `${encode({ alg: "none" })}.${claims}.`,
+  ];
+  for (const member of [1, 2]) {
+    expect(await post(member, "kv/put", { key: "aw==" }, token)).toContain("revision");
+    for (const other of altered)
+      expect(await post(member, "kv/put", { key: "aw==" }, other)).toContain("invalid auth token");
+  }
+  await post(1, "auth/user/changepw", { name: "root", password: "other" }, token);
+  for (const member of [1, 2])
+    expect(await post(member, "kv/put", { key: "aw==" }, token)).toContain("invalid auth token");
+});
+
+siteTest("--quota-backend-bytes counts the history, and its alarm stays until it is disarmed", async (site) => {
+  await site.startCluster(proaAsEtcd, [1, 2], ["--quota-backend-bytes=10000"]);
+  const put = (member: number, value: string, key = "k"): Promise<string> =>
+    site.etcdctl(member, "put", key, value).catch(String);
+  const value = "v".repeat(3000);
+  for (let count = 0; count < 3; count++) expect(await put(1, value)).toBe("OK\n");
+  await site.untilHealthy(1);
+  expect(await site.probe(1, "/metrics")).toMatch(/^etcd_mvcc_db_total_size_in_bytes 9\d{3}$/m);
+  expect(await put(1, value)).toContain("database space exceeded");
+  await site.etcdctl(1, "compact", "4");
+  expect(await site.etcdctl(2, "alarm", "list")).toContain("memberID:1 alarm:NOSPACE");
+  expect(await put(2, "small", "other")).toContain("database space exceeded");
+  await site.etcdctl(1, "alarm", "disarm");
+  expect(await put(1, value)).toBe("OK\n");
+});

@@ -1,0 +1,46 @@
+/** The etcd API of whole nodes, in virtual time. */
+import { expect, test } from "bun:test";
+import { MemberRemoveRequest, MemberRemoveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
+import { PutRequest, PutResponse, TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { inVirtualTime } from "./virtual_cluster.ts";
+
+test("a nested transaction whose key keeps changing fails after the request timeout, without effect", () =>
+  inVirtualTime(async ({ follower, newSession }) => {
+    const { library } = newSession();
+    let isDone = false;
+    const writers = [1, 2, 3].map(async () => {
+      for (const writer = newSession().library; !isDone;) await writer.put("busy", "v");
+    });
+    const compare = [{ target: 2, result: 1, key: Buffer.from("busy"), mod_revision: 0 }];
+    const nested = { compare, success: [{ request_put: { key: Buffer.from("result"), value: Buffer.from("v") } }] };
+    await library.put("busy", "v");
+    const call = ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse] as const;
+    const outcome = await newSession()
+      .etcd(follower, call, { success: [{ request_txn: nested }] })
+      .catch(String);
+    isDone = true;
+    await Promise.all(writers);
+    expect(outcome).toContain("too many requests");
+    expect(await library.get("result")).toBeNull();
+  }));
+
+test("a removal that would lose the quorum fails with unhealthy cluster", () =>
+  inVirtualTime(async ({ leader, follower, other, newSession }) => {
+    other.sleep();
+    for (const host of [leader, follower]) {
+      const call = ["/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest, MemberRemoveResponse] as const;
+      expect(await newSession().etcd(host, call, { ID: follower.id }).catch(String)).toContain("unhealthy cluster");
+    }
+    expect(leader.node.status(0).members.voters).toEqual([1, 2, 3]);
+  }));
+
+test("after a crash, the only voter serves no stale read without the writes that it has acknowledged", () =>
+  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+    const remove = ["/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest, MemberRemoveResponse] as const;
+    for (const { id } of [follower, other]) await newSession().etcd(leader, remove, { ID: id });
+    const key = Buffer.from("k");
+    await newSession().etcd(leader, ["/etcdserverpb.KV/Put", PutRequest, PutResponse], { key });
+    leader.crash();
+    await cluster.until(() => leader.node?.catchUpOf(0) === "current", 10_000); // it restarts by itself
+    expect(leader.node.view(0).revision).toBe(2);
+  }));
