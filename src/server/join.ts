@@ -107,7 +107,13 @@ async function findEtcdMember(
       "use https peer URLs, and a --peer-cert-file that names this host",
     );
   if (endpoints.length === 0) {
-    const running = await statusIfRunning(settings);
+    const others = serversOf(settings).flatMap(({ id, replicate }) => (id === settings.id ? [] : replicate));
+    const running = await statusIfRunning(settings, others);
+    if (running !== null && (await statusIfRunning(settings, [address]))?.cluster_id === running.cluster_id)
+      throw usage(
+        `The member at ${address} has already been bootstrapped, and is running`,
+        "check --name and --initial-advertise-peer-urls",
+      );
     const id = running === null || running.cluster_id === settings.clusterId ? undefined : idIn(running);
     if (id === undefined) return null;
     throw usage(
@@ -125,9 +131,8 @@ async function findEtcdMember(
   }
 }
 
-/** Asks the other members once, so that the first member of a new cluster starts without delay. */
-async function statusIfRunning(settings: NodeSettings): Promise<Status | null> {
-  const endpoints = serversOf(settings).flatMap(({ id, replicate }) => (id === settings.id ? [] : replicate));
+/** Asks each endpoint once, so that the first member of a new cluster starts without delay. */
+async function statusIfRunning(settings: NodeSettings, endpoints: readonly string[]): Promise<Status | null> {
   if (endpoints.length === 0) return null;
   const client = await clientFor(settings, { endpoints, deadline: performance.now() + surveyTimeoutMs });
   try {

@@ -221,6 +221,8 @@ siteTest("a member that lost its data is refused, and a removed member exits", a
   const members = [1, 2, 3];
   await site.startCluster(proaAsEtcd, members);
   await until("member 3 replicates", () => site.etcdctl(3, "put", "k", "v").then(Boolean, () => false));
+  const duplicate = await site.attempt(proaAsEtcd, ...site.flags(3, members), "--data-dir=copy");
+  expect(duplicate.stderr).toContain("has already been bootstrapped");
   await site.stop("m3");
   rmSync(site.path("m3"), { recursive: true });
   // With another token the member computes another cluster ID, as it does in every restored cluster.

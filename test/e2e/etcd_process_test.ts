@@ -169,4 +169,17 @@ siteTest("--quota-backend-bytes counts the history, and its alarm stays until it
   expect(await put(2, "small", "other")).toContain("database space exceeded");
   await site.etcdctl(1, "alarm", "disarm");
   expect(await put(1, value)).toBe("OK\n");
+  await site.run(
+    proa,
+    "kv",
+    "put",
+    "large",
+    value.repeat(3),
+    "-e",
+    site.peerUrl(1),
+    "--ca",
+    "peer-ca.crt",
+    ...as("peer"),
+  );
+  await until("the alarm is raised", async () => (await site.etcdctl(1, "alarm", "list")).includes("NOSPACE"));
 });

@@ -1,5 +1,5 @@
 /** Enforces the quotas of the etcd API. As in etcd, the node that receives a request checks its own copy of the store. */
-import { type EtcdContext, clusterCallOf } from "./context.ts";
+import type { EtcdContext } from "./context.ts";
 import type { PutRequest, TxnRequest } from "./proto/kv_messages.ts";
 import { ensurePermitted, permissionsOfPut, permissionsOfTxn } from "./key_permissions.ts";
 import { manualAlarmPrefix } from "../../lib/alarms.ts";
@@ -10,6 +10,9 @@ import { ProaError } from "../../lib/errors.ts";
 import { tryToCatchUp } from "./catch_up.ts";
 import { etcdError } from "./errors.ts";
 import type { EtcdSettings } from "./settings.ts";
+import type { ServiceContext } from "../../service/context.ts";
+import { detach } from "../../net/http/failure_boundary.ts";
+import { requestTimeoutMs } from "./store_access.ts";
 
 export function fitsQuota(context: EtcdContext, bytes: number): boolean {
   return exceededQuota(context, bytes) === null;
@@ -22,17 +25,35 @@ export function exceedsQuota(context: EtcdContext, request: PutRequest | TxnRequ
 /** The quota error reveals the size of the store, so a client without permission gets a denial instead. */
 export async function rejectOverQuota(context: EtcdContext, request: PutRequest | TxnRequest): Promise<never> {
   await ensurePermitted(context, "key" in request ? permissionsOfPut(request) : permissionsOfTxn(request));
-  const { node, group } = context.service;
-  const isRaised = node.records.get(`${manualAlarmPrefix}${node.id}`) !== null;
   // The alarm blocks all spaces, so only the space `default` raises it.
-  if (!isRaised && group === groupZero && exceededQuota(context, bytesPutBy(request)) === "backend") {
-    const call = { ...clusterCallOf(context), caller: ownCaller };
-    await setManualAlarm(call, { member: node.id, active: true }).catch((error: unknown) => {
-      if (!(error instanceof ProaError)) throw error; // the next put tries again
-    });
-    await tryToCatchUp(call);
-  }
+  if (context.service.group === groupZero && exceededQuota(context, bytesPutBy(request)) === "backend")
+    await raiseAlarm(context.cluster);
   throw etcdError("noSpace");
+}
+
+/** Raises the alarm when writes through other members or protocols exceed the backend quota. Returns a stop function. */
+export function watchBackendQuota(service: ServiceContext, { backendQuotaBytes }: EtcdSettings): () => void {
+  if (backendQuotaBytes === 0) return () => undefined;
+  let isRaising = false;
+  return service.node.onRevision(groupZero, () => {
+    const { bytes, historyBytes, ready } = service.node.view(groupZero);
+    if (isRaising || !ready || bytes + historyBytes <= backendQuotaBytes) return;
+    isRaising = true;
+    service.clock.defer(() => detach(raiseAlarm(service).finally(() => (isRaising = false))));
+  });
+}
+
+/** A failure is ignored, because the next write tries again. */
+async function raiseAlarm(context: ServiceContext): Promise<void> {
+  const { node, clock } = context;
+  if (node.records.get(`${manualAlarmPrefix}${node.id}`) !== null) return;
+  const call = { context, caller: ownCaller, deadline: clock.now() + requestTimeoutMs };
+  try {
+    await setManualAlarm(call, { member: node.id, active: true });
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+  }
+  await tryToCatchUp(call);
 }
 
 function hasQuota({ quotaBytes, backendQuotaBytes }: EtcdSettings): boolean {

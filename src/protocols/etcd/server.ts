@@ -38,6 +38,7 @@ import { groupZero } from "../../service/group.ts";
 import { featureLevels } from "../../wire/mod.ts";
 import type { Listen } from "../../net/http/stream.ts";
 import { healthService } from "./health_service.ts";
+import { watchBackendQuota } from "./quota.ts";
 
 const http2Limits = {
   streamsMax: 10_000,
@@ -142,6 +143,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     throw error;
   }
   const reconciler = new MemberReconciler(service, members, options.onReady);
+  const stopWatchingQuota = watchBackendQuota(service, settings);
   peers.start();
   compactions.start();
   return {
@@ -150,6 +152,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     methods: api.methods,
     async stop() {
       reconciler.stop();
+      stopWatchingQuota();
       peers.stop();
       compactions.stop();
       await close();
