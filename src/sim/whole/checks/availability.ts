@@ -90,7 +90,10 @@ export class Availability {
     const { cluster, random } = this;
     const candidates = Object.entries(lastingFaults).filter(([name]) => cluster.plan.faults.has(name as FaultName));
     if (candidates.length === 0 || happens(random, 0.5)) return;
-    if (!(await cluster.until(() => this.leaderOf(this.members) !== null, recoveryMs))) return;
+    // A graceful stop that began during the faults may still be draining.
+    const isStopping = (host: Host): boolean => cluster.wholeNodeOf(host)?.isStopping === true;
+    const isSettled = (): boolean => this.leaderOf(this.members) !== null && !this.members.some(isStopping);
+    if (!(await cluster.until(isSettled, recoveryMs))) return;
     const [name, start] = pick(random, candidates);
     const victim = happens(random, 0.7) ? (cluster.leader ?? pick(random, this.members)) : pick(random, this.members);
     const isSpare = cluster.survives((host) => host === victim || !this.members.includes(host));

@@ -12,6 +12,7 @@ import { serverOf } from "../../world/incarnation.ts";
 import { queryCluster } from "../../../server/join.ts";
 import { clusterKey } from "../world/whole_node.ts";
 import { ProaError } from "../../../lib/errors.ts";
+import { membersOf } from "../../../raft/mod.ts";
 import { check } from "../../run/violation.ts";
 import { ownCaller } from "../../../service/access/access.ts";
 import { endAccessTokens } from "../../../service/access/users.ts";
@@ -115,10 +116,11 @@ export class Operator {
   /** One step of growing or shrinking the cluster. Sometimes a machine is lost for good just before. */
   async changeMembers(): Promise<void> {
     const { cluster, random, admin } = this;
-    const { voters, learners, retired } = cluster.safety.configurations.current.membership;
+    const { membership } = cluster.safety.configurations.current;
+    const { voters, learners, retired } = membership;
     for (const host of cluster.hosts) if (retired.includes(host.id) && happens(random, 0.5)) cluster.retire(host);
     await this.startJoiners();
-    const spare = cluster.machines.find(({ id }) => ![...voters, ...learners, ...retired].includes(id));
+    const spare = cluster.machines.find(({ id }) => ![...membersOf(membership), ...retired].includes(id));
     const [learner] = learners;
     const { faults } = cluster.plan;
     const victim = pick(random, cluster.hosts);

@@ -57,7 +57,7 @@ export class WholeNode {
   readonly process: SimProcess;
   /** Null until the ports are open. */
   service: Service | null = null;
-  private isStopping = false;
+  isStopping = false;
 
   constructor(
     private readonly cluster: NodeWorld,
