@@ -51,6 +51,8 @@ siteTest("a cluster with separate CAs and users grows by member add, and a membe
   const put = 'grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 1\n';
   for (const line of [
     "etcd_server_has_leader 1\n",
+    "etcd_network_snapshot_send_inflights_total 0\n",
+    "etcd_network_snapshot_receive_inflights_total 0\n",
     "etcd_server_proposals_failed_total 0\n",
     `grpc_server_started_total{${put}`,
     `grpc_server_handled_total{grpc_code="OK",${put}`,

@@ -88,6 +88,14 @@ function peerMetrics({ byPeer }: PeerSamples): readonly Metric[] {
     counter("etcd_network_peer_sent_failures_total", "Samples in which the peer did not respond to the leader", () =>
       [...byPeer].map(([id, { failures }]) => ({ labels: { To: id.toString(16) }, value: failures })),
     ),
+    gauge(
+      "etcd_network_snapshot_send_inflights_total",
+      "Snapshots that are being sent to all peers",
+      ({ status }) => status.peers.filter(({ state }) => state === "snapshot").length,
+    ),
+    gauge("etcd_network_snapshot_receive_inflights_total", "Snapshots that are being received", ({ node }) =>
+      Number(node.isReceivingSnapshot),
+    ),
     histogram("etcd_network_peer_round_trip_time_seconds", "Sampled round-trip time of the leader's heartbeats", () =>
       [...byPeer].map(([id, { roundTrips }]) => ({ labels: { To: id.toString(16) }, value: roundTrips })),
     ),

@@ -13,6 +13,7 @@ export interface NodeMetrics {
   /** Bytes. */
   readonly memory: StoreMemory & { readonly log: number };
   readonly changeCounts: StateMachine["changeCounts"];
+  readonly isReceivingSnapshot: boolean;
   /** For each other node. */
   readonly peers: readonly PeerLoad[];
 }
@@ -41,6 +42,7 @@ export function nodeMetrics(node: {
     load,
     memory: { ...machine.memory, log: raft.log.memoryBytes },
     changeCounts: machine.changeCounts,
+    isReceivingSnapshot: raft.role.kind === "follower" && raft.role.receiving !== null,
     peers: peerLoads(peers, raft, transport),
   };
 }
