@@ -24,7 +24,12 @@ export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
   const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
-  if (first === undefined) return error;
+  if (first === undefined) {
+    const isEtcdPort = error.tried.some((line) => /^\S+:2379: not a proa node/.test(line));
+    return isEtcdPort
+      ? error.with({ hint: "2379 serves the etcd API; for proa etcd, use the peer port, usually 2380" })
+      : error;
+  }
   const reason = `${first.replicate} is the replicate port of node ${first.id}, which is for peer traffic only`;
   return error.with({
     reason: undefined,

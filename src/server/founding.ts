@@ -15,13 +15,17 @@ import { groupZero } from "../service/group.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { writeLevel, supportedLevel, featureLevels } from "../wire/mod.ts";
 import { parseHost } from "../lib/hosts.ts";
-import type { PeerApi, PeerResult } from "../service/routing/peer_api.ts";
-import type { NodeReport } from "../api/node_status.ts";
+import type { PeerApi } from "../service/routing/peer_api.ts";
 import { detach } from "../net/http/failure_boundary.ts";
+import type { Server } from "../raft/mod.ts";
+import { systemClock } from "../runtime/system_clock.ts";
+import { pause } from "../client/retry.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
 const connectTimeoutMs = 1000;
+/** How long the first leader waits to learn the build of another founding member. Milliseconds. */
+const founderWaitMs = { absent: 2000, starting: 10_000 };
 
 /** What a host records, outside the data directory, about a member of a cluster with several members. */
 const hostRecord = z.object({
@@ -95,9 +99,9 @@ export function memberRecorder(
 }
 
 /**
- * Starts a new cluster at this build's feature level, without waiting for late members. Only a founding member that
- * started with an empty log does so, and only if it leads before any command was written. If a peer responds with an
- * older build, the level is that of version 0.2.0. Returns a stop function.
+ * Starts a new cluster at this build's feature level. Only a founding member that started with an empty log does so, and
+ * only if it leads before any command was written. If a peer may run an older build, the level is that of version 0.2.0.
+ * Returns a stop function.
  */
 export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => void {
   const { log, isVoter } = node.inspect(groupZero);
@@ -107,15 +111,14 @@ export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => 
     writeLevel(writer, level);
     node.write(groupZero, { commands: writer.take(), count: 1, stamp: node.rules(groupZero).stamp }, () => undefined);
   };
+  const stopping = new AbortController();
   const found = async (): Promise<void> => {
     const others = node.servers.filter(({ id }) => id !== node.id);
     if (others.length === 0) return propose(supportedLevel);
     propose(featureLevels.origins);
     const api = await peers;
-    const reports = await Promise.all(others.map((peer) => api.statusOf(peer, { timeoutMs: connectTimeoutMs })));
-    const isCurrent = ({ value, error }: PeerResult<NodeReport>): boolean =>
-      value === null ? error === null : (value.level?.known ?? 0) >= supportedLevel;
-    if (reports.every(isCurrent)) propose(supportedLevel);
+    const verdicts = await Promise.all(others.map((peer) => permitsCurrentLevel(peer, api, stopping.signal)));
+    if (!verdicts.includes(false)) propose(supportedLevel);
   };
   let term = 0;
   const check = (): void => {
@@ -126,7 +129,24 @@ export function foundAtCurrentLevel(node: Node, peers: Promise<PeerApi>): () => 
     ({ term } = view);
     detach(found());
   };
-  return node.onChange(() => queueMicrotask(check));
+  const unsubscribe = node.onChange(() => queueMicrotask(check));
+  return () => {
+    stopping.abort();
+    unsubscribe();
+  };
+}
+
+/** Whether a founding member runs this build, or is too late to be waited for. Its peer port opens before its service. */
+async function permitsCurrentLevel(peer: Server, api: PeerApi, closing: AbortSignal): Promise<boolean> {
+  for (const startedAt = systemClock.now(); !closing.aborted; await pause(systemClock, 50)) {
+    const { value, error } = await api.statusOf(peer, { timeoutMs: connectTimeoutMs });
+    if (value !== null || error !== null) return (value?.level?.known ?? 0) >= supportedLevel;
+    const waitedMs = systemClock.now() - startedAt;
+    if (waitedMs < founderWaitMs.absent) continue;
+    if (!(await acceptsConnections(peer.replicate))) return true;
+    if (waitedMs >= founderWaitMs.starting) break;
+  }
+  return false;
 }
 
 /** The file system of `path`, or of its nearest ancestor that exists. */

@@ -25,6 +25,8 @@ const roundsBeforeWarning = 15;
 
 export interface DiscoveryOptions {
   readonly settings: Pick<NodeSettings, "cluster" | "clusterKey" | "join" | "joined" | "etcdMember">;
+  /** More addresses to ask, besides those of `join`. */
+  readonly contacts?: readonly string[];
   readonly clock: Clock;
   readonly clusterId: string;
   readonly member: Member;
@@ -116,7 +118,7 @@ export class PeerDiscovery {
     // Each peer is asked until it has responded once, with growing pauses.
     const checksPeers = round > 0 && (round % 32 === 0 || Number.isInteger(Math.log2(round)));
     const peers: Contact[] = this.peers.filter(({ service }) => asksAll || (checksPeers && !this.checked.has(service)));
-    for (const service of asksAll ? [...(settings.join ?? []), ...(settings.etcdMember?.contacts ?? [])] : [])
+    for (const service of asksAll ? [...(settings.join ?? []), ...(this.options.contacts ?? [])] : [])
       if (![self, ...peers].some((peer) => [peer.service, peer.replicate].includes(service)))
         peers.push({ id: 0, service });
     // The settings may still name the address that a member has left.

@@ -111,7 +111,7 @@ export interface EtcdMemberOptions {
   /** Whether the operator has chosen a service port. Without one, the peer port serves its requests. */
   readonly wantsServicePort: boolean;
   /** Where the other members may serve requests, for a member that has moved. */
-  readonly contacts: readonly string[];
+  readonly contacts: { readonly peers: readonly string[]; readonly services: readonly string[] };
   /** The listeners and certificates of the etcd API, instead of the host and the certificates of the service port. */
   readonly listeners: readonly EtcdListenAddress[];
   readonly clientTls: NodeTlsSettings | null;

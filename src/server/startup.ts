@@ -3,6 +3,7 @@
  * and the transport, attach the state machine, and listen. `proa node start`, `proa etcd`, `startNode` and `startReplica`
  * only build its options.
  */
+import { join } from "node:path";
 import { existsSync } from "node:fs";
 import { createHash } from "node:crypto";
 import type { NodeSettings, Addresses, StartOptions, NodeEnvironment } from "./settings.ts";
@@ -46,6 +47,8 @@ import type { Logger } from "../lib/logger.ts";
 import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { SharedPeerPort } from "./shared_peer_port.ts";
+import { readNodeFile } from "../host/node_file.ts";
+import { reservedNameError } from "../storage/directory_lock.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {
@@ -97,6 +100,8 @@ export async function startServer<T>(
   const { data } = options;
   rejectIncompleteRecovery(data);
   if (!hasIdentity(data) || options.etcdMember !== undefined) rejectEtcdData(data);
+  if (!hasIdentity(data) && existsSync(join(data, "node.json")) && readNodeFile(data) === null)
+    throw reservedNameError(data, "node.json");
   readIdentityOrExplain({ runtime, directory: data });
   if (!hasIdentity(data) && managedMember(data) === null) await checkEmptyDirectory(options, environment);
   const secured = enforceRecordedSecurity(options);
@@ -171,8 +176,10 @@ export async function startServer<T>(
   }
 
   const own = addressesOf(self);
+  const hasServicePort = sharedPort === null || keepsServicePort(data, own);
   const discovery = new PeerDiscovery({
     settings,
+    contacts: [...(etcdMember?.contacts.peers ?? []), ...(hasServicePort ? (etcdMember?.contacts.services ?? []) : [])],
     clock: systemClock,
     clusterId: identity.clusterId,
     member,
@@ -184,7 +191,6 @@ export async function startServer<T>(
   await transport.listen();
   if (transport instanceof TcpTransport) bound.replicate = { ...bound.replicate, port: transport.port }; // for port 0
   const resolved = { ...bound, replicate: await withLoopbackResolved(bound.replicate) };
-  const hasServicePort = sharedPort === null || keepsServicePort(data, own);
   if (sharedPort !== null)
     sharedPort.servicePort =
       etcdMember?.wantsServicePort === true ? "required" : hasServicePort ? "optional" : "closed";

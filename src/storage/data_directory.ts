@@ -164,7 +164,7 @@ function foreignStoreError(storage: SqliteStorage, directory: string): ProaError
 }
 
 function createIdentity(storage: SqliteStorage, directory: string, owner: Owner): Identity {
-  if (!storage.hasGroups && namesIn(join(directory, snapshotsDirectory)).length > 0) {
+  if (!storage.hasGroups && namesIn(join(directory, snapshotsDirectory)).some((name) => name.includes(".snapshot"))) {
     throw new ProaError(
       "DATA_CORRUPT",
       `Cannot open ${directory}: it has snapshots, but no log and no ${identityFile}`,

@@ -61,6 +61,7 @@ function tryLock({ runtime, directory }: DirectoryLocation): DirectoryLock | nul
   } catch (error) {
     database.close();
     if (error instanceof SqliteError && error.code === "SQLITE_BUSY") return null;
+    if (error instanceof SqliteError && error.code === "SQLITE_NOTADB") throw reservedNameError(directory, lockFile);
     throw error;
   }
   heldLocks.add(database);
@@ -82,4 +83,15 @@ function openLockFile({ runtime, directory }: DirectoryLocation): SqliteDatabase
       cause,
     });
   }
+}
+
+/** The error for another program's file that has the name of one of proa's. */
+export function reservedNameError(directory: string, name: string): ProaError {
+  return new ProaError(
+    "DATA_FOREIGN",
+    `Cannot open ${directory}: ${name} is not a file of proa, which needs that name`,
+    {
+      hint: `rename or move ${join(directory, name)}`,
+    },
+  );
 }

@@ -13,6 +13,7 @@ export {
   lockUsedDirectory,
   type DirectoryLocation,
   type DirectoryLock,
+  reservedNameError,
 } from "./directory_lock.ts";
 export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";

@@ -116,6 +116,36 @@ siteTest("a member listens on Unix sockets, on port 0 and on IPv6, in a director
   }
 });
 
+siteTest("a founding member of version 0.2.0 that is slow to respond is not excluded", async (site) => {
+  const start = (member: number, program: string): void =>
+    site.start(`m${member}`, [program, "etcd", ...site.flags(member, members)]);
+  start(1, releasedBinary(previousRelease));
+  await until("m1 listens", async () => (await listening(site, "m1")).includes(`${site.host(1)}:2380`));
+  site.children.get("m1")?.kill("SIGSTOP");
+  for (const member of [2, 3]) start(member, proa);
+  await untilReady(site, "m2");
+  const status = async () =>
+    JSON.parse(await site.run("curl", "-s", "--cacert", "peer-ca.crt", ...as("peer"), `${site.peerUrl(2)}/api/status`));
+  const { uptime_ms: readyAt } = await status();
+  await until(
+    "the leader has stopped waiting for absent members",
+    async () => (await status()).uptime_ms > readyAt + 3500,
+  );
+  site.children.get("m1")?.kill("SIGCONT");
+  await site.untilHealthy(1);
+  expect((await status()).level.agreed).toBe(4);
+});
+
+siteTest("a file of a launcher that has a reserved name is named and kept", async (site) => {
+  for (const name of ["lock", "node.json"]) {
+    mkdirSync(site.path(name));
+    writeFileSync(site.path(`${name}/${name}`), '{"mine":1}');
+    const output = await site.run(proaAsEtcd, `--data-dir=${name}`).catch(String);
+    expect(output).toContain(`${name} is not a file of proa`);
+    expect(readFileSync(site.path(`${name}/${name}`), "utf8")).toBe('{"mine":1}');
+  }
+});
+
 siteTest("a JWT is valid on every member until the password changes", async (site) => {
   await site.startCluster(
     proaAsEtcd,
@@ -167,6 +197,7 @@ siteTest("--quota-backend-bytes counts the history, and its alarm stays until it
   await site.etcdctl(1, "compact", "4");
   expect(await site.etcdctl(2, "alarm", "list")).toContain("memberID:1 alarm:NOSPACE");
   expect(await put(2, "small", "other")).toContain("database space exceeded");
+  expect(await put(2, "smaller")).toContain("database space exceeded");
   await site.etcdctl(1, "alarm", "disarm");
   expect(await put(1, value)).toBe("OK\n");
   await site.run(

@@ -11,7 +11,7 @@ import { resourceFindings } from "./checks/resources.ts";
 import { settingFindings } from "./checks/settings.ts";
 import { spaceFindings } from "./checks/spaces.ts";
 import { examine, type Examination } from "./examination.ts";
-import { sortBySeverity, type Finding, type Severity } from "./finding.ts";
+import { sortBySeverity, type Finding, type Severity, nodesText } from "./finding.ts";
 import type { Output, Style } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { alarmFindings } from "./checks/alarms.ts";
@@ -56,6 +56,11 @@ export async function runDoctor(context: Context): Promise<void> {
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");
+  const unchecked = reports.filter(({ node_id }) => !examination.machines.has(node_id)).map(({ node_id }) => node_id);
+  if (machines.length > 0 && unchecked.length > 0)
+    output.note(
+      `disks, certificates and settings were not checked on ${nodesText(unchecked)}: no report came from the service port`,
+    );
   if (failures.length > 0) {
     throw new ProaError(
       "CHECK_FAILED",

@@ -62,7 +62,7 @@ function firstStartOf(
     const hash = createHash("sha256").update(`${token}\n${formatServers(servers)}`);
     return { id, servers, clusterId: hash.digest("hex").slice(0, 32) };
   }
-  if (servers.length > 1) return { id, servers, join: endpointsOf(cluster) };
+  if (servers.length > 1) return { id, servers, join: Object.values(endpointsOf(cluster)).flat() };
   throw etcdUsageError(
     "--initial-cluster-state existing requires other members in --initial-cluster",
     "for a restart, check that the volume of --data-dir is mounted",
@@ -70,16 +70,16 @@ function firstStartOf(
 }
 
 /**
- * The peer addresses of the other members, then the service addresses at which version 0.2.0 serves requests. A member
+ * The peer addresses of the other members, and the service addresses at which version 0.2.0 serves requests. A member
  * keeps its service port when others come and go, so the port can differ from the one derived now.
  */
-function endpointsOf({ self, servers }: InitialCluster): readonly string[] {
+function endpointsOf({ self, servers }: InitialCluster): EtcdMemberOptions["contacts"] {
   const others = servers.filter((server) => server !== self);
   const peers = servers.map(({ replicate }) => formatHostPort(replicate));
   const alternatives = others.flatMap(({ replicate }) => serviceAddresses(formatHostPort(replicate)).slice(0, 2));
   const derived = others.map(({ service }) => formatHostPort(service));
   const services = [...new Set([...derived, ...alternatives])].filter((address) => !peers.includes(address));
-  return [...others.map(({ replicate }) => formatHostPort(replicate)), ...services];
+  return { peers: others.map(({ replicate }) => formatHostPort(replicate)), services };
 }
 
 /** As in etcd, a restart does not depend on a valid `--initial-cluster`. */
@@ -189,7 +189,7 @@ async function processOf(
       name: nameOf(flags),
       peerAddresses,
       wantsServicePort: Boolean(env["PROA_LISTEN_SERVICE"]) || Boolean(env["PROA_SERVERS"]),
-      contacts: initial === null ? [] : endpointsOf(initial),
+      contacts: initial === null ? { peers: [], services: [] } : endpointsOf(initial),
       listeners,
       clientTls,
       peerTls,

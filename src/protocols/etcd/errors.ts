@@ -123,7 +123,8 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
     return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };
   const isAnonymous = (user?.credentials.authorization ?? null) === null;
   if (error.code === "UNAUTHORIZED") return etcdError(isAnonymous ? "userEmpty" : "invalidAuthToken");
-  return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}` };
+  const remedy = error.reason === "open_peer_port" ? `; ${error.hint}` : "";
+  return { code: grpcCodes.invalidArgument, message: `etcdserver: ${error.message}${remedy}` };
 }
 
 /** The status that ends a stream after background work failed. Reports an unexpected error. */

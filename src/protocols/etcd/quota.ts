@@ -19,7 +19,7 @@ export function fitsQuota(context: EtcdContext, bytes: number): boolean {
 }
 
 export function exceedsQuota(context: EtcdContext, request: PutRequest | TxnRequest): boolean {
-  return hasQuota(context.settings) && !fitsQuota(context, bytesPutBy(request));
+  return hasQuota(context) && !fitsQuota(context, bytesPutBy(request));
 }
 
 /** The quota error reveals the size of the store, so a client without permission gets a denial instead. */
@@ -56,12 +56,24 @@ async function raiseAlarm(context: ServiceContext): Promise<void> {
   await tryToCatchUp(call);
 }
 
-function hasQuota({ quotaBytes, backendQuotaBytes }: EtcdSettings): boolean {
-  return quotaBytes > 0 || backendQuotaBytes > 0;
+function hasQuota(context: EtcdContext): boolean {
+  const { quotaBytes, backendQuotaBytes } = context.settings;
+  return quotaBytes > 0 || backendQuotaBytes > 0 || hasAlarm(context);
 }
 
-function exceededQuota({ settings, service: { node, group } }: EtcdContext, bytes: number): "backend" | "data" | null {
-  if (!hasQuota(settings) || bytes === 0 || !node.hosts(group)) return null;
+/** While `NOSPACE` is raised, etcd also refuses a put that shrinks a value, because the history grows. */
+function hasAlarm({ service: { node } }: EtcdContext): boolean {
+  const { records } = node;
+  return records.size > 0 && node.servers.some(({ id }) => records.get(`${manualAlarmPrefix}${id}`) !== null);
+}
+
+function exceededQuota(context: EtcdContext, bytes: number): "alarm" | "backend" | "data" | null {
+  const {
+    settings,
+    service: { node, group },
+  } = context;
+  if (!hasQuota(context) || bytes === 0 || !node.hosts(group)) return null;
+  if (hasAlarm(context)) return "alarm";
   const { quotaBytes, backendQuotaBytes } = settings;
   const { bytes: dataBytes, historyBytes } = node.view(group);
   if (backendQuotaBytes > 0 && dataBytes + historyBytes + bytes > backendQuotaBytes) return "backend";

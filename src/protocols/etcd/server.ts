@@ -189,7 +189,8 @@ function serve(
   });
   async function fetch(request: ServerRequest): Promise<ServerResponse> {
     const rejection = admit(service, request.client, () => {
-      admission.check(request.headers);
+      // No browser reaches a Unix socket, and its clients send any host name.
+      if (ownListen === undefined) admission.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
     const { status, headers, body } =

@@ -134,7 +134,10 @@ async function rejectOpenPeerPorts(call: Call): Promise<void> {
     "INVALID_REQUEST",
     `Cannot enable authentication: the replicate port of ${nodes} accepts unauthenticated peers, which could read ` +
       "and change all data",
-    { hint: "start all nodes with --cluster-key-file first: see docs/operating/transports.md" },
+    {
+      reason: "open_peer_port",
+      hint: "start all nodes with --cluster-key-file or PROA_CLUSTER_KEY_FILE first: see docs/operating/transports.md",
+    },
   );
 }
 

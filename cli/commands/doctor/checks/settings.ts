@@ -26,7 +26,7 @@ const rules: readonly Rule[] = [
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     describe: (nodes) =>
       `anyone who can reach the replicate port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
-    fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with --cluster-key-file cluster.key",
+    fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with PROA_CLUSTER_KEY_FILE=cluster.key",
   },
   {
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
