@@ -48,7 +48,7 @@ import { isWildcard } from "../lib/hosts.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import type { SharedPeerPort } from "./shared_peer_port.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { reservedNameError } from "../storage/directory_lock.ts";
+import { reservedNameError } from "../storage/mod.ts";
 
 /** What differs between a node of the store and a replica of `proa/raft`. */
 export interface Application<T> {

@@ -14,17 +14,17 @@ import { systemServicePlatform } from "../../src/service/platform.ts";
 
 const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
 
-function rootToken(access: Access): string {
+async function rootToken(access: Access): Promise<string> {
   const root = access.rules.users.get("root");
   assert(root !== undefined, "there is no user root");
-  return `Bearer ${access.tokenOf(root, 60_000)}`;
+  return `Bearer ${await access.tokenOf(root, 60_000)}`;
 }
 
 test("disabling and re-enabling authentication invalidates the token of an open connection", () =>
   withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const { url, service } = cluster.one;
-    const authorization = rootToken(service.context.access);
+    const authorization = await rootToken(service.context.access);
     const connection = new RpcConnection({
       endpoint: `127.0.0.1:${service.port}`,
       timers: systemClock,
@@ -50,7 +50,7 @@ test("a client without a certificate loses access when users are disabled in a c
     limits: defaultServiceLimits,
     needsCertificateWithoutUsers: true,
   });
-  const authorization = rootToken(access);
+  const authorization = await rootToken(access);
   const bare = new Caller("10.0.0.1", { authorization, commonName: null, lacksCertificate: true });
   const certified = new Caller("10.0.0.1", { authorization: null, commonName: "root" });
   const query = { kind: "get", key: keyBytes("a"), revision: null } as const;

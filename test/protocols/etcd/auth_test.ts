@@ -2,7 +2,6 @@
  * The cluster's users, roles and tokens over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see
  * REAL_ETCD_PORT in etcd_cluster.ts.
  */
-import { hashSync } from "bcryptjs";
 import { expect, test } from "bun:test";
 import {
   AuthenticateRequest,
@@ -51,7 +50,8 @@ const calls = {
 
 type Answers = Readonly<Record<string, unknown>>;
 
-const bcryptHash = hashSync("hashed", 4);
+/** Of the password `hashed`. */
+const bcryptHash = "$2b$04$KxqyapAhAx1VWhccLGm.XOrEH82HeR19E5B3jLBC3JAanHmA5yGi6";
 
 /** The answer of a call that has nothing to say. */
 const done = "done";
