@@ -6,7 +6,7 @@ import { memberIdOf, memberIdsOf } from "../api/member_names.ts";
 import { ProaError } from "../lib/errors.ts";
 import { requestOf } from "../api/build_request.ts";
 import type { RouteName } from "../api/routes.ts";
-import { checkFields, shapes } from "./arguments.ts";
+import { checkFields, isCondition, shapes } from "./arguments.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { supportedLevel } from "../wire/mod.ts";
@@ -268,7 +268,12 @@ export class Admin {
     operationName: string,
     options: Options = {},
   ): Promise<ResponseBody<R>> {
-    checkFields(options, route === "POST /v1/members" ? shapes.memberChange : shapes.admin, "admin options");
+    checkFields(
+      options,
+      route === "POST /v1/members" ? shapes.memberChange : shapes.admin,
+      "admin options",
+      isCondition,
+    );
     return this.clientFor(options).call(route, input, operationName).catch(rethrow);
   }
 }

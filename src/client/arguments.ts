@@ -1,5 +1,5 @@
 /** Runtime checks of the library's arguments, for callers in JavaScript and for values that TypeScript cannot see. */
-import { nearest } from "../lib/suggestion.ts";
+import { intendedOption } from "../lib/misspelling.ts";
 import { invalidCall } from "./outcomes.ts";
 
 /** A `typeof` name, "array", "signal", a list of allowed strings, or "checked" for a value that its consumer checks. */
@@ -15,8 +15,8 @@ type FieldType =
   | readonly string[];
 export type Shape = Readonly<Record<string, FieldType>>;
 
-/** Every call accepts `consistency`, so that one options object can serve reads and writes. */
-const call = { timeoutMs: "number", signal: "signal", consistency: ["linearizable", "lease", "stale"] } as const;
+const call = { timeoutMs: "number", signal: "signal" } as const;
+const read = { ...call, consistency: ["linearizable", "lease", "stale"] } as const;
 
 /** The options of each kind of call. */
 export const shapes = {
@@ -34,8 +34,9 @@ export const shapes = {
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number" },
   delete: { ...call, ifRevision: "number" },
-  read: { ...call, revision: "number", limit: "number", keysOnly: "boolean" },
-  history: { ...call, below: "number", limit: "number" },
+  get: { ...read, revision: "number" },
+  range: { ...read, revision: "number", limit: "number", keysOnly: "boolean" },
+  history: { ...read, below: "number", limit: "number" },
   watch: {
     ...call,
     from: "number",
@@ -48,17 +49,40 @@ export const shapes = {
   campaign: { ...call, ttlMs: "number" },
   grant: { ...call, ttlMs: "number", id: "number" },
   keepAlive: { ...call, onRenewed: "function" },
-  leases: { ...call, start: "checked", after: "number", limit: "number" },
+  timeToLive: { ...call, start: "checked", limit: "number" },
+  leases: { ...call, after: "number", limit: "number" },
 } as const satisfies Readonly<Record<string, Shape>>;
 
-/** Throws INVALID_REQUEST unless `value` is an object whose fields are all in `shape`. `what` names it in the message. */
-export function checkFields(value: unknown, shape: Shape, what: string): void {
-  if (typeName(value) !== "object") throw wrongType(what, "an object", value);
+/** Whether a field that a call does not know must be rejected, because ignoring it would change more than intended. */
+export type IsRestriction = (name: string, value: unknown) => boolean;
+
+/** For writes: the conditions of other writes, and the dry run of member changes. */
+export const isCondition: IsRestriction = (name, value) =>
+  /^(if([A-Z_].*)?|plan)$/.test(name) && value !== undefined && value !== false;
+
+/** For objects that have no room for a program's own fields. */
+export const isAnyField: IsRestriction = () => true;
+
+/** Objects that programs pass by mistake, and whose fields all look unset. */
+const notOptions = /^(AbortSignal|Promise|Map|Set|Date|RegExp|URL|.*Array|ArrayBuffer)$/;
+
+/**
+ * Throws INVALID_REQUEST unless `value` is an object whose fields in `shape` have the right types. Other fields belong to
+ * the program or to another call, and are ignored unless they are misspellings or restrictions. `what` names the object in
+ * the message.
+ */
+export function checkFields(value: unknown, shape: Shape, what: string, isRestriction?: IsRestriction): void {
+  if (typeof value !== "object" || value === null) throw wrongType(what, "an object", value);
+  if (value.constructor !== Object && notOptions.test(typeName(value))) throw wrongType(what, "an object", value);
   const fields = value as Readonly<Record<string, unknown>>;
   for (const name in fields) {
     const type = Object.hasOwn(shape, name) ? shape[name] : undefined;
-    if (type === undefined) throw unknownField(name, Object.keys(shape), what);
+    if (type === undefined) {
+      checkUnknownField(name, fields, shape, what, isRestriction);
+      continue;
+    }
     const field = fields[name];
+
     if (field === undefined || type === "checked") continue;
     if (typeof type !== "string") {
       if (!type.some((word) => word === field))
@@ -84,12 +108,28 @@ export function wrongType(what: string, expected: string, value: unknown): Error
   return invalidCall(`Invalid ${what}: expected ${expected}, got ${typeName(value)}`);
 }
 
-function unknownField(name: string, known: readonly string[], what: string): Error {
-  const start = name.replaceAll("_", "").toLowerCase();
-  const similar =
-    known.find((each) => each.toLowerCase().startsWith(start)) ?? (name.length > 3 ? nearest(name, known) : null);
-  const hint = similar === null ? `expected ${known.join(", ")}` : `did you mean ${similar}?`;
-  return invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);
+/** The unknown names that are known to be no misspelling for a shape, because the test is too slow for every call. */
+const unrelatedNames = new WeakMap<Shape, Set<string>>();
+const unrelatedNamesMax = 256;
+
+function checkUnknownField(
+  name: string,
+  fields: Readonly<Record<string, unknown>>,
+  shape: Shape,
+  what: string,
+  isRestriction: IsRestriction | undefined,
+): void {
+  const isRejected = isRestriction?.(name, fields[name]) === true;
+  const unrelated = unrelatedNames.get(shape) ?? new Set();
+  if (!isRejected && unrelated.has(name)) return;
+  const known = Object.keys(shape);
+  const intended = intendedOption(name, fields, known);
+  if (intended !== null || isRejected) {
+    const hint = intended === null ? `expected ${known.join(", ")}` : `did you mean ${intended}?`;
+    throw invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);
+  }
+  if (unrelated.size < unrelatedNamesMax && intendedOption(name, {}, known) === null)
+    unrelatedNames.set(shape, unrelated.add(name));
 }
 
 /** Unlike `typeof`, distinguishes null, arrays, promises and other built-in classes from plain objects. */

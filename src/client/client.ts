@@ -43,8 +43,9 @@ import { Pipeline } from "./rpc/pipeline.ts";
 import { Router, type ClientClock } from "./rpc/router.ts";
 import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
-import { watchRange, type WatchedRevision } from "./watch/watch.ts";
-import { checkFields, shapes, wrongType } from "./arguments.ts";
+import { watchRange, type WatchedRevision, sameClusterCheck } from "./watch/watch.ts";
+import { Pacer, pageKeysMax } from "./pacer.ts";
+import { checkFields, isCondition, type IsRestriction, shapes, wrongType } from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
 import { type Schema, textCodec } from "./views/codec.ts";
@@ -98,6 +99,7 @@ export class Client {
       authorization,
       clusters,
       space: checkedSpace(options.space),
+      closing: this.closing.signal,
     };
     this.router = new Router({ ...target, clock });
     this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
@@ -109,8 +111,8 @@ export class Client {
       clock,
       session: repeatUnknown ? randomHex(platform, 10) : null,
     });
-    this.updater = new Updater(this, platform, this.timeoutMs);
-    this.root = new View({ store: this, updater: this.updater }, "", textCodec);
+    this.updater = new Updater(this, platform, this.timeoutMs, this.closing.signal);
+    this.root = new View({ store: this, updater: this.updater, clock }, "", textCodec);
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
@@ -125,7 +127,7 @@ export class Client {
     value: Bytes,
     options: CallOptions & LeaseOptions & Partial<Condition> = {},
   ): Promise<WriteResult | ConditionFailed> {
-    checkFields(options, shapes.put, "put options");
+    checkFields(options, shapes.put, "put options", isCondition);
     const ifRevision = revisionOf(options);
     const command = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision, ...leaseFieldsOf(options) };
     const result = await this.run(putOperation(command), options);
@@ -139,7 +141,7 @@ export class Client {
 
   /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
-    checkFields(options, shapes.read, "get options");
+    checkFields(options, shapes.get, "get options");
     const { consistency = "linearizable", revision } = options;
     return this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
@@ -151,7 +153,7 @@ export class Client {
     key: Bytes,
     options: CallOptions & { readonly ifRevision?: number } = {},
   ): Promise<DeleteResult | ConditionFailed> {
-    checkFields(options, shapes.delete, "delete options");
+    checkFields(options, shapes.delete, "delete options", isCondition);
     const ifRevision = revisionOf(options);
     const result = await this.run(deleteOperation({ key: bytesOf(key), ifRevision }), options);
     return conditionFailureOf(result) ?? deleteResultOf(result);
@@ -159,13 +161,17 @@ export class Client {
 
   /** Deletes all keys of a range in one revision. */
   async deleteRange(selection: Selection, options: CallOptions = {}): Promise<DeleteResult> {
-    checkFields(options, shapes.call, "deleteRange options");
-    return deleteResultOf(await this.run(deleteRangeOperation(rangeToDelete(selection)), options));
+    const range = rangeToDelete(selection);
+    const isEverything = Object.keys(selection).length === 0;
+    const isRestriction: IsRestriction = (name, value) =>
+      isCondition(name, value) || (isEverything && ["key", "prefix", "start", "end"].includes(name));
+    checkFields(options, shapes.call, "deleteRange options", isRestriction);
+    return deleteResultOf(await this.run(deleteRangeOperation(range), options));
   }
 
   /** Runs `then` if all conditions in `if` hold, otherwise `else`, atomically and in one revision. */
   async txn(txn: Txn, options: CallOptions = {}): Promise<TxnOutcome> {
-    checkFields(options, shapes.call, "txn options");
+    checkFields(options, shapes.call, "txn options", isCondition);
     return this.run(txnOperation(txn), options);
   }
 
@@ -179,7 +185,7 @@ export class Client {
 
   /** Reads one page of a range, with keys in byte order. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
-    checkFields(options, shapes.read, "range options");
+    checkFields(options, shapes.range, "range options");
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
     const limit = checkedLimit(options.limit);
@@ -188,12 +194,18 @@ export class Client {
 
   /** All items of a range as they were at one revision, read page by page. `timeoutMs` applies to each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
-    checkFields(options, shapes.read, "scan options");
+    checkFields(options, shapes.range, "scan options");
     const { end } = rangeOf(selection);
+    const { timeoutMs, signal, consistency, keysOnly, limit = pageKeysMax } = options;
     let { revision } = options;
     for (let rest: Selection | null = selection; rest !== null;) {
-      const page: RangePage = await this.range(rest, { ...options, revision });
-      yield* page.items;
+      const page: RangePage = await this.range(rest, { timeoutMs, signal, consistency, keysOnly, limit, revision });
+      const pacer = new Pacer(this.clock);
+      for (const item of page.items) {
+        if (pacer.isOver()) await pacer.nextTurn();
+        yield item;
+      }
+
       revision ??= page.revision;
       rest = page.next === null ? null : { start: page.next, ...(end === null ? {} : { end }) };
     }
@@ -202,7 +214,7 @@ export class Client {
   /**
    * Yields the changes of a key or a range by revision, exactly once and in order. The watch starts at `from`, or else
    * after this call; with `initial`, the existing keys come first. It resumes after lost connections and leader
-   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted, or FUTURE_REVISION if the store
+   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted or the cluster was restored, or FUTURE_REVISION if the store
    * never reached `from`. Leaving the loop cancels the watch.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
@@ -213,13 +225,18 @@ export class Client {
     const signal = AbortSignal.any([this.closing.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     const { router, clock } = this;
     const newest = (): Promise<number> => this.revision({ signal });
+    const checkCluster = sameClusterCheck();
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
-      watchRange({ ...range, previous, only, progress, begin, newest, signal }, { router, clock });
+      watchRange({ ...range, previous, only, progress, begin, newest, signal, checkCluster }, { router, clock });
+    const fromThisCluster = <T>(response: T): T => {
+      checkCluster(router.clusterId);
+      return response;
+    };
     if (options.initial === true) {
       if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
-        const query = { ...page, limit: null, keysOnly: false, revision };
-        return this.run(rangeOperation(query, "linearizable"), { signal });
+        const query = { ...page, limit: pageKeysMax, keysOnly: false, revision };
+        return this.run(rangeOperation(query, "linearizable"), { signal }).then(fromThisCluster);
       };
       const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts
       return watchWithInitialState({
@@ -230,7 +247,8 @@ export class Client {
         clock,
       });
     }
-    const begin = from === null ? this.revision(options).then((revision) => revision + 1) : Promise.resolve(from);
+    const begin =
+      from === null ? this.revision(options).then((revision) => fromThisCluster(revision + 1)) : Promise.resolve(from);
     begin.catch(() => undefined); // the error is thrown when the first change is read
     return changes(begin);
   }

@@ -35,6 +35,7 @@ export class Discovery {
   constructor(
     private readonly endpoints: readonly string[],
     private readonly clock: Timers,
+    private readonly closing?: AbortSignal,
   ) {}
 
   /** The result of the first successful round; null if the search ended without one. */
@@ -43,7 +44,7 @@ export class Discovery {
       const found = await search.round(search.attemptMs * 2 ** (rounds - 1));
       if (found !== null) return found;
       const remainingMs = search.remainingMs(rounds);
-      if (remainingMs > 0) await pause(this.clock, Math.min(backoffMs(rounds), remainingMs));
+      if (remainingMs > 0) await pause(this.clock, Math.min(backoffMs(rounds), remainingMs), { closing: this.closing });
       if (remainingMs === 0 || search.remainingMs(rounds) === 0) return null;
     }
   }

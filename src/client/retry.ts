@@ -83,22 +83,26 @@ export function conflictPauseMs(conflicts: number, platform: Platform): number {
   return (byte / 256) * Math.min(2 ** conflicts, 64);
 }
 
-/** Resolves after `delayMs`, or earlier when `until` resolves. Rejects only with the reason of `signal`. */
-export function pause(
-  clock: Timers,
-  delayMs: number,
-  { signal, until }: { readonly signal?: AbortSignal | undefined; readonly until?: Promise<unknown> } = {},
-): Promise<void> {
+interface PauseOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly until?: Promise<unknown>;
+  readonly closing?: AbortSignal | undefined;
+}
+
+/** Resolves after `delayMs`, or when `until` resolves or `closing` is aborted. Rejects only with the reason of `signal`. */
+export function pause(clock: Timers, delayMs: number, { signal, until, closing }: PauseOptions = {}): Promise<void> {
   return new Promise((resolve, reject) => {
     const end = (): void => {
       cancel();
       signal?.removeEventListener("abort", end);
+      closing?.removeEventListener("abort", end);
       if (signal?.aborted === true) reject(abortReason(signal, "call"));
       else resolve();
     };
     const cancel = clock.at(clock.now() + delayMs, end);
     signal?.addEventListener("abort", end);
-    if (signal?.aborted === true) end();
+    closing?.addEventListener("abort", end);
+    if (signal?.aborted === true || closing?.aborted === true) end();
     void until?.then(end);
   });
 }

@@ -73,18 +73,48 @@ test("a wrong type or a misspelt condition is reported, and nothing is written",
       [() => client.json().put("a", { b: new Error() }), "b: JSON cannot hold a value of type Error"],
       [() => client.json().put("a", [new Float32Array(1)]), "type Float32Array"],
       [() => client.put("a", "", { signal: new AbortController() } as never), "signal must be an AbortSignal"],
-      [
-        () =>
-          client
-            .prefix("a")
-            .entries({ keysOnly: true } as never)
-            .next(),
-        'unknown field "keysOnly"',
-      ],
+      [() => client.put("a", "", { leaseId: 7 } as never), "did you mean lease?"],
+      [() => client.get("a", { timeuotMs: 7 } as never), "did you mean timeoutMs?"],
+      [() => client.range({ prefx: "a" } as never), "did you mean prefix?"],
+      [() => client.range({ key: "a" } as never), 'unknown field "key"'],
+      [() => client.delete("a", { ifAbsent: true } as never), 'unknown field "ifAbsent"'],
+      [() => client.incr("a", 1, { ifRevision: 3 } as never), 'unknown field "ifRevision"'],
+      [() => client.put("a", "", { ifValue: "1" } as never), 'unknown field "ifValue"'],
+      [() => client.admin.removeSpace("a", { plan: true } as never), 'unknown field "plan"'],
+
       [() => client.update("a", () => 1 as never), "expected a string"],
     ] as const)
       expect(await failure(call())).toContain(message);
     expect(await client.revision()).toBe(1);
+  }));
+
+test("options may have the program's own fields and those of other calls, and a read may have no prefix", () =>
+  withClients("root", async (client) => {
+    const options = {
+      signal: new AbortController().signal,
+      traceId: "t",
+      ttlMs: 30_000,
+      limit: 1,
+      keysOnly: true,
+      holders: 2,
+      timeout: "own",
+      timeoutMs: 30_000,
+    };
+    await client.put("a", "1", options);
+    const conditional = { ...options, ifAbsent: true };
+    expect((await client.get("a", conditional))?.text).toBe("1");
+    expect((await client.get("a", new Request("http://localhost/")))?.text).toBe("1");
+    expect((await client.prefix("").entries(options).next()).value?.value).toBe("1");
+    const selection = { prefix: undefined, label: "all" };
+    expect((await client.range(selection)).items).toHaveLength(1);
+    expect((await client.watch(selection, { initial: true }).next()).value?.events).toHaveLength(1);
+    const txn = { name: "own", then: [{ put: "b", value: "1", note: "own" }] };
+    expect((await client.txn(txn, options)).succeeded).toBe(true);
+    expect((await client.deleteRange({ prefix: "" }, options)).deleted).toBe(2);
+    await client.admin.status(options);
+    await client.election("e").campaign("first", options);
+    const second = client.election("e").campaign("second", { ...options, timeoutMs: 300 });
+    expect(await failure(second)).toContain("NotAppliedError");
   }));
 
 test("a view validates reads and writes, and follows changes", () =>

@@ -26,6 +26,8 @@ export interface HttpClientOptions {
   readonly platform?: Platform;
   /** When to give up, on the clock of the platform. */
   readonly deadline: number;
+  /** When it is aborted, the deadline counts as passed. */
+  readonly closing?: AbortSignal;
   /** The space that space-scoped requests address. Null or omitted: `default`. */
   readonly space?: string | null;
   /** Called with one line for each exchange. */
@@ -206,6 +208,7 @@ export class HttpClient {
   }
 
   private remainingMs(): number {
+    if (this.options.closing?.aborted === true) return 0;
     return Math.max(0, this.options.deadline - this.platform.clock.now());
   }
 
@@ -218,7 +221,7 @@ export class HttpClient {
       rejectionMs: null,
     };
     await this.identifyClusters();
-    const discovery = new Discovery(this.options.endpoints, this.platform.clock);
+    const discovery = new Discovery(this.options.endpoints, this.platform.clock, this.options.closing);
     const response = await discovery.search({
       attemptMs: kind === "read" ? readAttemptMs : probeAttemptMs,
       round: (attemptMs) => this.tryEndpoints(state, discovery, attemptMs),

@@ -47,6 +47,8 @@ export interface Sender {
   /** The `Authorization` header; null sends none. */
   readonly authorization?: string | null | undefined;
   readonly platform?: Platform;
+  /** Ends the exchange as a timeout does. */
+  readonly closing?: AbortSignal;
 }
 
 /** The time allowed for diagnosing a TLS failure on a fast network. */
@@ -57,7 +59,12 @@ export async function exchange(
   endpoint: string,
   request: HttpRequest,
   limits: ExchangeLimits,
-  { security = processSecurity(), authorization = processAuthorization(), platform = systemPlatform }: Sender = {},
+  {
+    security = processSecurity(),
+    authorization = processAuthorization(),
+    platform = systemPlatform,
+    closing,
+  }: Sender = {},
 ): Promise<Exchange> {
   const { clock } = platform;
   const startedAt = clock.now();
@@ -65,6 +72,7 @@ export async function exchange(
   const abort = (): void => controller.abort();
   const cancelTotalTimer = clock.at(startedAt + limits.totalTimeoutMs, abort);
   const cancelHeadersTimer = clock.at(startedAt + limits.headersTimeoutMs, abort);
+  closing?.addEventListener("abort", abort);
   try {
     const material = security.materialFor(endpoint);
     const response = await platform.fetch(`http://${endpoint}${request.path}`, {
@@ -100,6 +108,7 @@ export async function exchange(
     const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
     return { kind: "failed", ...failure, ...(rejection === null ? {} : { rejection }) };
   } finally {
+    closing?.removeEventListener("abort", abort);
     cancelHeadersTimer();
     cancelTotalTimer();
   }

@@ -2,7 +2,7 @@
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { bytesOf, type Bytes } from "./key_value.ts";
-import { checkFields } from "../arguments.ts";
+import { checkFields, isAnyField } from "../arguments.ts";
 import { invalidCall } from "../outcomes.ts";
 
 /** The keys with a prefix, or the keys with `start` ≤ key < `end`; `{}` is every key. */
@@ -12,9 +12,17 @@ export type Selection =
 
 const shape = { prefix: "checked", start: "checked", end: "checked" } as const;
 
-/** The range of a selection. Throws INVALID_REQUEST for a malformed selection, which must never mean every key. */
+const watchShape = { ...shape, key: "checked" } as const;
+
+/** The range of a selection, in which unset fields do not restrict. Throws INVALID_REQUEST if it is malformed. */
 export function rangeOf(selection: Selection): KeyRange {
-  checkFields(selection, shape, "selection");
+  checkFields(
+    selection,
+    shape,
+    "selection",
+    (name) => name === "key" && !Object.keys(shape).some((own) => own in selection),
+  );
+
   const { prefix, start, end }: { readonly [Field in keyof typeof shape]?: Bytes | undefined } = selection;
   const hasBounds = start !== undefined || end !== undefined;
   if (prefix !== undefined) {
@@ -22,14 +30,16 @@ export function rangeOf(selection: Selection): KeyRange {
     const first = bytesOf(prefix, "prefix");
     return { start: first, end: prefixEnd(first) };
   }
-  if (!hasBounds && "prefix" in selection) throw invalidCall("Invalid selection: prefix is undefined");
   return { start: bytesOf(start ?? "", "start"), end: end === undefined ? null : bytesOf(end, "end") };
 }
 
-/** Like {@link rangeOf}, but an unset or empty bound is an error too: it would widen the range that is deleted. */
+/** Like {@link rangeOf}, but an unknown, unset or empty field is an error too: it would widen the range that is deleted. */
 export function rangeToDelete(selection: Selection): KeyRange {
+  checkFields(selection, shape, "selection", isAnyField);
   const range = rangeOf(selection);
   if (selection.prefix !== undefined) return range;
+  if ("prefix" in selection && selection.start === undefined && selection.end === undefined)
+    throw invalidCall("Invalid selection: prefix is undefined");
   for (const [name, bound] of Object.entries(selection)) if (name !== "prefix") bytesOf(bound as Bytes, name);
   if (range.end?.length === 0) throw invalidCall("Invalid selection: end is empty; omit it for an open range");
   return range;
@@ -37,11 +47,16 @@ export function rangeToDelete(selection: Selection): KeyRange {
 
 /** The range of a watch, which may also name a single key. */
 export function rangeToWatch(selection: Selection | { readonly key: Bytes }): KeyRange {
-  checkFields(selection, { ...shape, key: "checked" }, "selection");
+  checkFields(selection, watchShape, "selection");
   if (!("key" in selection)) return rangeOf(selection);
-  const { key, ...range } = selection as { readonly key: Bytes | undefined };
-  if (Object.values(range).some((bound) => bound !== undefined)) {
-    if (key === undefined) return rangeOf(range);
+  const {
+    key,
+    prefix,
+    start: first,
+    end,
+  }: { readonly [Field in keyof typeof watchShape]?: Bytes | undefined } = selection;
+  if ([prefix, first, end].some((bound) => bound !== undefined)) {
+    if (key === undefined) return rangeOf(selection as Selection);
     throw invalidCall("Invalid selection: key cannot be combined with prefix, start or end");
   }
   const start = bytesOf(selection.key);

@@ -19,7 +19,7 @@ import { bytesOf, type Bytes, type KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation, rangeOperation } from "./operations.ts";
 import type { RangePage } from "./operations.ts";
 import { rangeOf, rangeToDelete, type Selection } from "./selection.ts";
-import { checkFields, onlyField, type Shape } from "../arguments.ts";
+import { checkFields, isAnyField, isCondition, onlyField, type Shape } from "../arguments.ts";
 
 /** What a key is compared with. A key that does not exist has no value, and 0 for each number. */
 type ComparisonOperand =
@@ -74,7 +74,8 @@ export interface TxnOutcome {
 
 /** Throws a {@link NotAppliedError} if the transaction is invalid. */
 export function txnOperation(txn: Txn): Operation<TxnOutcome> {
-  checkFields(txn, { if: "array", then: "array", else: "array" }, "transaction");
+  // Another list, such as etcd's `compare`, holds conditions or steps.
+  checkFields(txn, txnShape, "transaction", (name, value) => Array.isArray(value) || isCondition(name, value));
   const branches = { then: (txn.then ?? []).map(stepOf), else: (txn.else ?? []).map(stepOf) };
   const encoded = new ByteWriter();
   const compare = (txn.if ?? []).map(comparisonOf);
@@ -109,6 +110,7 @@ type Step =
 
 const latest = { consistency: "linearizable", revision: null } as const;
 
+const txnShape: Shape = { if: "array", then: "array", else: "array" };
 const stepKinds = ["put", "get", "delete", "deleteRange", "range"] as const;
 const putShape: Shape = { put: "checked", value: "checked", lease: "number" };
 const stepShape: Shape = { ...putShape, get: "checked", delete: "checked", deleteRange: "checked", range: "checked" };
@@ -123,9 +125,8 @@ const targets: Shape = {
 const conditionShape: Shape = { ...targets, key: "checked", every: "checked", is: ["=", "!=", "<", ">"] };
 
 function stepOf(step: TxnStep): Step {
-  checkFields(step, stepShape, "transaction step");
-  const kind = onlyField(step, stepKinds, "transaction step");
-  if (kind !== "put") checkFields(step, { [kind]: "checked" }, `${kind} step`);
+  checkFields(step, stepShape, "transaction step", (name, value) => name === "ttlMs" || isCondition(name, value));
+  onlyField(step, stepKinds, "transaction step");
   if ("put" in step) {
     const { lease = 0 } = step;
     if (!Number.isSafeInteger(lease) || lease < 0)
@@ -156,7 +157,7 @@ function bytesOfSteps(steps: readonly Step[]): Uint8Array {
 }
 
 function comparisonOf(condition: TxnCondition): Comparison {
-  checkFields(condition, conditionShape, "condition");
+  checkFields(condition, conditionShape, "condition", isAnyField);
   onlyField(condition, ["key", "every"], "condition");
   onlyField(condition, Object.keys(targets), "condition");
   if ("exists" in condition && (typeof condition.exists !== "boolean" || "is" in condition))

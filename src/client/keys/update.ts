@@ -1,6 +1,6 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
 import { assert } from "../../lib/assert.ts";
-import { checkFields, shapes } from "../arguments.ts";
+import { checkFields, isCondition, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { conflictPauseMs, pause } from "../retry.ts";
@@ -35,16 +35,17 @@ export class Updater {
     private readonly store: KeyStore,
     private readonly platform: Platform,
     private readonly timeoutMs: number,
+    private readonly closing: AbortSignal,
   ) {}
 
   /** Repeats `change` until its write meets no conflict. The key keeps its lease. */
   async update<T>(key: Uint8Array, change: Change<T>, options: CallOptions): Promise<T> {
-    checkFields(options, shapes.call, "update options");
+    checkFields(options, shapes.call, "update options", isCondition);
     const { timeoutMs = this.timeoutMs, signal } = options;
     const deadline = this.platform.clock.now() + timeoutMs;
     const name = percentEncode(key);
     const previous = this.queues.get(name) ?? Promise.resolve();
-    const done = pause(this.platform.clock, timeoutMs, { signal, until: previous }).then(() =>
+    const done = pause(this.platform.clock, timeoutMs, { signal, until: previous, closing: this.closing }).then(() =>
       this.run(key, change, deadline, signal),
     );
     const settled = done.catch(() => undefined);
@@ -56,7 +57,7 @@ export class Updater {
 
   /** Adds to a counter. Waiting increments share one write; a commit for each would make a burst time out. */
   async add(key: Uint8Array, increment: Increment, options: CallOptions): Promise<number | bigint> {
-    checkFields(options, shapes.call, "incr options");
+    checkFields(options, shapes.call, "incr options", isCondition);
     const isShared = options.timeoutMs === undefined && options.signal === undefined;
     const name = percentEncode(key);
     let batch = isShared ? this.bursts.get(name) : undefined;
@@ -92,7 +93,7 @@ export class Updater {
       const found = await this.store.get(key, limits());
       const { text, value } = await change(found);
       if (text === null || (await replace(this.store, { key, found, value: text }, limits())) !== null) return value;
-      await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal });
+      await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal, closing: this.closing });
     }
   }
 }

@@ -1,6 +1,6 @@
 /** Leader election among clients: a lock whose holder publishes a value that other clients can observe. */
 import { checkFields, shapes } from "../arguments.ts";
-import type { CallOptions } from "../calls.ts";
+import type { CallOptions, ReadOptions } from "../calls.ts";
 import type { KeyStore } from "../keys/key_store.ts";
 import { bytesOf, type KeyValue } from "../keys/key_value.ts";
 import { mirror } from "../watch/mirror.ts";
@@ -27,13 +27,17 @@ export class Election {
   /** Resolves when this client is the leader. Releasing the lock resigns; its `lost` signal reports lost leadership. */
   async campaign(value: string, options: Pick<LockOptions, "ttlMs" | "timeoutMs" | "signal"> = {}): Promise<Lock> {
     checkFields(options, shapes.campaign, "campaign options");
-    return this.client.lock(this.name, { ...options, value: bytesOf(value, "value") });
+    const { ttlMs, timeoutMs, signal } = options;
+    return this.client.lock(this.name, { ttlMs, timeoutMs, signal, value: bytesOf(value, "value") });
   }
 
   /** The current leader; null if there is no candidate. */
   async leader(options: CallOptions = {}): Promise<Leader | null> {
+    checkFields(options, shapes.get, "leader options");
+    const { timeoutMs, signal, consistency, revision }: ReadOptions = options;
     const candidates: KeyValue[] = [];
-    for await (const item of this.client.scan({ prefix: this.prefix }, options)) candidates.push(item);
+    for await (const item of this.client.scan({ prefix: this.prefix }, { timeoutMs, signal, consistency, revision }))
+      candidates.push(item);
     return leaderOf(candidates);
   }
 

@@ -15,7 +15,7 @@ import {
   revokeOperation,
 } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
-import { checkFields, shapes } from "../arguments.ts";
+import { checkFields, isCondition, shapes } from "../arguments.ts";
 
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
@@ -74,7 +74,7 @@ export class ClientLeases {
 
   /** Revokes the lease and deletes its keys in one revision. Rejects with `LEASE_NOT_FOUND` if it does not exist. */
   async revoke(id: number, options: CallOptions = {}): Promise<DeleteResult> {
-    checkFields(options, shapes.call, "revoke options");
+    checkFields(options, shapes.call, "revoke options", isCondition);
     const { revision, changed } = await this.ports.client.run(revokeOperation(checkedId(id)), options);
     return { ok: true, revision, deleted: changed };
   }
@@ -84,7 +84,7 @@ export class ClientLeases {
     id: number,
     options: CallOptions & { readonly start?: Bytes | undefined; readonly limit?: number | undefined } = {},
   ): Promise<LeasePage | null> {
-    checkFields(options, shapes.leases, "timeToLive options");
+    checkFields(options, shapes.timeToLive, "timeToLive options");
     const { start = "", limit = leasesPageMax } = options;
     const query = { id: checkedId(id), start: bytesOf(start), limit: checkedLimit(limit) };
     const { lease, keys, more } = await this.ports.client.run(leaseQueryOperation(query), options);

@@ -2,7 +2,8 @@
 import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
-import { LockWaiter, type LockDependencies } from "./lock_queue.ts";
+import { LockWaiter, type LockDependencies, isTransient } from "./lock_queue.ts";
+import { pause } from "../retry.ts";
 import { WaitLimit } from "./wait_limit.ts";
 
 export interface LockOptions {
@@ -10,7 +11,7 @@ export interface LockOptions {
   readonly ttlMs?: number | undefined;
   /** The maximum number of holders. All clients of the lock must use the same number. Default: 1. */
   readonly holders?: number | undefined;
-  /** How long to wait for the lock, in milliseconds. Default: no limit, as long as the cluster responds. */
+  /** How long to wait for the lock, in milliseconds. Default: no limit, once the cluster has responded. */
   readonly timeoutMs?: number | undefined;
   /** Aborts the wait, which rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -24,6 +25,8 @@ export interface LockOptions {
 const lockPrefix = "/proa/lock/";
 const nameBytesMax = 1024;
 const ttlMsDefault = 15_000;
+/** The pause between attempts to rejoin the queue. Milliseconds. */
+const rejoinMs = 200;
 
 /** A lock that is held. */
 export class Lock {
@@ -81,8 +84,18 @@ export async function acquireLock(name: string, options: LockOptions, dependenci
   }
   const limit = new WaitLimit(options, { clock: dependencies.clock, name });
   try {
-    for (;;) {
-      const waiter = await LockWaiter.take({ prefix, ttlMs, value, name }, { ...dependencies, limit });
+    for (let hasWaited = false; ; hasWaited = true) {
+      const waiter = await LockWaiter.take({ prefix, ttlMs, value, name }, { ...dependencies, limit }).catch(
+        async (error: unknown) => {
+          // Only the first attempt reports an unreachable cluster. A waiter outlasts an outage.
+          if (!hasWaited || !isTransient(error) || dependencies.closing.aborted) throw error;
+          const { clock, closing } = dependencies;
+          await pause(clock, rejoinMs, { signal: limit.signal, closing }).catch(() => {
+            throw limit.reasonFor(error);
+          });
+          return null;
+        },
+      );
       if (waiter !== null && (await waiter.waitForTurn({ prefix, holders }, limit))) {
         const lock = new Lock(name, waiter);
         waiter.onRenewed = () => onRenewed?.(lock);

@@ -171,8 +171,8 @@ export class LockWaiter {
   }
 }
 
-/** Whether to rejoin the queue and retry. If no node responds, rejoining fails soon enough. */
-function isTransient(error: unknown): boolean {
+/** Whether to rejoin the queue and retry. */
+export function isTransient(error: unknown): boolean {
   if (!(error instanceof NotAppliedError)) return false;
   return transientCodes.has(error.code) || error.code === "UNREACHABLE" || error.code === "COMPACTED";
 }

@@ -31,12 +31,15 @@ export interface RouterOptions {
   /** As in {@link RpcConnectionOptions}. */
   readonly authorization?: string | null | undefined;
   readonly space?: string | null | undefined;
+  /** Aborted when the client is closed. */
+  readonly closing: AbortSignal;
 }
 
 /** Where a request goes. */
 export interface Route {
   readonly endpoint: string;
   readonly connection: RpcConnection;
+  readonly clusterId: string;
 }
 
 /** A request that waits for a route. */
@@ -73,6 +76,8 @@ interface Candidate extends Route {
 
 export class Router {
   readonly discovery: Discovery;
+  /** The cluster of the latest route. */
+  clusterId: string | null = null;
   private readonly options: RouterOptions;
   private readonly connections = new Map<string, RpcConnection>();
   /** The latest status of each endpoint. It lists the addresses of the other nodes. */
@@ -90,11 +95,13 @@ export class Router {
 
   constructor(options: RouterOptions) {
     this.options = options;
-    this.discovery = new Discovery(options.endpoints, options.clock);
+    this.discovery = new Discovery(options.endpoints, options.clock, options.closing);
   }
 
   /** Gives `waiter` a route: immediately if one is known, otherwise after finding a node that knows a leader. */
   seek(waiter: RouteWaiter): void {
+    // The connection would reopen by itself, but the address may lead to another cluster by now.
+    if (this.current?.connection.isOpen === false) this.current = null;
     if (this.current !== null) {
       waiter.onRoute(this.current);
       return;
@@ -167,6 +174,7 @@ export class Router {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
+    this.clusterId = found.clusterId;
     this.lastAppliedIndex = found.report.applied_index;
     this.discovery.measure(found.elapsedMs, { isNewRoute: true });
   }
@@ -228,11 +236,11 @@ export class Router {
   /** Ends early once a node claims to lead and no other node has contradicted it for a moment. */
   private async probeAll(endpoints: readonly string[], waitMs: number): Promise<void> {
     if (this.closed) return;
-    const { clock } = this.options;
+    const { clock, closing } = this.options;
     const leaderFound = new Promise<void>((resolve) => (this.onLeaderFound = resolve));
     const all = Promise.all(endpoints.map((endpoint) => this.probe(endpoint)));
-    await pause(clock, waitMs, { until: Promise.race([all, leaderFound]) });
-    await pause(clock, leaderGraceMs, { until: all });
+    await pause(clock, waitMs, { until: Promise.race([all, leaderFound]), closing });
+    await pause(clock, leaderGraceMs, { until: all, closing });
   }
 
   /** Uses a new connection: a late status must not end the requests in flight on another one. */
@@ -257,7 +265,7 @@ export class Router {
     const report = this.parseProbe(endpoint, outcome);
     if (!("reason" in report)) {
       failures.delete(endpoint);
-      this.candidates.push({ endpoint, connection, report, elapsedMs });
+      this.candidates.push({ endpoint, connection, clusterId: report.cluster_id, report, elapsedMs });
       // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
       const isLeader = ({ report: { role, cluster_id } }: Candidate): boolean =>
         role === "leader" && this.options.clusters.isSettled(cluster_id);

@@ -4,8 +4,12 @@ import type { CallOptions, ConditionFailed, DeleteResult, ReadOptions, WriteResu
 import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
-import { mirror } from "../watch/mirror.ts";
+import { mirrorEvents } from "../watch/mirror.ts";
+import { Pacer } from "../pacer.ts";
+import type { ClientClock } from "../rpc/router.ts";
+import { VersionedMap } from "./versioned_map.ts";
 import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
+import { utf8Text } from "../keys/key_text.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
 export interface Entry<T> extends KeyStamps {
@@ -28,7 +32,7 @@ export interface FollowOptions {
 export class View<Output, Input = Output> {
   /** Programs call `client.prefix` or `client.json`. */
   constructor(
-    private readonly client: { readonly store: KeyStore; readonly updater: Updater },
+    private readonly client: { readonly store: KeyStore; readonly updater: Updater; readonly clock: ClientClock },
     private readonly base: string,
     private readonly codec: Codec<Output, Input>,
   ) {}
@@ -90,28 +94,41 @@ export class View<Output, Input = Output> {
 
   /** All entries in key order, read at one revision. */
   async *entries(options: ReadOptions = {}): AsyncGenerator<Entry<Output>, void, void> {
-    checkFields(options, { ...shapes.call, revision: "number" }, "entries options");
-    for await (const item of this.client.store.scan({ prefix: this.base }, options)) yield await this.entryOf(item);
+    checkFields(options, shapes.get, "entries options");
+    const { timeoutMs, signal, consistency, revision } = options;
+    const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision });
+    for await (const item of items) yield await this.entryOf(item);
   }
 
   /** Yields all values now and after every change. Each map is the state at one revision. */
   async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
     checkFields(options, { signal: "signal", onInvalid: "function" }, "follow options");
-    const decoded = new WeakMap<KeyValue, Entry<Output>>();
-    for await (const items of mirror(this.client.store, this.base, options.signal)) {
-      const values = new Map<string, Output>();
-      try {
-        for (const item of items) {
-          const entry = decoded.get(item) ?? (await this.entryOf(item));
-          decoded.set(item, entry);
-          values.set(entry.key, entry.value);
-        }
-      } catch (error) {
-        if (!(error instanceof ValidationError) || options.onInvalid === undefined) throw error;
-        options.onInvalid(error);
+    const { store, clock } = this.client;
+    let values = new VersionedMap<Output>();
+    const errors = new Map<string, ValidationError>();
+    for await (const step of mirrorEvents(store, this.base, options.signal)) {
+      if (step === "reload") {
+        values = new VersionedMap();
+        errors.clear();
         continue;
       }
-      yield values;
+      const pacer = new Pacer(clock);
+      for (const event of step.events) {
+        if (pacer.isOver()) await pacer.nextTurn();
+        const key = (event.now?.keyText ?? utf8Text(event.key) ?? "").slice(this.base.length);
+        errors.delete(key);
+        try {
+          if (event.now === null) values.delete(key);
+          else values.set(key, await this.codec.decode(event.now));
+        } catch (error) {
+          if (!(error instanceof ValidationError) || options.onInvalid === undefined) throw error;
+          errors.set(key, error);
+        }
+      }
+      if (step.initial === true) continue;
+      const [error] = errors.values();
+      if (error === undefined) yield values.state();
+      else options.onInvalid?.(error);
     }
   }
 
