@@ -2,6 +2,7 @@
 export { type ErrorCode, ProaError } from "./lib/errors.ts";
 export { jsonLogger, lineLogger, type Logger } from "./lib/logger.ts";
 export {
+  type AppliedCommand,
   type ApplyContext,
   type Codec,
   type Leadership,
@@ -13,5 +14,14 @@ export {
   RejectedError,
   type StateMachine,
 } from "./raft_app/mod.ts";
+export { recoverReplica, restoreReplica } from "./server/replica/offline.ts";
 export { startReplica } from "./server/replica/start_replica.ts";
-export type { AdminOptions, Members, Replica, ReplicaOptions } from "./server/replica/types.ts";
+export type {
+  AdminOptions,
+  Members,
+  RecoveredReplica,
+  RecoverOptions,
+  Replica,
+  ReplicaOptions,
+  RestoreOptions,
+} from "./server/replica/types.ts";

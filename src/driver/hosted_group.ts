@@ -44,7 +44,7 @@ export class HostedGroup<M extends Machine = Machine> implements HeapItem {
   private membership: Membership;
   /** The newest index that storage was asked to record as committed. */
   private markedIndex = 0;
-  private isMarkerScheduled = false;
+  private cancelMarker: (() => void) | null = null;
 
   constructor(private readonly ports: HostedGroupPorts<M>) {
     this.id = ports.id;
@@ -109,14 +109,19 @@ export class HostedGroup<M extends Machine = Machine> implements HeapItem {
   /** Records the commit index, so that after a restart the node can serve committed data without a quorum. */
   noteCommitted(): void {
     const { durableCommitted } = this.group.raft.view.log;
-    if (this.isMarkerScheduled || durableCommitted === null || durableCommitted.index <= this.markedIndex) return;
-    this.isMarkerScheduled = true;
+    if (
+      this.isStopped ||
+      this.cancelMarker !== null ||
+      durableCommitted === null ||
+      durableCommitted.index <= this.markedIndex
+    )
+      return;
     const { clock, storage } = this.ports;
     // Under load the marker piggybacks on the next write. A separate marker per write slows the disk by a tenth.
-    clock.at(clock.now() + commitMarkerDelayMs, () => {
-      this.isMarkerScheduled = false;
+    this.cancelMarker = clock.at(clock.now() + commitMarkerDelayMs, () => {
+      this.cancelMarker = null;
       const newest = this.group.raft.view.log.durableCommitted;
-      if (this.isStopped || newest === null) return;
+      if (newest === null) return;
       this.markedIndex = newest.index;
       storage.noteCommitted(this.id, newest);
     });
@@ -126,6 +131,7 @@ export class HostedGroup<M extends Machine = Machine> implements HeapItem {
   stop(): void {
     if (this.isStopped) return;
     this.isStopped = true;
+    this.cancelMarker?.();
     this.group.stop();
   }
 }

@@ -63,6 +63,8 @@ export class Snapshotter {
   hasRoom: () => boolean = () => true;
   /** Whether the next snapshot is due at once and keeps no trailing entries. */
   private isUrgent = false;
+  /** A snapshot is due until one covers this index. */
+  private requestedIndex: Index = 0;
   private readonly readers: SnapshotReaders;
   private taking: SnapshotInProgress | null = null;
   private receiving: IncomingSnapshot | null = null;
@@ -148,6 +150,11 @@ export class Snapshotter {
     return this.isUrgent;
   }
 
+  /** Requests a snapshot that covers `index`, which is applied. The usual trailing log is kept. */
+  request(index: Index): void {
+    this.requestedIndex = index;
+  }
+
   /** Does one step of work, if there is any. Returns whether there may be more. */
   work(raft: Raft): boolean {
     this.closeUnused(raft);
@@ -159,6 +166,7 @@ export class Snapshotter {
 
   private isDue(raft: Raft): boolean {
     this.replayEnd ??= raft.view.log.lastIndex;
+    if (this.requestedIndex > (raft.view.snapshot?.index ?? 0)) return true;
     if (this.ports.machine.appliedIndex < this.replayEnd) return false;
     const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;

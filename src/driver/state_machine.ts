@@ -7,7 +7,7 @@ export interface Machine extends MachineHooks {
   readonly format: PayloadFormat;
   /** The last index applied. It changes together with the state (rule P14). */
   readonly appliedIndex: Index;
-  /** Whether an entry is partly applied. Reads see the state before that entry, and no snapshot starts. */
+  /** Whether an entry is partly applied. No snapshot starts meanwhile. */
   readonly isApplying: boolean;
   /** A version of the state, reported in events. */
   readonly revision: number;
@@ -82,7 +82,7 @@ export type QueryContinuation = (responses: ByteWriter) => QueryResult;
 
 /** Snapshot data as a stream. The bytes do not depend on how the stream is sliced (rule S7). */
 export interface ImageSource {
-  /** The next slice, of 1 to `bytesMax` bytes and valid until the next call; null at the end. */
+  /** The next slice, of up to `bytesMax` bytes and valid until the next call; null at the end. Empty after a step without output. */
   next(bytesMax: number): Uint8Array | null;
   /** Releases the source. Idempotent, and allowed after the end. */
   close(): void;

@@ -1,73 +1,118 @@
 /** The default codec: MessagePack, extended for the JavaScript values that it would otherwise lose or reject. */
 import { Decoder, Encoder, ExtData, ExtensionCodec } from "@msgpack/msgpack";
+import { Buffer } from "node:buffer";
 import type { Codec } from "./types.ts";
 
 /** A snapshot nests the commands that the state stores, so commands must stay well below the encoder's limit. */
 const depthMax = { command: 100, any: 1000 };
 const escapedStringType = 4;
+/**
+ * Wraps an array with escaped items, a `Buffer`, or `undefined`. Version 0.2.0 only unwraps it, so in a mixed cluster it
+ * reads the last two as `Uint8Array` and null, as it always has.
+ */
+const wrapperType = 5;
 
-const extensionCodec = new ExtensionCodec();
-const encoder = new Encoder({ extensionCodec, ignoreUndefined: true, maxDepth: depthMax.any });
-const decoder = new Decoder({ extensionCodec });
+/**
+ * Supports JSON values, `Uint8Array`, `Buffer`, `Date`, `Map`, `Set` and `bigint`. Class instances decode as plain objects.
+ */
+export const messagePack: Codec = createCodec({ isCanonical: false });
 
-/** Supports JSON values, `Uint8Array`, `Date`, `Map`, `Set` and `bigint`. Class instances decode as plain objects. */
-export const messagePack: Codec = {
-  encode: (value) => (value === undefined ? new Uint8Array(0) : encoder.encode(escaped(value))),
-  decode: (bytes) => (bytes.length === 0 ? undefined : decoder.decode(bytes)),
-};
+/** For comparing states. It ignores the order of properties, which can change when a state is restored. */
+export const canonicalMessagePack: Codec = createCodec({ isCanonical: true });
 
-extensionCodec.register({
-  type: 0,
-  encode: (value) => (value instanceof Map ? encoder.encode([...value]) : null),
-  decode: (bytes) => new Map(decoder.decode(bytes) as [unknown, unknown][]),
-});
-extensionCodec.register({
-  type: 1,
-  encode: (value) => (value instanceof Set ? encoder.encode([...value]) : null),
-  decode: (bytes) => new Set(decoder.decode(bytes) as unknown[]),
-});
-extensionCodec.register({
-  type: 2,
-  encode: (value) => (typeof value === "bigint" ? encoder.encode(String(value)) : null),
-  decode: (bytes) => BigInt(decoder.decode(bytes) as string),
-});
-// The decoder rejects the key "__proto__", so one such key from a user would make a snapshot unreadable.
-extensionCodec.register({
-  type: 3,
-  encode: (value) => {
-    if (typeof value !== "object" || value === null) return null;
-    rejectLossy(value);
-    if (Array.isArray(value) || value instanceof Uint8Array || !needsEntries(value)) return null;
-    return encoder.encode(Object.entries(value).filter(([, item]) => item !== undefined));
-  },
-  decode: (bytes) => Object.fromEntries(decoder.decode(bytes) as [string, unknown][]),
-});
-extensionCodec.register({
-  type: escapedStringType,
-  encode: () => null, // the encoder offers no strings to extensions, so their containers call `escaped`
-  decode: (bytes) => JSON.parse(decoder.decode(bytes) as string) as unknown,
-});
-extensionCodec.register({
-  type: 5,
-  encode: (value) => (Array.isArray(value) && value.some(needsEscape) ? encoder.encode(value.map(escaped)) : null),
-  decode: (bytes) => decoder.decode(bytes),
-});
+function createCodec({ isCanonical }: { readonly isCanonical: boolean }): Codec {
+  const extensionCodec = new ExtensionCodec();
+  const encoder = new Encoder({ extensionCodec, ignoreUndefined: true, maxDepth: depthMax.any, sortKeys: isCanonical });
+  const decoder = new Decoder({ extensionCodec });
+  const changesInArray = (item: unknown): boolean => needsEscape(item) || (item === undefined && !isCanonical);
+  /** The encoder offers neither strings nor `undefined` to extensions, so their containers call this. */
+  const escaped = (value: unknown): unknown => {
+    if (!changesInArray(value)) return value;
+    if (value === undefined) return new ExtData(wrapperType, encoder.encode(null));
+    return new ExtData(escapedStringType, encoder.encode(JSON.stringify(value)));
+  };
+  extensionCodec.register({
+    type: 0,
+    encode: (value) => (value instanceof Map ? encoder.encode([...value]) : null),
+    decode: (bytes) => new Map(decoder.decode(bytes) as [unknown, unknown][]),
+  });
+  extensionCodec.register({
+    type: 1,
+    encode: (value) => (value instanceof Set ? encoder.encode([...value]) : null),
+    decode: (bytes) => new Set(decoder.decode(bytes) as unknown[]),
+  });
+  extensionCodec.register({
+    type: 2,
+    encode: (value) => (typeof value === "bigint" ? encoder.encode(String(value)) : null),
+    decode: (bytes) => BigInt(decoder.decode(bytes) as string),
+  });
+  // The decoder rejects the key "__proto__", so one such key from a user would make a snapshot unreadable.
+  extensionCodec.register({
+    type: 3,
+    encode: (value) => {
+      if (typeof value !== "object" || value === null) return null;
+      rejectLossy(value);
+      if (Array.isArray(value) || value instanceof Uint8Array || !needsEntries(value)) return null;
+      const entries = Object.entries(value).filter(([, item]) => item !== undefined);
+      return encoder.encode(isCanonical ? entries.sort(([a], [b]) => (a < b ? -1 : 1)) : entries);
+    },
+    decode: (bytes) => Object.fromEntries(decoder.decode(bytes) as [string, unknown][]),
+  });
+  extensionCodec.register({
+    type: escapedStringType,
+    encode: () => null,
+    decode: (bytes) => JSON.parse(decoder.decode(bytes) as string) as unknown,
+  });
+  extensionCodec.register({
+    type: wrapperType,
+    encode: (value) => {
+      if (Array.isArray(value))
+        return value.findIndex(changesInArray) === -1 ? null : encoder.encode(Array.from(value, escaped));
+      if (isCanonical || !Buffer.isBuffer(value)) return null;
+      return encoder.encode(new Uint8Array(value.buffer, value.byteOffset, value.length));
+    },
+    decode: (bytes) => {
+      const value = decoder.decode(bytes) ?? undefined;
+      return value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value;
+    },
+  });
+  return {
+    encode: (value) => (value === undefined ? new Uint8Array(0) : encoder.encode(escaped(value))),
+    decode: (bytes) => (bytes.length === 0 ? undefined : decoder.decode(bytes)),
+  };
+}
 
-/** Throws if a decoded command is nested so deeply that a snapshot might not hold it. */
-export function checkCommandDepth(value: unknown, depth = 1): void {
-  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
+const keptPrototypes: ReadonlySet<unknown> = new Set(
+  [Array, Map, Set, Date, Uint8Array, Buffer].map((type) => type.prototype as unknown),
+);
+
+/** Throws if `apply` would not receive the command as its type says, or if a snapshot might not hold it. */
+export function checkCommand(value: unknown, depth = 1): void {
+  if (typeof value !== "object" || value === null) return;
+  rejectMethods(value);
+  if (value instanceof Uint8Array) return;
+  if (value instanceof Date && Number.isNaN(value.getTime())) throw new RangeError("The command has an invalid Date");
   if (depth > depthMax.command) throw new RangeError(`The command is nested more than ${depthMax.command} levels deep`);
   for (const item of value instanceof Map || value instanceof Set ? value : Object.values(value))
-    checkCommandDepth(item, depth + 1);
+    checkCommand(item, depth + 1);
+}
+
+/** An instance arrives as a plain object. That is harmless only if its class adds nothing to the fields. */
+function rejectMethods(value: object): void {
+  let prototype = Reflect.getPrototypeOf(value);
+  for (; prototype !== null && !keptPrototypes.has(prototype); prototype = Reflect.getPrototypeOf(prototype)) {
+    if (Reflect.getPrototypeOf(prototype) === null || Array.isArray(prototype)) return; // of any realm
+    const member = Reflect.ownKeys(prototype).find((name) => name !== "constructor");
+    if (member === undefined) continue;
+    throw new TypeError(
+      `The command has an instance of ${value.constructor.name}, which would arrive without its member ${String(member)}; pass a plain object`,
+    );
+  }
 }
 
 /** In long strings the library drops a leading BOM and replaces lone surrogates, so a restored replica would diverge. */
 function needsEscape(value: unknown): boolean {
   return typeof value === "string" && (value.startsWith("\ufeff") || !value.isWellFormed());
-}
-
-function escaped(value: unknown): unknown {
-  return needsEscape(value) ? new ExtData(escapedStringType, encoder.encode(JSON.stringify(value))) : value;
 }
 
 function needsEntries(value: object): boolean {

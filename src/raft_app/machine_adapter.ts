@@ -2,13 +2,22 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
-import type { Entry, Index } from "../raft/mod.ts";
-import type { ImageSink, ImageSource, Machine } from "../driver/mod.ts";
-import { type BatchId, type EncodedCommand, machineFormat, readBatch } from "./batch.ts";
-import { messagePack } from "./codec.ts";
+import type { Entry, Index, EntryId } from "../raft/mod.ts";
+import type { ImageSink, ImageSource, Machine, QueryResult } from "../driver/mod.ts";
+import { type BatchId, type EncodedCommand, machineFormat, readBatch, formatVersion } from "./batch.ts";
+import { messagePack, canonicalMessagePack } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
-import { Sessions, type SessionsState, type StoredRequest } from "./sessions.ts";
-import { type Codec, type Outcome, RejectedError, type StateMachine } from "./types.ts";
+import { Sessions, type StoredRequest } from "./sessions.ts";
+import {
+  type Codec,
+  type Outcome,
+  RejectedError,
+  type StateMachine,
+  type StateListeners,
+  type AppliedCommand,
+} from "./types.ts";
+import { TimeBudget } from "../lib/time_budget.ts";
+import { encodeHeader, decodeHeader } from "./snapshot_header.ts";
 
 /** The proposer of this replica, as the adapter sees it. */
 export interface OutcomeListener {
@@ -18,67 +27,113 @@ export interface OutcomeListener {
   onRestored(): void;
 }
 
-/** The first record of a snapshot. */
-interface SnapshotHeader extends SessionsState {
-  readonly sequence: number;
-  readonly isStream: boolean;
+export interface AdapterOptions extends StateListeners {
+  /** Measures how long the application's code has run. */
+  readonly now?: () => number;
 }
+
+type Origin = Pick<AppliedCommand, "time" | "isReplay">;
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 export class MachineAdapter implements Machine {
   readonly format = machineFormat;
-  readonly isApplying = false;
   appliedIndex: Index = 0;
   /** The number of commands passed to the application. */
   revision = 0;
   sessions = new Sessions();
   listener: OutcomeListener | null = null;
-  /** The latest snapshot that iterates over the live state. */
-  private stream: RecordSource | null = null;
+  /** No later entry is applied. */
+  pauseAfter: Index = Infinity;
+  /** The end of the log at startup; null until the log is loaded. */
+  replayEnd: EntryId | null = null;
+  /** The rest of an entry that is partly applied. */
+  private rest: Iterator<void> | null = null;
+  /** The snapshots that have not ended, and whether each iterates over the live state. */
+  private readonly sources = new Map<RecordSource, boolean>();
+  private readonly now: () => number;
+  private readonly applyTime: TimeBudget;
+  private readonly queryTime: TimeBudget;
 
   constructor(
     readonly application: StateMachine,
     readonly codec: Codec,
-  ) {}
+    private readonly options: AdapterOptions = {},
+  ) {
+    this.now = options.now ?? (() => 0);
+    this.applyTime = new TimeBudget(this.now);
+    this.queryTime = new TimeBudget(this.now);
+  }
 
-  apply({ kind, index, payload }: Entry): boolean {
-    if (this.stream?.isDone === false) return false;
-    if (kind === "commands") {
-      const error = machineFormat.check(payload);
-      if (error !== null) throw new UnknownVersionError(`Cannot apply entry ${index}: ${error}`);
-      const reader = new ByteReader(payload.subarray(1));
-      while (reader.remaining > 0) this.applyBatch(readBatch(reader));
+  /** Unlike in the store, reads see the first commands of such an entry. They are committed, so that is linearizable. */
+  get isApplying(): boolean {
+    return this.rest !== null;
+  }
+
+  /** Whether a snapshot iterates over the live state, which must not change meanwhile. */
+  get isIterating(): boolean {
+    return this.sources.size > 0 && [...this.sources.values()].includes(true);
+  }
+
+  onTurnStart(): void {
+    this.applyTime.reset();
+    this.queryTime.reset();
+  }
+
+  apply(entry: Entry): boolean {
+    if (this.isIterating || entry.index > this.pauseAfter) return false;
+    if (entry.kind === "commands") {
+      const isResumed = this.rest !== null;
+      do {
+        if (this.applyTime.isOver()) return false;
+      } while ((this.rest ??= this.applyCommands(entry)).next().done !== true);
+      this.rest = null;
+      // Snapshots start only between entries, so even under constant load some turns must end there.
+      if (isResumed) this.applyTime.end();
     }
-    this.appliedIndex = index;
+    this.appliedIndex = entry.index;
     return true;
   }
+
+  /** The driver's reads are barriers, whose callbacks run the application's queries. */
+  readonly query = (): QueryResult => (this.queryTime.isOver() ? this.query : "answered");
 
   /** Copies a value that leaves the state machine, so that the caller shares no object with the replicated state. */
   detach(value: unknown): unknown {
     return typeof value === "object" && value !== null ? this.codec.decode(this.codec.encode(value)) : value;
   }
 
-  private applyBatch(batch: ReturnType<typeof readBatch>): void {
-    if (!this.sessions.advance(batch)) return;
-    const listener = this.listener?.owns(batch) === true ? this.listener : null;
-    const outcomes: Outcome[] = [];
-    for (const command of batch.commands) {
-      const hasId = command.requestId.length > 0;
-      const outcome = hasId ? this.applyOnce(command, batch.time) : this.applyCommand(command, batch.time);
-      if (listener === null) continue;
-      const isShared = !hasId && outcome.status === "applied" && typeof outcome.result === "object";
-      outcomes.push(isShared ? { ...outcome, result: this.detach(outcome.result) } : outcome);
+  /** Yields between two commands. */
+  private *applyCommands({ index, term, payload }: Entry): Generator<void, void, void> {
+    const error = machineFormat.check(payload);
+    if (error !== null) throw new UnknownVersionError(`Cannot apply entry ${index}: ${error}`);
+    const isReplay = this.replayEnd !== null && index <= this.replayEnd.index && term <= this.replayEnd.term;
+    let isFirst = true;
+    for (const reader = new ByteReader(payload.subarray(1)); reader.remaining > 0;) {
+      const batch = readBatch(reader);
+      if (!this.sessions.advance(batch)) continue;
+      const origin = { time: batch.time, isReplay };
+      const listener = this.listener?.owns(batch) === true ? this.listener : null;
+      const outcomes: Outcome[] = [];
+      for (const command of batch.commands) {
+        if (!isFirst) yield;
+        isFirst = false;
+        const hasId = command.requestId.length > 0;
+        const outcome = hasId ? this.applyOnce(command, origin) : this.applyCommand(command, origin);
+        if (listener === null) continue;
+        const isShared = !hasId && outcome.status === "applied" && typeof outcome.result === "object";
+        outcomes.push(isShared ? { ...outcome, result: this.detach(outcome.result) } : outcome);
+      }
+      listener?.onApplied(outcomes);
     }
-    listener?.onApplied(outcomes);
   }
 
-  private applyOnce(command: EncodedCommand, time: number): Outcome {
+  private applyOnce(command: EncodedCommand, origin: Origin): Outcome {
     const id = utf8.decode(command.requestId);
     const fingerprint = crc32(command.bytes);
     let stored = this.sessions.find(id);
     if (stored === undefined) {
-      const outcome = this.applyCommand(command, time);
+      const outcome = this.applyCommand(command, origin);
       stored = { id, fingerprint, sequence: this.revision, result: this.storedForm(outcome) };
       this.sessions.remember(stored);
     }
@@ -94,13 +149,21 @@ export class MachineAdapter implements Machine {
     return outcome.result === undefined ? null : new Uint8Array(this.codec.encode(outcome.result));
   }
 
-  private applyCommand({ bytes }: EncodedCommand, time: number): Outcome {
+  private applyCommand({ bytes }: EncodedCommand, { time, isReplay }: Origin): Outcome {
     const sequence = ++this.revision;
     try {
       // Decoded values may be views of their input, and the log still owns the payload.
       const result = this.application.apply(this.codec.decode(new Uint8Array(bytes)), { sequence, time });
       if (typeof result === "object" && result !== null && "then" in result && typeof result.then === "function")
         throw new TypeError("apply must be synchronous");
+      const { onApplied } = this.options;
+      onApplied?.({
+        command: this.codec.decode(new Uint8Array(bytes)),
+        result: this.detach(result),
+        sequence,
+        time,
+        isReplay,
+      });
       return { status: "applied", result, sequence };
     } catch (error) {
       if (error instanceof RejectedError) return { status: "notApplied", reason: "rejected", message: error.message };
@@ -109,29 +172,75 @@ export class MachineAdapter implements Machine {
   }
 
   snapshot(): ImageSource {
+    const header = { ...this.sessions.state, sequence: this.revision };
+    return this.open(
+      (isStream) => encodeHeader({ ...header, isStream }),
+      (part) => this.codec.encode(part),
+    );
+  }
+
+  /** The application's state, in a form that is equal on replicas that agree. */
+  fingerprint(): ImageSource {
     const { codec } = this;
+    return this.open(
+      () => [],
+      (part) => {
+        if (codec === messagePack) return canonicalMessagePack.encode(part);
+        const bytes = codec.encode(part);
+        try {
+          return canonicalMessagePack.encode(codec.decode(bytes));
+        } catch {
+          return bytes; // the codec supports more types
+        }
+      },
+    );
+  }
+
+  private open(
+    header: (isStream: boolean) => Iterable<Uint8Array | null>,
+    encode: (part: unknown) => Uint8Array,
+  ): RecordSource {
     const state = this.application.snapshot();
-    const fields: SnapshotHeader = { ...this.sessions.state, sequence: this.revision, isStream: isIterator(state) };
-    const header = messagePack.encode(fields);
-    if (!isIterator(state)) return new RecordSource([header, codec.encode(state)].values());
-    function* records(parts: Iterable<unknown>): Generator<Uint8Array> {
-      yield header;
-      for (const part of parts) yield codec.encode(part);
+    const isStream = isIterator(state);
+    const parts: Iterator<unknown> = isStream ? state : [state].values();
+    const first = parts.next(); // a generator takes its view of the state only now
+    const firstRecord = first.done === true ? null : encode(first.value);
+    function* records(): Generator<Uint8Array | null> {
+      yield* header(isStream);
+      if (firstRecord === null) return;
+      yield firstRecord;
+      for (let part = parts.next(); part.done !== true; part = parts.next()) yield encode(part.value);
     }
-    return (this.stream = new RecordSource(records(state)));
+    const onDone = (): void => {
+      this.sources.delete(source);
+      parts.return?.();
+    };
+    const source = new RecordSource(records(), { now: this.now, onDone });
+    this.sources.set(source, isStream && this.application.stableSnapshots !== true);
+    return source;
+  }
+
+  /** Ends the snapshots that are being read. */
+  closeSources(): void {
+    for (const source of this.sources.keys()) source.close();
   }
 
   restore(index: Index): ImageSink {
-    return new RecordSink(([first, ...records]) => {
-      if (first === undefined) throw new CorruptError("the snapshot has no header");
-      const header = messagePack.decode(first) as SnapshotHeader;
-      const parts = records.values().map((record) => this.codec.decode(record));
-      this.stream?.close();
-      this.application.restore(header.isStream ? parts : parts.next().value);
-      this.sessions = new Sessions(header);
-      this.revision = header.sequence;
-      this.appliedIndex = index;
-      this.listener?.onRestored();
-    });
+    return new RecordSink([formatVersion], (records) => this.load(index, records));
+  }
+
+  /** Replaces the state by the records of a snapshot. */
+  load(index: Index, [first, ...records]: readonly Uint8Array[]): void {
+    if (first === undefined) throw new CorruptError("the snapshot has no header");
+    const header = decodeHeader(first);
+    const parts = records.values().map((record) => this.codec.decode(record));
+    this.closeSources();
+    this.rest = null;
+    this.application.restore(header.isStream ? parts : parts.next().value);
+    this.sessions = new Sessions(header);
+    this.revision = header.sequence;
+    this.appliedIndex = index;
+    this.listener?.onRestored();
+    this.options.onRestored?.({ sequence: header.sequence, isReplay: this.replayEnd === null });
   }
 }

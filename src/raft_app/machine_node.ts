@@ -22,15 +22,21 @@ import {
   AddressBook,
 } from "../driver/mod.ts";
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
-import { checkCommandDepth, messagePack } from "./codec.ts";
+import { checkCommand, messagePack } from "./codec.ts";
 import { MachineAdapter } from "./machine_adapter.ts";
 import { notApplied, Proposer } from "./proposer.ts";
-import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine } from "./types.ts";
+import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine, StateListeners } from "./types.ts";
+import { Captures } from "./captures.ts";
 
-export interface MachineNodePorts extends ReplicaPorts {
+export interface MachineNodePorts extends ReplicaPorts, StateListeners {
   readonly machine: StateMachine;
   readonly codec: Codec;
+  /** Measures the application's work. Default: the clock, on which it takes no time in a simulation. */
+  readonly workClock?: () => number;
 }
+
+/** A query that only waits until the state may be read. */
+export const barrier = Symbol("barrier");
 
 /** A query with its callbacks, exactly one of which is called. */
 export interface ReadCall {
@@ -57,6 +63,7 @@ export class MachineNode {
   readonly id: NodeId;
   readonly clusterId: string;
   readonly group: Group<MachineAdapter>;
+  readonly captures: Captures;
   readonly syncs = new DurationHistogram();
   /** Called after each change of role, term, leader, readiness or membership. */
   readonly listeners = new Set<() => void>();
@@ -88,7 +95,7 @@ export class MachineNode {
     const restored = storage.load(0, config.bootstrap);
     const { boot } = restored;
     const events = new EventLog({ node: id, boot, space: "default", timeOfDay });
-    const adapter = new MachineAdapter(ports.machine, ports.codec);
+    const adapter = new MachineAdapter(ports.machine, ports.codec, { ...ports, now: ports.workClock ?? now });
     this.group = new Group(
       { id, group: 0, directory, limits },
       {
@@ -105,6 +112,8 @@ export class MachineNode {
       },
       now(),
     );
+    adapter.replayEnd = this.group.raft.view.log.last;
+    this.captures = new Captures(this.group, () => this.wake());
     const onMembership = (): void => this.notify();
     this.hosted = new HostedGroup({ id: 0, group: this.group, events, storage, transport, clock, onMembership });
     this.turns = new Turns({
@@ -113,6 +122,7 @@ export class MachineNode {
       transport,
       clock,
       groupFor: ({ group }) => (group === 0 ? this.hosted : null),
+      afterTurn: () => this.captures.afterTurn(),
     });
     this.proposer = new Proposer({
       directory,
@@ -236,7 +246,9 @@ export class MachineNode {
     this.cancelSweep?.();
     this.turns.stop();
     this.sweep();
+    this.captures.stop();
     this.hosted.stop();
+    this.group.machine.closeSources();
     this.notify();
   }
 
@@ -253,12 +265,12 @@ export class MachineNode {
     if (id !== undefined && (typeof id !== "string" || !id.isWellFormed() || id === "" || requestId.length > 255))
       throw new RangeError("A request id must be a string of 1 to 255 bytes");
     const bytes = codec.encode(command);
+    if (codec === messagePack) checkCommand(command);
     if (!(bytes instanceof Uint8Array)) throw new TypeError("The codec must encode to a Uint8Array");
     if (bytes.length > commandBytesMax)
       throw new RangeError(`The command has ${bytes.length} bytes; the limit is ${commandBytesMax}`);
     // Decode even without a validator: a command that cannot be decoded would stop every replica.
     const decoded = codec.decode(bytes);
-    if (codec === messagePack) checkCommandDepth(decoded);
     if (machine.validate?.(decoded) === false) throw new Error("The command failed validation");
     return { requestId, bytes };
   }
@@ -305,7 +317,7 @@ export class MachineNode {
   private respond({ query, resolve, reject }: ReadCall): void {
     let response: unknown;
     try {
-      response = this.group.machine.detach(this.ports.machine.query(query));
+      if (query !== barrier) response = this.group.machine.detach(this.ports.machine.query(query));
     } catch (error) {
       return reject(error);
     }

@@ -15,8 +15,16 @@ export interface StateMachine<
   apply(command: Command, context: ApplyContext): Result;
   /** Reads the state without changing it. An exception fails only this read. */
   query(query: Query): QueryResult;
-  /** Returns the whole state, either as one value or as an iterator of parts. No command is applied during iteration. */
+  /**
+   * Returns the whole state, either as one value or as an iterator of parts. No command is applied during iteration,
+   * unless {@link stableSnapshots} is set.
+   */
   snapshot(): State;
+  /**
+   * Declares that an iterator from {@link snapshot} is not affected by later commands once it has returned its first part.
+   * Commands are then applied while it is read, and several may be open at a time.
+   */
+  readonly stableSnapshots?: boolean;
   /** Replaces the whole state with what {@link snapshot} returned, possibly on another replica. */
   restore(state: State): void;
   /** Runs on the proposing replica. Throwing or returning false keeps the command out of the log. */
@@ -31,6 +39,22 @@ export interface ApplyContext {
   readonly sequence: number;
   /** The proposing replica's wall clock, in milliseconds since 1970. It may go back between commands. */
   readonly time: number;
+}
+
+/** A command that `apply` has executed on this replica. The command and the result are copies. */
+export interface AppliedCommand<Command = unknown, Result = unknown> extends ApplyContext {
+  readonly command: Command;
+  readonly result: Result;
+  /** Whether the command was already in this replica's log when it started. */
+  readonly isReplay: boolean;
+}
+
+/** Callbacks for changes of a replica's state. They run between two commands, from before `startReplica` resolves. */
+export interface StateListeners<Command = unknown, Result = unknown> {
+  /** Called in order after each command that `apply` did not reject. */
+  onApplied?(this: void, applied: AppliedCommand<Command, Result>): void;
+  /** Called after a snapshot has replaced the state. The commands up to `sequence` are not reported. */
+  onRestored?(this: void, restored: Pick<AppliedCommand, "sequence" | "isReplay">): void;
 }
 
 /** Thrown by {@link StateMachine.apply} to reject a command. The proposer receives the message. */

@@ -11,6 +11,7 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
+import { ReplicaData } from "../raft_app/mod.ts";
 
 const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa snapshot save";
 const otherFileHint =
@@ -57,6 +58,16 @@ export function storeOf(saved: SavedSnapshot): Store {
   saved.readAll((chunk) => sink.push(chunk));
   sink.finish();
   return store;
+}
+
+/** The data of a `proa/raft` replica; null for a backup of a store. */
+export function replicaOf(saved: SavedSnapshot): ReplicaData | null {
+  if (saved.facts.isReplica !== true) return null;
+  const replica = new ReplicaData();
+  const sink = replica.restore(saved.meta);
+  saved.readAll((chunk) => sink.push(chunk));
+  sink.finish();
+  return replica;
 }
 
 /**

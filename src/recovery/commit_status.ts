@@ -11,14 +11,15 @@ export function commitStatusFields({ certain, last, leftOut, alarm }: Survivor):
   };
 }
 
-export function commitStatusText({ certain, last, store, leftOut, alarm }: Survivor): string {
+export function commitStatusText({ certain, last, replica, revision, leftOut, alarm }: Survivor): string {
+  const unit = replica === null ? "revision" : "command";
   if (alarm !== null) return `not certain: this data was quarantined by alarm ${alarm.kind}: ${alarm.message}`;
-  const committed = `certain: everything up to revision ${certain.revision} (index ${certain.index}) was committed`;
+  const committed = `certain: everything up to ${unit} ${certain.revision} (index ${certain.index}) was committed`;
   const count = last.index - certain.index;
   if (count === 0) return leftOut.length === 0 ? `${committed}, and nothing follows it` : committed;
   return (
     `${committed}\nnot certain: ${count === 1 ? "one more log entry is" : `${count} more log entries are`} ` +
-    `in it, up to revision ${store.revision} (index ${last.index}): this node does not know ` +
+    `in it, up to ${unit} ${revision} (index ${last.index}): this node does not know ` +
     "whether a majority stored that"
   );
 }

@@ -66,7 +66,7 @@ function corruptionOf(directory: string, { leftOut, last, alarm }: Survivor): Pr
 
 async function encode(
   space: { readonly name: string; readonly id: GroupId },
-  { store, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
+  { store, replica, revision, identity: { clusterId, cluster, nodeId }, last, membership }: Survivor,
   version: string,
   onChunk: OnChunk,
 ): Promise<void> {
@@ -74,19 +74,20 @@ async function encode(
     clusterId,
     cluster,
     nodeId,
-    revision: store.revision,
+    revision,
     keys: store.keyCount,
     savedAt: new Date().toISOString(),
     version,
     space: space.name,
     otherSpaces: store.spaces.list.length,
     users: store.rules.users.size,
+    ...(replica !== null && { isReplica: true as const }),
   };
   const encoded: Uint8Array[] = [];
   const encoder = new SavedSnapshotEncoder(metadata, { group: space.id, ...last, membership }, (bytes) =>
     encoded.push(new Uint8Array(bytes)),
   );
-  for (const slice of imageSlices(store)) {
+  for (const slice of replica?.backupSlices() ?? imageSlices(store)) {
     encoder.append(slice);
     for (const bytes of encoded.splice(0)) await onChunk(bytes);
   }

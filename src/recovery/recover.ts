@@ -64,6 +64,7 @@ export async function recoverDirectory(
     lock ??= lockDirectory({ runtime, directory });
     const {
       store,
+      replica,
       last,
       identity: { cluster, nodeId },
     } = survivor;
@@ -72,7 +73,7 @@ export async function recoverDirectory(
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const contents = {
-      ...restoredGroup(0, store, last, membership),
+      ...restoredGroup(0, replica ?? store, last, membership),
       owner: { cluster, nodeId, clusterId },
       others: kept.map(({ space, survivor: other }) => restoredGroup(space.id, other.store, other.last, membership)),
     };

@@ -12,17 +12,23 @@ import {
   type RestoredGroup,
   type SavedSnapshot,
 } from "../storage/mod.ts";
-import type { Store } from "../store/mod.ts";
+import { Store } from "../store/mod.ts";
 import { type Space, defaultSpace } from "../wire/mod.ts";
-import { missingSpaces, storeOf, withBackup, imageSlices } from "./backup_reader.ts";
+import { missingSpaces, storeOf, withBackup, imageSlices, replicaOf } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import type { BackupSource } from "./plain_file.ts";
+import type { ReplicaData } from "../raft_app/mod.ts";
+import { ProaError } from "../lib/errors.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
   readonly file: string;
   readonly id: NodeId;
   readonly cluster: string;
+  /** Whether the backup of a `proa/raft` replica keeps its own name instead. Its program opens only that one. */
+  readonly keepsReplicaName?: boolean;
+  /** Rejects the backup of a store. */
+  readonly needsReplica?: boolean;
   readonly membership: Membership;
   /** Distinguishes clusters that are restored from the same backup for the same members. */
   readonly token: string;
@@ -37,8 +43,11 @@ export interface RestoreRequest extends BackupAccess {
 }
 
 export interface Restored extends RestoreOptions {
-  /** The store of `default`. */
+  /** The store of `default`. Empty for a replica. */
   readonly store: Store;
+  readonly isReplica: boolean;
+  /** The revision of the store, or the sequence number of the replica's last command. */
+  readonly revision: number;
   /** The other spaces that were restored, as the old cluster listed them. */
   readonly spaces: readonly Space[];
   readonly missing: readonly MissingSpace[];
@@ -49,6 +58,7 @@ export interface Restored extends RestoreOptions {
 /** The state of one space, and the log position at which it was saved. */
 interface SavedStore extends EntryId {
   readonly store: Store;
+  readonly replica?: { readonly state: ReplicaData; readonly cluster: string };
 }
 
 /** A backup in memory, after all checks. */
@@ -81,7 +91,6 @@ function newCluster(
 ): Restored {
   const {
     id,
-    cluster,
     membership,
     token,
     withoutAuth = false,
@@ -89,7 +98,18 @@ function newCluster(
     markCompacted = false,
     isEtcdMember = false,
   } = request;
-  const { store } = main;
+  const { store, replica } = main;
+  const cluster = replica !== undefined && request.keepsReplicaName === true ? replica.cluster : request.cluster;
+  if (replica === undefined && request.needsReplica === true)
+    throw new ProaError(
+      "USAGE",
+      `Cannot restore a replica from ${request.file}: it is a backup of the key-value store`,
+    );
+  if (replica !== undefined && (withoutAuth || bumpRevision > 0 || markCompacted || isEtcdMember)) {
+    throw new ProaError("USAGE", `Cannot restore ${request.file}: it is a backup of a proa/raft replica`, {
+      hint: "omit the options for users, revisions and etcd",
+    });
+  }
   const missing = missingSpaces(store, others, recorded);
   const spaces = store.spaces.list.filter(({ name }) => others.has(name));
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
@@ -106,7 +126,9 @@ function newCluster(
     ...(losses !== undefined && (store.rules.revision > 0 || store.records.size > 0) ? ["policy 2"] : []),
   ];
   return {
-    ...restoredGroup(0, main.store, main, membership),
+    ...restoredGroup(0, replica?.state ?? store, main, membership),
+    isReplica: replica !== undefined,
+    revision: (replica?.state ?? store).revision,
     owner: { clusterId: clusterIdOf({ digest, cluster, membership, token, changes }), cluster, nodeId: id },
     others: spaces.flatMap((space) => {
       const saved = others.get(space.name);
@@ -118,21 +140,26 @@ function newCluster(
   };
 }
 
-/** A group whose log begins after `last`, with the state of `store`. */
+/** A group whose committed log ends at `last`, with the state of `store`. */
 export function restoredGroup(
   group: GroupId,
-  store: Store,
-  { index, term }: EntryId,
+  store: Store | ReplicaData,
+  last: EntryId,
   membership: Membership,
 ): RestoredGroup {
   const copyImage: RestoredGroup["copyImage"] = (append) => {
-    for (const slice of imageSlices(store)) append(slice);
+    for (const slice of store instanceof Store ? imageSlices(store) : store.snapshotSlices()) append(slice);
   };
-  return { group, index, term, membership, copyImage };
+  const { base, entries } = store instanceof Store ? { base: last, entries: [] } : store;
+  return { group, index: base.index, term: base.term, entries, membership, copyImage };
 }
 
 function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
-  const load = (saved: SavedSnapshot): SavedStore => ({ ...saved.meta, store: storeOf(saved) });
+  const load = (saved: SavedSnapshot): SavedStore => {
+    const state = replicaOf(saved);
+    if (state === null) return { ...saved.meta, store: storeOf(saved) };
+    return { ...saved.meta, store: new Store(), replica: { state, cluster: saved.facts.cluster } };
+  };
   return withBackup<LoadedBackup>(file, {
     proa: ({ main, others, missing }, digest) => ({
       digest,

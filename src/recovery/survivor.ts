@@ -21,10 +21,15 @@ import {
   type StoredLog,
 } from "../storage/mod.ts";
 import { decodeMembership, defaultSpace, unsupportedPayloadReason, type Space } from "../wire/mod.ts";
+import { ReplicaData, formatVersion } from "../raft_app/mod.ts";
 
 export interface Survivor {
   readonly identity: Identity;
+  /** Empty if the directory belongs to a replica of `proa/raft`. */
   readonly store: Store;
+  readonly replica: ReplicaData | null;
+  /** The revision of the store, or the sequence number of the replica's last command. */
+  readonly revision: number;
   /** The last entry applied to the store. */
   readonly last: EntryId;
   /** The membership as of `last`. */
@@ -97,6 +102,10 @@ function identityOf(directory: string, log: StoredLog): Identity {
 
 class SurvivorReader {
   private store = new Store();
+  /** Undefined until a snapshot or a command shows which kind of state this is. */
+  private replica: ReplicaData | null | undefined;
+  /** The entries before that. */
+  private readonly undecided = new ReplicaData();
   private last: EntryId = { index: 0, term: 0 };
   private membership: Membership | null = null;
   private certain = { index: 0, revision: 1 };
@@ -118,14 +127,16 @@ class SurvivorReader {
       try {
         const reader = snapshots.open(name);
         const store = new Store();
-        const sink = store.restore(id.index);
+        const replica = reader.read({ offset: 0, bytesMax: 1 })[0] === formatVersion ? new ReplicaData() : null;
+        const sink = replica?.restore(id) ?? store.restore(id.index);
         reader.readAll((chunk) => sink.push(chunk));
         sink.finish();
         reader.close();
         this.store = store;
+        this.replica = replica;
         this.last = { index: id.index, term: id.term };
         this.membership = reader.meta.membership;
-        this.certain = { index: id.index, revision: store.revision };
+        this.certain = { index: id.index, revision: this.revision };
         return;
       } catch (error) {
         if (!(error instanceof CorruptError)) throw error;
@@ -151,18 +162,28 @@ class SurvivorReader {
       if (error !== null && entry !== null) return this.leaveOut({ from, to: last }, error);
       if (entry === null || index < from) continue;
       this.apply(entry);
-      if (index <= committed) this.certain = { index, revision: this.store.revision };
+      if (index <= committed) this.certain = { index, revision: this.revision };
     }
   }
 
   private errorOf(entry: Entry): string | null {
     const { index, term, kind, payload } = entry;
     if (index === this.last.index && term !== this.last.term) return "the snapshot belongs to another log";
-    return kind === "commands" && index > this.last.index ? unsupportedPayloadReason(payload) : null;
+    if (kind !== "commands" || index <= this.last.index) return null;
+    const isOfReplica = payload[0] === formatVersion;
+    if (this.replica === undefined) this.replica = isOfReplica ? this.undecided : null;
+    if (this.replica === null) return unsupportedPayloadReason(payload);
+    return isOfReplica ? null : "the entry has an unknown format";
+  }
+
+  private get revision(): number {
+    return (this.replica ?? this.store).revision;
   }
 
   private apply(entry: Entry): void {
-    this.store.apply(entry, null);
+    if (this.replica === undefined) this.undecided.apply(entry);
+    if (this.replica) this.replica.apply(entry);
+    else this.store.apply(entry, null);
     this.last = { index: entry.index, term: entry.term };
     if (entry.kind === "membership") this.membership = decodeMembership(entry.payload);
   }
@@ -172,10 +193,24 @@ class SurvivorReader {
   }
 
   result(identity: Identity): Omit<Survivor, "alarm"> {
-    const { store, last, certain } = this;
+    const { store, last } = this;
+    // A store's first leader writes a command at once, so a log without any is a replica's. It also suits an empty store.
+    const isBlank = this.replica === undefined && this.group === 0 && last.index > 0 && this.leftOut.length === 0;
+    const replica = isBlank ? this.undecided : (this.replica ?? null);
+    const { revision } = replica ?? store;
+    const certain = { index: this.certain.index, revision: Math.min(revision, this.certain.revision) };
     const lost = this.corruptSnapshots.filter(({ index }) => index > last.index); // older ones are superseded
     const leftOut = [...lost.map(({ problem: error }) => error), ...this.leftOut];
-    return { identity, store, last, certain, leftOut, membership: this.membership ?? this.firstMembership() };
+    return {
+      identity,
+      store,
+      replica,
+      revision,
+      last,
+      certain,
+      leftOut,
+      membership: this.membership ?? this.firstMembership(),
+    };
   }
 
   /** The membership at the start of the log. */

@@ -31,6 +31,10 @@ const canSyncInBackground = process.platform !== "darwin";
 
 export class GroupCommitStorage implements Storage {
   onSynced: (elapsedMs: number) => void = () => undefined;
+  /** Receives the errors of work in the background. The default lets them end the process. */
+  onError = (error: unknown): void => {
+    throw error;
+  };
   private readonly log: FileSync;
   private readonly database: FileSync;
   /** Writes that are queued while the disk is busy. */
@@ -48,8 +52,8 @@ export class GroupCommitStorage implements Storage {
     directory: string,
     private readonly limits = { inlineSyncBytesMax },
   ) {
-    this.log = new FileSync(join(directory, `${databaseFile}-wal`));
-    this.database = new FileSync(join(directory, databaseFile));
+    this.log = new FileSync(join(directory, `${databaseFile}-wal`), (work) => this.inBackground(work));
+    this.database = new FileSync(join(directory, databaseFile), (work) => this.inBackground(work));
     if (!canSyncInBackground) store.onSynced = (elapsedMs) => this.recordSyncLatency(elapsedMs);
   }
 
@@ -176,7 +180,15 @@ export class GroupCommitStorage implements Storage {
     this.checkpointIsDue = this.isBusy = changed && this.store.checkpointIsDue();
     this.store.confirm(writes);
     // Deferred until the node has processed the confirmations, so that no client waits for the checkpoint.
-    if (this.checkpointIsDue) setImmediate(() => this.checkpoint());
+    if (this.checkpointIsDue) setImmediate(() => this.inBackground(() => this.checkpoint()));
+  }
+
+  private inBackground(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.onError(error);
+    }
   }
 
   private checkpoint(): void {
@@ -221,7 +233,10 @@ class FileSync {
   private files: { readonly background: number; readonly inline: number } | null = null;
   private inFlight: SyncCallback | null = null;
 
-  constructor(private readonly path: string) {}
+  constructor(
+    private readonly path: string,
+    private readonly inBackground: (work: () => void) => void,
+  ) {}
 
   /**
    * Syncs in the background. Calls `done` when all earlier writes are durable or the sync fails. One sync at a time.
@@ -229,7 +244,7 @@ class FileSync {
   start(done: SyncCallback): void {
     this.inFlight = done;
     fdatasync(this.open().background, (error) => {
-      if (this.inFlight === done) this.end(error);
+      if (this.inFlight === done) this.inBackground(() => this.end(error));
     });
   }
 

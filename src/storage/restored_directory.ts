@@ -4,7 +4,7 @@
 import { chownSync, existsSync, rmSync, statSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
-import type { GroupId, Index, Membership, Term } from "../raft/mod.ts";
+import type { Entry, GroupId, Index, Membership, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
 import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
@@ -32,6 +32,8 @@ export interface RestoredGroup {
   /** The log position of the snapshot, where the new node's log begins. */
   readonly index: Index;
   readonly term: Term;
+  /** Committed entries after the snapshot. With them, `index` may be 0, for no snapshot. */
+  readonly entries?: readonly Entry[];
   /** The members of the new cluster. */
   readonly membership: Membership;
   /** Supplies the snapshot data in slices. If it throws, the restore is rolled back. */
@@ -125,6 +127,7 @@ export function createRestoredDirectory(
   try {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
     for (const { copyImage, group, index, term, membership } of groups) {
+      if (index === 0) continue;
       const writer = snapshots.create({ group, index, term, membership });
       try {
         copyImage((slice) => writer.append(slice));
@@ -136,19 +139,21 @@ export function createRestoredDirectory(
     storage.claim(encodeIdentity(identity));
     for (const { group, membership } of groups) storage.load(group, membership);
     storage.persist(
-      groups.map(({ group, index, term, membership }) => {
+      groups.map(({ group, index, term, membership, entries = [] }) => {
         const entryId = { index, term };
         return {
           group,
           seq: 1,
-          hardState: { term, vote: null },
+          hardState: { term: entries.at(-1)?.term ?? term, vote: null },
           truncateFrom: null,
-          compaction: { compacted: entryId, snapshot: entryId, membership },
-          entries: [],
+          compaction: index === 0 ? null : { compacted: entryId, snapshot: entryId, membership },
+          entries,
           sendWhenDurable: [],
         };
       }),
     );
+    for (const { group, entries = [] } of groups)
+      for (const { index, term } of entries.slice(-1)) storage.noteCommitted(group, { index, term });
     writeIdentity(directory, identity);
     finish?.();
   } finally {

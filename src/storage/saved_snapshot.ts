@@ -35,6 +35,8 @@ export interface SavedSnapshotMetadata extends SnapshotId {
   readonly otherSpaces?: number;
   /** How many users the store holds. */
   readonly users?: number;
+  /** Set if the data belongs to a state machine of `proa/raft`. Its revision counts commands. */
+  readonly isReplica?: true;
 }
 
 /** "prsv". */

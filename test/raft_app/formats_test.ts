@@ -1,11 +1,12 @@
 /** The stored formats of `proa/raft`: the default codec, log entries and snapshots. */
 import { expect, test } from "bun:test";
+import { deepStrictEqual } from "node:assert";
 import { Buffer } from "node:buffer";
 import { encodeBatch } from "../../src/raft_app/batch.ts";
 import { MachineAdapter } from "../../src/raft_app/machine_adapter.ts";
 import { Sessions } from "../../src/raft_app/sessions.ts";
 import { messagePack } from "../../src/raft_library.ts";
-import { Journal } from "./journal.ts";
+import { Journal, StableJournal } from "./journal.ts";
 
 /** Written by the first release of `proa/raft`. Later builds must keep reading both. */
 const payloadSample = Buffer.from("gAAAAAAAAAAHAAAAAAAAAAEAAAAAAAAAAQAAAAAAAAABAAAACQJpZAAAAAKhYQ==", "base64");
@@ -40,6 +41,47 @@ test("the default codec keeps a leading BOM and lone surrogates in long strings"
   for (const text of ["\ufeff".padEnd(300, "x"), "😀".repeat(100).slice(0, -1)])
     for (const value of [text, [1, text], { text }, { [text]: 1 }, new Map([[text, new Set([text])]])])
       expect(messagePack.decode(messagePack.encode(value))).toEqual(value);
+});
+
+test("the default codec keeps a Buffer, and undefined in arrays, maps and sets", () => {
+  const value = [
+    Buffer.from("hello"),
+    Uint8Array.of(1),
+    undefined,
+    null,
+    new Map([[1, undefined]]),
+    new Set([undefined]),
+  ];
+  deepStrictEqual(messagePack.decode(messagePack.encode(value)), value);
+  deepStrictEqual(messagePack.decode(messagePack.encode({ body: value[0] })), { body: value[0] });
+});
+
+test("the fingerprint of a state does not depend on the order of properties", () => {
+  const json = {
+    encode: (value: unknown) => Buffer.from(JSON.stringify(value)),
+    decode: (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString()),
+  };
+  for (const codec of [messagePack, json]) {
+    const fingerprintOf = (state: unknown): string => {
+      const machine = Object.assign(new Journal(), { snapshot: () => state });
+      return Buffer.from(new MachineAdapter(machine, codec).fingerprint().next(1000) ?? []).toString("hex");
+    };
+    expect(fingerprintOf([{ a: 1, b: 2 }])).toBe(fingerprintOf([{ b: 2, c: undefined, a: 1 }]));
+    expect(fingerprintOf([{ a: 1, b: 2 }])).not.toBe(fingerprintOf([{ a: 2, b: 1 }]));
+  }
+});
+
+test("commands are applied while a stable snapshot is read, and do not appear in it", () => {
+  const adapter = new MachineAdapter(new StableJournal(), messagePack);
+  apply(adapter, payloadSample);
+  const source = adapter.snapshot();
+  expect(apply(adapter, payloadOf(1, 2, "b", "other"))).toBe(true);
+  const copy = new Journal();
+  const restored = new MachineAdapter(copy, messagePack);
+  const sink = restored.restore(1);
+  for (let slice; (slice = source.next(3)) !== null;) sink.push(slice);
+  sink.finish();
+  expect([copy.lines, restored.sessions.state.requests.map(({ id }) => id)]).toEqual([["a"], ["id"]]);
 });
 
 test("duplicates, batches after a gap and batches of an earlier boot are skipped", () => {

@@ -27,3 +27,11 @@ export class Journal {
     this.lines = [...lines];
   }
 }
+
+export class StableJournal extends Journal {
+  readonly stableSnapshots = true;
+
+  override *snapshot(): IterableIterator<string> {
+    yield* this.lines.slice();
+  }
+}

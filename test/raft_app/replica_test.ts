@@ -1,57 +1,12 @@
-/** Replicas of `proa/raft` in this process, on real sockets and disks. */
+/** Commands, reads and membership changes of replicas. */
 import { expect, test } from "bun:test";
-import { readdirSync, writeFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
-import { type Leadership, type Replica, type ReplicaOptions, startReplica } from "../../src/raft_library.ts";
-import { freePort } from "../helpers/free_port.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
+import type { Leadership } from "../../src/raft_library.ts";
 import { until } from "../helpers/until.ts";
-import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { Journal } from "./journal.ts";
-
-type Start = (id: number, options?: Partial<ReplicaOptions>) => Promise<Replica>;
-const patient = { timeoutMs: 30_000 };
-
-/** `list` has one more server than the cluster, for a replica that joins. */
-async function withReplicas(
-  count: number,
-  body: (start: Start, list: string[], directory: string) => Promise<void>,
-): Promise<void> {
-  const list: string[] = [];
-  for (let id = 1; id <= count + 1; id++)
-    list.push(`${id},127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`);
-  const servers = list.slice(0, count).join(";");
-  await inTempDirectory(async (directory) => {
-    const started: Replica[] = [];
-    const start: Start = async (id, options) => {
-      const replica = await startReplica({
-        id,
-        servers,
-        data: join(directory, String(id)),
-        machine: () => new Journal(),
-        snapshotEntries: 5,
-        ...options,
-      });
-      started.push(replica);
-      return replica;
-    };
-    try {
-      await body(start, list, directory);
-    } finally {
-      await Promise.all(started.map((replica) => replica.stop()));
-    }
-  });
-}
-
-async function nodeCertificate(directory: string): Promise<{ ca: string; cert: string; key: string }> {
-  const material = await (await TestAuthority.make()).issue("node", localNode);
-  const files = { ca: join(directory, "ca"), cert: join(directory, "cert"), key: join(directory, "key") };
-  for (const name of ["ca", "cert", "key"] as const) writeFileSync(files[name], material[name], { mode: 0o600 });
-  return files;
-}
-
-const errorOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => "no error", String);
+import { errorOf, nodeCertificate, patient, withReplicas } from "./replicas.ts";
 
 for (const kind of ["tcp", "udp", "tls"] as const) {
   test(
@@ -93,7 +48,7 @@ test(
       const replica = await start(1);
       await replica.propose("a", { ...patient, requestId: "id" });
       const { last_index } = replica.status();
-      for (const command of ["", "x".repeat(2 ** 20), () => 1])
+      for (const command of ["", "x".repeat(2 ** 20), () => 1, [new Journal()], { at: new Date(NaN) }])
         expect(await replica.propose(command)).toMatchObject({ status: "notApplied", reason: "invalid" });
       expect(await replica.propose("b", { requestId: "" })).toMatchObject({ reason: "invalid" });
       expect(replica.status().last_index).toBe(last_index);
@@ -156,16 +111,18 @@ test("malformed options are rejected before a data directory is created", () =>
     expect(await errorOf(start(1, { machine: () => undefined as never }))).toContain("returns a new state machine");
   }));
 
-test("misspelled options of a request are rejected", () =>
+test("misspelled options of a request are rejected, and other fields are ignored", () =>
   withReplicas(1, async (start) => {
-    const replica = await start(1);
-    const misspelled: object = { requestID: "a" };
-    expect(await errorOf(replica.propose("a", misspelled))).toContain('Unknown option "requestID"');
-    expect(await errorOf(replica.read(0, misspelled))).toContain('Unknown option "requestID"');
-    expect(await errorOf(replica.transferLeadership(1, misspelled))).toContain('Unknown option "requestID"');
-    expect(await errorOf(replica.promote(1, misspelled))).toContain('Unknown option "requestID"');
+    const replica = await start(1, { serviceName: "jobs" } as object);
+    const misspelled: object = { timeout: 1 };
+    expect(await errorOf(replica.propose("a", { requestID: "a" } as object))).toContain("did you mean requestId?");
+    expect(await errorOf(replica.read(0, misspelled))).toContain('Unknown option "timeout"');
+    expect(await errorOf(replica.transferLeadership(1, misspelled))).toContain('Unknown option "timeout"');
+    expect(await errorOf(replica.promote(1, misspelled))).toContain('Unknown option "timeout"');
     expect(await errorOf(replica.propose("a", "id" as never))).toContain("must be an object");
-    expect(await replica.read(0, patient)).toEqual([]);
+    const shared = { ...patient, requestId: "a", traceId: 7 };
+    expect(await replica.read(0, shared)).toEqual([]);
+    expect(await replica.propose("a", shared)).toMatchObject({ status: "applied" });
   }));
 
 test("without a quorum a command is not applied, and only stale reads succeed", () =>

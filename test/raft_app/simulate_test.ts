@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import process from "node:process";
 import { RejectedError, startReplica, type StateMachine } from "../../src/raft_library.ts";
 import { simulate, SimulationError } from "../../src/raft_testing.ts";
-import { Journal } from "./journal.ts";
+import { Journal, StableJournal } from "./journal.ts";
 
 const seeds = Number(process.env["PROA_MACHINE_SEEDS"] ?? 4);
 
@@ -20,6 +20,15 @@ test("C1 no command is lost or applied twice, with any number of replicas", () =
     expect(Math.min(...Object.values(report))).toBeGreaterThan(0);
   }
 }, 3_600_000);
+
+test("a stable snapshot and a timer that leaves the state alone pass", () => {
+  class Stable extends StableJournal {
+    private readonly timer = setInterval(() => this.lines.length, 1000);
+    close = (): void => clearInterval(this.timer);
+  }
+  const report = simulate({ seeds: 4, machine: () => new Stable(), command: (random) => `line ${random.next()}` });
+  expect(report.restores).toBeGreaterThan(0);
+});
 
 interface State {
   sum: number;
@@ -67,19 +76,36 @@ const mistakes: readonly (readonly [string, string, Parameters<typeof failureOf>
       },
     }),
   ],
+  ["mutation", "validating command 1", (state) => ({ validate: () => ++state.count })],
+  ["mutation", "setInterval", (state) => (setInterval(() => (state.sum = 0), 1000).unref(), {})],
+  ["mutation", "setTimeout", (state) => ({ apply: () => void setTimeout(() => state.count++, 1000) })],
+  ["mutation", "queueMicrotask", (state) => ({ apply: () => queueMicrotask(() => state.count++) })],
+  ["mutation", "then", (state) => ({ apply: () => void Promise.resolve().then(() => state.count++) })],
+  [
+    "snapshot",
+    "changed an open snapshot",
+    (state) => ({
+      stableSnapshots: true,
+      *snapshot() {
+        yield state.sum;
+        yield state.count;
+      },
+      restore: (parts: Iterable<number>) => ([state.sum = 0, state.count = 0] = parts),
+    }),
+  ],
   ["exception", "SyntaxError", () => ({ apply: () => JSON.parse("{") })],
   ["exception", "Float64Array", () => ({ snapshot: () => new Float64Array(1) })],
 ];
 
 for (const [kind, text, mistake] of mistakes) {
   test(`finds and replays a failure of kind ${kind}: ${text}`, () => {
-    const globals = [Date, Date.now, Math.random, performance.now];
+    const globals = [Date, Date.now, Math.random, performance.now, setTimeout, Promise.prototype.then];
     const failure = failureOf(mistake);
     expect(failure.message).toContain(text);
     expect(failure.kind).toBe(kind);
     const replay = failureOf(mistake, { seed: failure.seed });
     expect([replay.message, replay.commands]).toEqual([failure.message, failure.commands]);
-    expect([Date, Date.now, Math.random, performance.now]).toEqual(globals);
+    expect([Date, Date.now, Math.random, performance.now, setTimeout, Promise.prototype.then]).toEqual(globals);
   });
 }
 

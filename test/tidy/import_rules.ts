@@ -35,7 +35,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   },
   api: { uses: ["client", "events", "wire", "lib"], types: [], builtins: [] },
   recovery: {
-    uses: ["api", "auth", "client", "etcd", "host", "raft", "storage", "store", "wire", "lib"],
+    uses: ["api", "auth", "client", "etcd", "host", "raft", "raft_app", "storage", "store", "wire", "lib"],
     types: ["runtime"],
     builtins: null,
   },
@@ -91,6 +91,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "requests to S3 use the host's proxies and CAs",
   },
   { from: /^src\/ui\/page\//, to: /^src\/client\/space_path\.ts$/, because: "the paths of spaces" },
+  { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },

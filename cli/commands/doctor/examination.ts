@@ -16,6 +16,7 @@ import { machineId } from "../../../src/runtime/host_statistics.ts";
 import type { BackupStatus } from "../../../src/service/backup/schedule.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { processSecurity } from "../../../src/client/security.ts";
+import { type ReplicaHash, isReplica, hashReplicas } from "./checks/replica_states.ts";
 
 export interface Examination {
   readonly endpoints: readonly string[];
@@ -37,6 +38,8 @@ export interface Examination {
   readonly backup?: BackupStatus | undefined;
   /** Undefined as `backup` is, and for a cluster without its own CA. */
   readonly ca?: Json<"caStatus"> | undefined;
+  /** For a cluster of `proa/raft`: the hashes of the states at one index. */
+  readonly replicaHashes: readonly ReplicaHash[];
   /** The id of the local machine; null if the system does not provide one. */
   readonly here: string | null;
   /** The doctor's client certificate; null if it has none. */
@@ -95,6 +98,7 @@ export async function examine(context: Context): Promise<Examination> {
   if (isUnsettled && first.reports.length > 0) latest = await poll(electionWaitMs);
   const leader = leaderOf(latest.reports);
   const endpoint = (leader && latest.endpointOf.get(leader)) ?? [...latest.endpointOf.values()][0] ?? "";
+  const replicas = [...latest.endpointOf].filter(([report]) => isReplica(report) && !report.removed);
   return {
     endpoints,
     reports: latest.reports,
@@ -113,6 +117,11 @@ export async function examine(context: Context): Promise<Examination> {
         : ((await client.tryCall(endpoint, "GET /v1/backup", {}, reportTimeoutMs)) ?? undefined),
     ca:
       leader === null ? undefined : ((await client.tryCall(endpoint, "GET /v1/ca", {}, reportTimeoutMs)) ?? undefined),
+    replicaHashes: await hashReplicas(
+      client,
+      new Map(replicas.map(([{ node_id }, at]) => [node_id, at])),
+      context.deadline,
+    ),
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,

@@ -15,10 +15,12 @@ import { sortBySeverity, type Finding, type Severity, nodesText } from "./findin
 import type { Output, Style } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { alarmFindings } from "./checks/alarms.ts";
+import { replicaStateFindings } from "./checks/replica_states.ts";
 
 /** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
   alarmFindings,
+  replicaStateFindings,
   agreementFindings,
   quorumFindings,
   spaceFindings,

@@ -73,12 +73,15 @@ function printResult(
   }: { readonly data: string; readonly contents: SpacesSummary; readonly config: string | undefined },
   output: Context["output"],
 ): void {
-  const { store, last, identity } = survivor;
+  const { store, replica, revision, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   // The list replaces one in the node's configuration, which names the old members.
-  const flags = ["--servers", `${self.id},${self.replicate},${self.service}`];
+  const servers = `${self.id},${self.replicate},${self.service}`;
+  const flags = ["--servers", servers];
   const next =
-    restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : `${configFlagOf(config)} ${quoteLine(flags)}`);
+    replica !== null
+      ? `servers: ${JSON.stringify(servers)}`
+      : restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : `${configFlagOf(config)} ${quoteLine(flags)}`);
   const json = {
     directory,
     old_directory: kept,
@@ -87,7 +90,7 @@ function printResult(
     cluster_id: clusterId,
     replicate: self.replicate,
     service: self.service,
-    revision: store.revision,
+    revision,
     index: last.index,
     keys: store.keyCount,
     ...commitStatusFields(survivor),
@@ -97,9 +100,9 @@ function printResult(
   };
   output.confirmation(
     json,
-    `recovered revision ${store.revision}, ${keyCountText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
+    `recovered ${replica === null ? `revision ${revision}, ` : ""}${countText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
       `the old directory is ${kept}\n` +
-      `start the node with this, and the other flags that it had: ${next}`,
+      `start ${replica === null ? "the node with this, and the other flags that it had" : "your program with this option of startReplica"}: ${next}`,
   );
 }
 
@@ -107,7 +110,7 @@ function printResult(
 function riskText(survivor: Survivor, spaces: readonly SpaceSurvivor[]): string {
   const { identity, last, leftOut } = survivor;
   return [
-    `node ${identity.nodeId} of cluster "${identity.cluster}" has ${keyCountText(survivor)}, and its log ends at term ${last.term}, index ${last.index}`,
+    `node ${identity.nodeId} of cluster "${identity.cluster}" has ${countText(survivor)}, and its log ends at term ${last.term}, index ${last.index}`,
     commitStatusText(survivor),
     ...spacesText(survivor, spaces),
     ...(leftOut.length === 0 ? [] : [`corrupt, and left out: ${leftOut.join("; ")}`]),
@@ -124,12 +127,13 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
     if (found === undefined || found.last.index === 0)
       return `the space ${name} is lost: this node did not host it, or had received none of its data`;
     const corruptionText = found.leftOut.length === 0 ? "" : `; corrupt, and left out: ${found.leftOut.join("; ")}`;
-    return `the space ${name} has ${keyCountText(found)}; ${commitStatusText(found)}${corruptionText}`;
+    return `the space ${name} has ${countText(found)}; ${commitStatusText(found)}${corruptionText}`;
   });
 }
 
-function keyCountText({ store: { keyCount } }: Survivor): string {
-  return keyCount === 1 ? "1 key" : `${keyCount} keys`;
+function countText({ store, replica, revision }: Survivor): string {
+  const [count, unit] = replica === null ? [store.keyCount, "key"] : [revision, "command"];
+  return `${count} ${unit}${count === 1 ? "" : "s"}`;
 }
 
 /** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */

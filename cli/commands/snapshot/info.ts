@@ -111,13 +111,13 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
   const rows: Description["rows"] = [
     ["cluster", `${info.cluster} (${info.cluster_id})`],
     ["saved", `${info.saved_at} by node ${info.node_id}, proa ${info.version}`],
-    ["revision", String(info.revision)],
+    main.replica ? ["commands", `${info.revision}, of a proa/raft replica`] : ["revision", String(info.revision)],
     ["index", `${info.index}, term ${info.term}`],
-    ["keys", String(info.keys)],
+    ["keys", main.replica ? "" : String(info.keys)],
     ["bytes", String(info.bytes)],
     ...(hasSpaces ? spaces : []).map((entry) => ["space", `${entry.space}: ${sizeText(entry)}`] as const),
     ...missing.map(({ space, reason }) => ["missing", `${space}: ${reason}`] as const),
-    ["users", users?.join(", ") ?? "unknown: this build cannot decode the store"],
+    ["users", users?.join(", ") ?? (main.replica ? "" : "unknown: this build cannot decode the store")],
     ["roles", roles?.join(", ") ?? ""],
     ["settings", changed.map((name) => `${name}=${settings[name]}`).join(" ")],
     ["digest", `${info.digest}, verified`],
@@ -125,10 +125,10 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
   return { info, rows };
 }
 
-/** Null if the checksums match but the store cannot be decoded, as with the format of a newer build. */
+/** Null for a replica, or if the checksums match but the store cannot be decoded, as with the format of a newer build. */
 function readableStore(saved: SavedSnapshot): Store | null {
   try {
-    return storeOf(saved);
+    return saved.facts.isReplica ? null : storeOf(saved);
   } catch (error) {
     if (error instanceof CorruptError) return null;
     throw error;

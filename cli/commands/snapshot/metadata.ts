@@ -13,6 +13,8 @@ export interface SnapshotInfo {
   readonly bytes: number;
   readonly saved_at: string;
   readonly version: string;
+  /** Set for a replica of `proa/raft`, whose revision is the sequence number of its last command. */
+  readonly replica?: true;
 }
 
 export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
@@ -28,9 +30,10 @@ export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
     bytes,
     saved_at: savedAt,
     version,
+    ...(facts.isReplica && { replica: true }),
   };
 }
 
-export function sizeText({ revision, keys, bytes }: SnapshotInfo): string {
-  return `revision ${revision}, ${keys} keys, ${bytes} bytes`;
+export function sizeText({ revision, keys, bytes, replica }: SnapshotInfo): string {
+  return `${replica ? `${revision} commands` : `revision ${revision}, ${keys} keys`}, ${bytes} bytes`;
 }

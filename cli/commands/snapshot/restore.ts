@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
 import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
 import { initialMembersOf } from "../../config/initial_members.ts";
-import { resolveNode } from "../../config/resolve.ts";
+import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
 import { err } from "../../output/output.ts";
 import { notePausedBackups, backupAccessOf } from "./scheduled.ts";
@@ -30,21 +30,26 @@ export interface RestoreFlags
 export async function restoreSnapshot(flags: RestoreFlags, context: Context): Promise<void> {
   const { runtime, output, env } = context;
   const { file, config, isEtcdMember } = flags;
-  const values = resolveNode({ typed: flags, env, file: configFileOf(flags, env) });
-  const { id, cluster } = values;
+  const sources = { typed: flags, env, file: configFileOf(flags, env) };
+  const values = resolveNode(sources);
+  const { id } = values;
   const directory = resolve(values.data);
   const request = {
     ...flags,
     ...backupAccessOf(context, flags.identity),
     id,
-    cluster,
+    cluster: values.cluster,
+    keepsReplicaName: sourcedSettings(sources).get("cluster")?.source === "default",
     membership: membershipOf(values, flags),
     security: isEtcdMember || config === undefined ? undefined : securityRecordOf({ ...values, tlsMode: values.tls }),
   };
   const {
     store,
-    index,
-    owner: { clusterId },
+    isReplica,
+    revision,
+    entries = [],
+    index: snapshotIndex,
+    owner: { clusterId, cluster },
     missing,
     losses,
     spaces: kept,
@@ -53,12 +58,14 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     for (const { space, reason } of missing)
       err(`the space ${space} is not in ${file} and is not restored: ${reason}\n`);
   if (output.mode === "table") for (const loss of losses) err(`proa: warning: ${loss}\n`);
-  const { revision, keyCount: keys } = store;
+  const [keys, index] = [store.keyCount, snapshotIndex + entries.length];
   const spaces = kept.map(({ name }) => name);
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
   if (unpinned.length > 0)
     output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
-  const summary = `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
+  const summary = isReplica
+    ? `${revision} commands`
+    : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },
@@ -69,7 +76,8 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     },
     `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
   );
-  noteNextStep(store, { ...values, config, isEtcdMember }, output);
+  if (isReplica) output.note(`start your program with this id, these servers and the cluster name ${cluster}`);
+  else noteNextStep(store, { ...values, config, isEtcdMember }, output);
 }
 
 function noteNextStep(

@@ -52,6 +52,7 @@ export class ReplicaAdmin {
   /** Repeats a request while it fails without effect for a transient reason. */
   async retry<Path extends AdminPath>(path: Path, json: object, deadline: number): Promise<Results[Path]> {
     const body = new TextEncoder().encode(JSON.stringify(json));
+    await Promise.resolve(); // a listener may call this in the middle of a turn
     for (;;) {
       try {
         return (await this.run({ path, body, deadline, mayForward: true })) as Results[Path];

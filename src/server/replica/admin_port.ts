@@ -1,4 +1,4 @@
-/** The service port of a replica: the part of the HTTP API that does not concern keys. It never serves application data. */
+/** The service port of a replica: the part of the HTTP API that does not concern keys. */
 import { ProaError } from "../../lib/errors.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
 import { ServerResponse } from "../../net/http/response.ts";
@@ -16,10 +16,14 @@ import { BodyReceiver } from "../../service/request_bodies.ts";
 import { type ReplicaAdmin, forwardedHeader } from "./admin.ts";
 import { contentTypes, statusOf } from "../../api/http.ts";
 import { clusterHeader } from "../../client/cluster_choice.ts";
+import type { StateAccess } from "./state_access.ts";
+import { isLoopback } from "../../transport/mod.ts";
+import { chunkedHeaders } from "../../protocols/rest/request/responses.ts";
 
 export interface AdminPortOptions {
   readonly node: MachineNode;
   readonly admin: ReplicaAdmin;
+  readonly state: StateAccess;
   readonly hostname: string;
   readonly port: number;
   readonly allowedHosts: readonly string[];
@@ -58,7 +62,7 @@ export class AdminPort {
   private async route(request: ServerRequest): Promise<ServerResponse> {
     const { node, admin, tls } = this.options;
     const { method, headers } = request;
-    const path = URL.parse(request.url)?.pathname ?? "";
+    const { pathname: path = "", searchParams: query } = URL.parse(request.url) ?? {};
     this.origins.check(headers);
     if (tls !== null) checkClient(request.client, path, tls);
     if (method === "POST" && (path === "/v1/members" || path === "/v1/leader/transfer")) {
@@ -82,11 +86,48 @@ export class AdminPort {
       }
       case "/metrics":
         return this.respond(200, this.metrics(), { "content-type": contentTypes.prometheus });
+      case "/v1/snapshot":
+        this.checkStateAccess(request);
+        return this.backup(query?.get("consistency") ?? "linearizable", request);
+      case "/v1/hash": {
+        this.checkStateAccess(request);
+        const index = Number(query?.get("index") ?? NaN);
+        if (!Number.isSafeInteger(index))
+          throw new ProaError("INVALID_REQUEST", "The parameter index must be an integer");
+        return this.json(200, await this.options.state.hashAt(index, systemClock.now() + timeoutOf(headers, limits)));
+      }
       default:
         throw new ProaError("INVALID_REQUEST", "This node is a proa/raft replica, not a key-value store", {
-          hint: "replicas support only status, health checks, metrics, membership changes and leadership transfer",
+          hint: "replicas support only status, health checks, metrics, backups, membership changes and leadership transfer",
         });
     }
+  }
+
+  /** Without protection, any client could obtain the state anyway, by adding a replica. */
+  private checkStateAccess({ client }: ServerRequest): void {
+    const { node, tls } = this.options;
+    const isProtected = tls !== null || node.status().transport.key !== null;
+    if (!isProtected || client.certificate !== null || isLoopback(client.address)) return;
+    throw new ProaError(
+      "FORBIDDEN",
+      "This replica serves its state only on loopback, or to a client with a certificate",
+      {
+        hint: "run the command on the replica's host, or call replica.backup()",
+      },
+    );
+  }
+
+  private async backup(consistency: string, { headers, method }: ServerRequest): Promise<ServerResponse> {
+    if (consistency !== "linearizable" && consistency !== "stale")
+      throw new ProaError("INVALID_REQUEST", "The parameter consistency must be linearizable or stale");
+    if (method === "HEAD") return this.respond(200, "", { "content-type": "application/octet-stream" });
+    const { backup } = await this.options.state.openBackup({ consistency, timeoutMs: timeoutOf(headers, limits) });
+    return this.respond(200, backup.stream(), {
+      "content-type": "application/octet-stream",
+      "content-disposition": `attachment; filename="${backup.fileName}"`,
+      "cache-control": "no-store",
+      ...chunkedHeaders,
+    });
   }
 
   private readiness(): ServerResponse {
@@ -120,7 +161,11 @@ export class AdminPort {
     return this.respond(status, `${JSON.stringify(value)}\n`, { "content-type": "application/json", ...headers });
   }
 
-  private respond(status: number, body: string, headers: Record<string, string>): ServerResponse {
+  private respond(
+    status: number,
+    body: string | ReadableStream<Uint8Array<ArrayBuffer>>,
+    headers: Record<string, string>,
+  ): ServerResponse {
     const { node, tls } = this.options;
     const { term, leader } = node.leadership;
     const view = {

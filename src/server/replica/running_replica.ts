@@ -14,6 +14,7 @@ import {
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { ReplicaAdmin } from "./admin.ts";
 import type { AdminOptions, Members, Replica } from "./types.ts";
+import type { StateAccess } from "./state_access.ts";
 
 /** How long a stopping replica waits for its pending requests. */
 const drainMs = 1000;
@@ -31,6 +32,7 @@ export class RunningReplica implements Replica {
   constructor(
     private readonly node: MachineNode,
     private readonly admin: ReplicaAdmin,
+    private readonly state: StateAccess,
     private readonly resources: Disposals,
     readonly service: string,
   ) {
@@ -80,6 +82,28 @@ export class RunningReplica implements Replica {
     return structuredClone(this.node.status());
   }
 
+  snapshot(): Promise<{ readonly index: number; readonly bytes: number }> {
+    const { captures, group, closeReason } = this.node;
+    return new Promise((resolve, reject) => {
+      const done = (isStored: boolean): void => {
+        const { index = 0, bytes = 0 } = group.raft.view.snapshot ?? {};
+        if (isStored) resolve({ index, bytes });
+        else reject(new ProaError("STOPPING", "Cannot take a snapshot: the replica has stopped"));
+      };
+      if (closeReason === "stopped") done(false);
+      else captures.store(done);
+    });
+  }
+
+  async backup(
+    file: string,
+    options: ReadOptions = {},
+  ): Promise<{ readonly sequence: number; readonly bytes: number }> {
+    checkOptionNames(options, ["consistency", "timeoutMs"]);
+    if (typeof file !== "string" || file === "") throw new ProaError("USAGE", "backup needs the path of a file");
+    return this.state.saveBackup(file, options);
+  }
+
   async transferLeadership(to?: number, options: AdminOptions = {}): Promise<number> {
     return (await this.admin.retry("/v1/leader/transfer", { to }, this.deadlineOf(options))).to;
   }
@@ -123,6 +147,7 @@ export class RunningReplica implements Replica {
 
   private async shutDown(): Promise<void> {
     const { node } = this;
+    await Promise.resolve(); // a listener may call `stop` in the middle of a turn
     for (const end = performance.now() + drainMs; !node.isIdle && performance.now() < end;) await sleep(5);
     if (node.leadership.isLeader && node.status().peers.some(({ active }) => active))
       await new Promise((resolve) => node.transferLeader(null, resolve));

@@ -21,6 +21,7 @@ import { PeerApi } from "../../service/routing/peer_api.ts";
 import { startOptionsOf } from "../library_options.ts";
 import { readEndpoint } from "../../client/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
+import { StateAccess } from "./state_access.ts";
 
 const optionNames = [
   "id",
@@ -42,6 +43,8 @@ const optionNames = [
   "snapshotEntries",
   "codec",
   "logger",
+  "onApplied",
+  "onRestored",
 ] as const;
 
 /** Resolves once the ports are open; requests then wait for a leader. If the start fails, nothing is left running. */
@@ -77,11 +80,20 @@ function attachMachine(
   const machine = createMachine(options.machine);
   running.defer(() => machine.close?.());
   const failed = Promise.withResolvers<unknown>();
-  const clock = guardedClock((error) => {
+  const fail = (error: unknown): void => {
     logger.log("error", "replica failed", { reason: String(error) });
     failed.resolve(error);
-    node.stop();
-  });
+    guarded(
+      () => node.stop(),
+      () => undefined,
+    )(); // the disk may fail again, and the first error counts
+  };
+  const clock: Clock = {
+    now: systemClock.now,
+    at: (deadline, callback) => systemClock.at(deadline, guarded(callback, fail)),
+    defer: (callback) => systemClock.defer(guarded(callback, fail)),
+  };
+  const { onApplied, onRestored } = options;
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const node = new MachineNode(config, {
     machine,
@@ -93,8 +105,15 @@ function attachMachine(
     timeOfDay,
     random,
     logger,
+    ...(onApplied && { onApplied: guarded(onApplied, throwUncaught) }),
+    ...(onRestored && { onRestored: guarded(onRestored, throwUncaught) }),
   });
+  // The driver runs in callbacks of the clock, and in these two.
+  storage.onError = fail;
+  transport.onPeerDown &&= guarded(transport.onPeerDown, fail);
   running.defer(() => node.stop());
+  const state = new StateAccess(node);
+  running.defer(() => state.stop());
   return {
     member: {
       id: node.id,
@@ -116,12 +135,20 @@ function attachMachine(
     }) {
       const security = secure?.service.security ?? plainHttp;
       const admin = new ReplicaAdmin(node, security, followMember);
-      const adminPort = new AdminPort({ node, admin, hostname, port, allowedHosts, tls: secure?.service ?? null });
+      const adminPort = new AdminPort({
+        node,
+        admin,
+        state,
+        hostname,
+        port,
+        allowedHosts,
+        tls: secure?.service ?? null,
+      });
       const server = runtime.serve(adminPort.serveOptions);
       running.defer(() => server.stop());
       await server.bound;
       const handle = (resources: Disposals): Replica => {
-        const replica = new RunningReplica(node, admin, resources, formatHostPort(self.service));
+        const replica = new RunningReplica(node, admin, state, resources, formatHostPort(self.service));
         node.listeners.add(() => replica.announce());
         void failed.promise.then((error) => replica.fail(error));
         return replica;
@@ -151,6 +178,8 @@ function checkOptions(options: ReplicaOptions): void {
     "codec must have encode and decode methods",
   );
   check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
+  for (const name of ["onApplied", "onRestored"] as const)
+    check(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);
   if (tls === undefined) return;
   checkOptionNames(tls, ["ca", "cert", "key", "mode", "clientCertificates"]);
   check(typeof tls.cert === "string", "tls.cert must be the path of a certificate");
@@ -175,18 +204,22 @@ async function replicaOptionsOf(options: ReplicaOptions): Promise<StartOptions> 
   return { ...settings, limits, join };
 }
 
-/** Every iteration of the driver's loop, and so every call of `apply`, runs in a callback of this clock. */
-function guardedClock(onError: (error: unknown) => void): Clock {
-  const guard = (callback: () => void) => (): void => {
+function guarded<Args extends readonly unknown[]>(
+  callback: (...args: Args) => void,
+  onError: (error: unknown) => void,
+): (...args: Args) => void {
+  return (...args) => {
     try {
-      callback();
+      callback(...args);
     } catch (error) {
       onError(error);
     }
   };
-  return {
-    now: systemClock.now,
-    at: (deadline, callback) => systemClock.at(deadline, guard(callback)),
-    defer: (callback) => systemClock.defer(guard(callback)),
-  };
+}
+
+/** A listener's exception does not concern the replicated state, so it is reported as that of any event listener. */
+function throwUncaught(error: unknown): void {
+  queueMicrotask(() => {
+    throw error;
+  });
 }

@@ -1,5 +1,13 @@
 /** The options and the handle of a replica of `proa/raft`. */
-import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine } from "../../raft_app/mod.ts";
+import type {
+  Codec,
+  Leadership,
+  Outcome,
+  ProposeOptions,
+  ReadOptions,
+  StateMachine,
+  StateListeners,
+} from "../../raft_app/mod.ts";
 import type { ReplicaStatus } from "../../driver/mod.ts";
 import type { NodeOptions } from "../node_options.ts";
 
@@ -19,7 +27,15 @@ type SharedOption =
   | "heartbeatMs"
   | "logger";
 
-export interface ReplicaOptions<Machine = StateMachine> extends Pick<NodeOptions, SharedOption> {
+/** The command and the result of a state machine. */
+type Signature<Machine> = Machine extends { apply(command: infer Command, context: never): infer Result }
+  ? [Command, Result]
+  : [unknown, unknown];
+
+export interface ReplicaOptions<Machine = StateMachine>
+  extends
+    Pick<NodeOptions, SharedOption>,
+    StateListeners<NoInfer<Signature<Machine>[0]>, NoInfer<Signature<Machine>[1]>> {
   /** Creates the state machine in its initial state. The replica then restores its snapshot and replays its log. */
   readonly machine: () => Machine;
   /** The name of the cluster. A data directory opens only under the name that created it. Default: `replica`. */
@@ -30,6 +46,33 @@ export interface ReplicaOptions<Machine = StateMachine> extends Pick<NodeOptions
   readonly codec?: Codec;
   /** The number of log entries between snapshots. An entry holds one or more commands. Default: 10,000. */
   readonly snapshotEntries?: number;
+}
+
+export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "data"> {
+  /** A file from `replica.backup` or `proa snapshot save`. */
+  readonly file: string;
+  /** The name of the new cluster. Default: the name in the backup. */
+  readonly cluster?: string;
+  /** Gives clusters that are restored from the same file for the same servers different ids. */
+  readonly token?: string;
+  /** The secret age keys for an encrypted backup. */
+  readonly identities?: readonly string[];
+}
+
+export interface RecoverOptions extends Pick<NodeOptions, "data"> {
+  /** A server list with a new address for this replica. Default: its last address. */
+  readonly servers?: string;
+}
+
+export interface RecoveredReplica {
+  readonly id: number;
+  /** The server list for `startReplica`. */
+  readonly servers: string;
+  /** The last command. Those after `committedSequence` may never have been acknowledged. */
+  readonly sequence: number;
+  readonly committedSequence: number;
+  /** Where the old data was moved. */
+  readonly oldDirectory: string;
 }
 
 export interface AdminOptions {
@@ -64,6 +107,10 @@ export interface Replica<
   /** Calls `listener` with the current view and after each change. Returns a function that unsubscribes. */
   onLeadershipChange(listener: (leadership: Leadership) => void): () => void;
   status(): ReplicaStatus;
+  /** Writes a snapshot of this replica's applied commands to its data directory, and resolves when it is there. */
+  snapshot(): Promise<{ readonly index: number; readonly bytes: number }>;
+  /** Saves the state to a file, for `restoreReplica`. `options` apply to the wait for acknowledged commands. */
+  backup(file: string, options?: ReadOptions): Promise<{ readonly sequence: number; readonly bytes: number }>;
   /** Transfers leadership to a voter, by default the most up-to-date follower. Resolves to the new leader's id. */
   transferLeadership(to?: number, options?: AdminOptions): Promise<number>;
   /** Adds a non-voting member, given as one element of a server list: `4,host:4004`. */

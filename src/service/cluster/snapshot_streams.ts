@@ -3,7 +3,7 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
-import { SavedSnapshotEncoder } from "../../storage/saved_snapshot.ts";
+import { SavedSnapshotEncoder, type SavedSnapshotMetadata } from "../../storage/saved_snapshot.ts";
 import { rejectionError } from "../errors.ts";
 import { groupZero, type ServedGroup, spaceOf } from "../group.ts";
 import type { ServiceLimits } from "../limits.ts";
@@ -46,7 +46,9 @@ export class SnapshotStreams {
         },
       );
     }
-    const stream = new SnapshotStream({ node, group, image }, this.options, () => this.streams.delete(stream));
+    const stream = new SnapshotStream(contentsOf({ node, group }, image), this.options, () =>
+      this.streams.delete(stream),
+    );
     this.streams.add(stream);
     return stream;
   }
@@ -58,6 +60,28 @@ export class SnapshotStreams {
   }
 }
 
+export interface SnapshotContents {
+  readonly fileName: string;
+  readonly facts: Omit<SavedSnapshotMetadata, keyof OpenImage["meta"] | "savedAt">;
+  readonly meta: OpenImage["meta"];
+  readonly image: OpenImage["image"];
+  /** Whether to encode it at full speed into memory, because writes wait for it. */
+  readonly readsAhead?: boolean;
+}
+
+function contentsOf({ node, group }: ServedGroup, { meta, revision, keys, image }: OpenImage): SnapshotContents {
+  const { cluster, cluster_id: clusterId, node_id: nodeId, version } = node.status(group);
+  const space = spaceOf({ node, group });
+  const otherSpaces = group === groupZero ? node.spaces.list.length : 0;
+  const users = node.rules(group).users.size;
+  return {
+    fileName: `${group === groupZero ? cluster : `${cluster}-${space}`}-${revision}.snapshot`,
+    facts: { clusterId, cluster, nodeId, revision, keys, version, space, otherSpaces, users },
+    meta,
+    image,
+  };
+}
+
 /** One snapshot. The caller must close it or read its stream to the end. */
 export class SnapshotStream {
   /** The suggested file name. */
@@ -66,7 +90,6 @@ export class SnapshotStream {
   readonly index: number;
   /** Runs before each slice. The stream fails with the error that it returns. */
   guard: () => ProaError | null = () => null;
-  private readonly image: OpenImage;
   private readonly encoder: SavedSnapshotEncoder;
   /** Encoded chunks that the client has not read yet. */
   private encoded: Uint8Array<ArrayBuffer>[] = [];
@@ -76,24 +99,16 @@ export class SnapshotStream {
   private abort: () => void = () => undefined;
 
   constructor(
-    { node, group, image }: ServedGroup & { readonly image: OpenImage },
-    private readonly options: SnapshotStreamsOptions,
+    private readonly contents: SnapshotContents,
+    private readonly options: Omit<SnapshotStreamsOptions, "node">,
     private readonly onClose: () => void,
   ) {
-    const { cluster, cluster_id: clusterId, node_id: nodeId, version } = node.status(group);
-    const { meta, revision, keys } = image;
-    this.image = image;
+    const { fileName, facts, meta } = contents;
     this.index = meta.index;
-    const name = group === groupZero ? cluster : `${cluster}-${spaceOf({ node, group })}`;
-    this.fileName = `${name}-${revision}.snapshot`;
-    const contents = {
-      space: spaceOf({ node, group }),
-      otherSpaces: group === groupZero ? node.spaces.list.length : 0,
-      users: node.rules(group).users.size,
-    };
+    this.fileName = fileName;
     const savedAt = new Date(options.platform.wallTime()).toISOString();
     this.encoder = new SavedSnapshotEncoder(
-      { clusterId, cluster, nodeId, revision, keys, savedAt, version, ...contents },
+      { ...facts, savedAt },
       meta,
       (bytes) => this.encoded.push(new Uint8Array(bytes)), // a copy: the encoder reuses its buffer
     );
@@ -109,14 +124,17 @@ export class SnapshotStream {
         },
         pull: async (controller) => {
           this.cancelTimeout();
-          await nextTurn(this.options.clock);
-          if (this.closed) return;
-          const denial = this.guard();
-          if (denial !== null) {
-            this.finish();
-            return controller.error(denial);
+          while (this.encoded.length === 0) {
+            await nextTurn(this.options.clock);
+            if (this.closed) return;
+            try {
+              this.encodeSlice();
+            } catch (error) {
+              this.finish();
+              return controller.error(error);
+            }
           }
-          this.encodeSlice();
+
           for (const bytes of this.encoded) controller.enqueue(bytes);
           this.encoded = [];
           if (this.ended) {
@@ -126,7 +144,7 @@ export class SnapshotStream {
         },
         cancel: () => this.finish(),
       },
-      { highWaterMark: 0 },
+      { highWaterMark: this.contents.readsAhead === true ? Infinity : 0 },
     );
   }
 
@@ -141,19 +159,18 @@ export class SnapshotStream {
     if (this.closed) return;
     this.closed = true;
     this.cancelTimeout();
-    this.image.image.close();
+    this.contents.image.close();
     this.onClose();
   }
 
-  /** Encodes until there are bytes to read, or the end is reached. */
   private encodeSlice(): void {
-    while (this.encoded.length === 0 && !this.ended) {
-      const slice = this.image.image.next(this.options.limits.snapshotSliceBytes);
-      if (slice === null) {
-        this.encoder.finish();
-        this.ended = true;
-      } else this.encoder.append(slice);
-    }
+    const denial = this.guard();
+    if (denial !== null) throw denial;
+    const slice = this.contents.image.next(this.options.limits.snapshotSliceBytes);
+    if (slice === null) {
+      this.encoder.finish();
+      this.ended = true;
+    } else this.encoder.append(slice);
   }
 
   private waitForReader(): void {

@@ -24,11 +24,11 @@ export function withSeededGlobals(random: Random, onCall: (name: string) => void
       Reflect.construct(target, args.length > 0 ? args : [epochMs + elapsed("new Date()")], newTarget) as Date,
   });
   const undos = [
-    replace(Date, "now", () => epochMs + elapsed("Date.now()")),
-    replace(globalThis, "Date", seededDate),
-    replace(performance, "now", () => elapsed("performance.now()")),
-    replace(Math, "random", () => draw("Math.random()")),
-    replace(crypto, "randomUUID", () => "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replaceAll("x", digit)),
+    replaceProperty(Date, "now", () => epochMs + elapsed("Date.now()")),
+    replaceProperty(globalThis, "Date", seededDate),
+    replaceProperty(performance, "now", () => elapsed("performance.now()")),
+    replaceProperty(Math, "random", () => draw("Math.random()")),
+    replaceProperty(crypto, "randomUUID", () => "xxxxxxxx-xxxx-4xxx-8xxx-xxxxxxxxxxxx".replaceAll("x", digit)),
   ];
   try {
     body();
@@ -37,7 +37,7 @@ export function withSeededGlobals(random: Random, onCall: (name: string) => void
   }
 }
 
-function replace(target: object, name: string, value: unknown): () => void {
+export function replaceProperty(target: object, name: string, value: unknown): () => void {
   const original = Object.getOwnPropertyDescriptor(target, name);
   Reflect.defineProperty(target, name, { value, configurable: true, writable: true });
   return () => {

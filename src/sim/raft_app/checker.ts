@@ -13,6 +13,7 @@ import {
   type StateMachine,
 } from "../../raft_app/mod.ts";
 import { type FailureKind, type SimulateOptions, SimulationError, type SimulationRandom } from "./types.ts";
+import { DeferredWork, type DeferredCallback } from "./deferred_work.ts";
 
 /** What is visible of an instance after a command. All values are copies. */
 interface Observation {
@@ -38,6 +39,9 @@ export class Checker {
   /** The first failure. It is kept here because the driver wraps exceptions of `apply`. */
   failure: SimulationError | null = null;
   restores = 0;
+  readonly deferred = new DeferredWork();
+  /** What each instance has scheduled. Only the reference's callbacks are run. */
+  private readonly scheduled = new WeakMap<StateMachine, Set<DeferredCallback>>();
   private references: readonly [StateMachine, StateMachine] | null = null;
   private lagging: StateMachine | null = null;
   /** The clocks and random sources that `apply` has called. */
@@ -54,7 +58,7 @@ export class Checker {
 
   /** Creates the state machine of a replica. */
   newMachine(): StateMachine {
-    const machine = createMachine(this.options.machine);
+    const machine = this.create();
     let restoredAt: "never" | "now" | number = "never";
     return {
       apply: (command, context) => {
@@ -66,14 +70,15 @@ export class Checker {
         if ("rejected" in outcome) throw new RejectedError(outcome.rejected);
         return outcome.result;
       },
-      query: (query) => machine.query(query),
+      query: (query) => this.within(machine, () => machine.query(query)),
       snapshot: () => machine.snapshot(),
+      stableSnapshots: machine.stableSnapshots === true,
       restore: (state) => {
         this.restores++;
         restoredAt = "now";
-        this.guard("snapshot", "restore", () => machine.restore(state));
+        this.guard("snapshot", "restore", () => this.within(machine, () => machine.restore(state)));
       },
-      validate: (command) => machine.validate?.(command),
+      validate: (command) => this.within(machine, () => machine.validate?.(command)),
       close: () => machine.close?.(),
     };
   }
@@ -93,18 +98,90 @@ export class Checker {
     this.lagging?.close?.();
   }
 
+  /** `onApplied` has reported `sequence` after `previous`. Only rejected commands may lie between them. */
+  checkReported(previous: number, sequence: number): void {
+    const skipped = this.expected.slice(previous, sequence - 1);
+    if (sequence <= previous || skipped.some(({ outcome }) => "result" in outcome))
+      this.fail("replication", `onApplied reported command ${sequence} after command ${previous}`);
+  }
+
+  /** `records` are the state in a backup that was taken after command `sequence`. */
+  checkBackup(sequence: number, records: readonly Uint8Array[]): void {
+    const expected = this.expected[sequence - 1];
+    const parts = records.map((record) => this.codec.decode(record));
+    if (expected !== undefined && ![parts, parts[0]].some((state) => isDeepStrictEqual(state, expected.state)))
+      this.fail("snapshot", `a backup after command ${sequence} differs from the state at that moment`);
+  }
+
+  private create(): StateMachine {
+    const pending = new Set<DeferredCallback>();
+    const machine = this.deferred.collect(pending, () => createMachine(this.options.machine));
+    this.scheduled.set(machine, pending);
+    return machine;
+  }
+
+  private within<T>(machine: StateMachine, body: () => T): T {
+    return this.deferred.collect(this.scheduled.get(machine) ?? new Set(), body);
+  }
+
+  /** Runs code of `machine` that must not change `state`. Its exceptions do not matter. */
+  private checkUnchanged(machine: StateMachine, state: unknown, what: string, body: () => unknown): void {
+    try {
+      this.within(machine, body);
+    } catch {
+      // A validator throws for an invalid command.
+    }
+    const after = this.stateOf(machine);
+    if (!isDeepStrictEqual(state, after))
+      this.fail(
+        "mutation",
+        `${what} changed the ${difference("state", state, after)}; only apply and restore may do so`,
+      );
+  }
+
+  private runScheduled(machine: StateMachine, state: unknown): void {
+    const pending = this.scheduled.get(machine) ?? new Set();
+    for (const callback of [...pending]) {
+      if (!pending.has(callback)) continue;
+      if (callback.name !== "setInterval") pending.delete(callback);
+      this.checkUnchanged(machine, state, `a callback of ${callback.name}`, callback.run);
+    }
+  }
+
+  /** Starts a snapshot that claims to be stable. Returns a function that reads the rest and compares it with `state`. */
+  private openStable(machine: StateMachine, step: Step, state: unknown): () => void {
+    const parts = machine.stableSnapshots === true ? machine.snapshot() : null;
+    if (!isIterator(parts)) return () => undefined;
+    const first = parts.next();
+    const seen = first.done === true ? [] : [this.copy(first.value)];
+    return () => {
+      if (first.done !== true) for (const part of parts) seen.push(this.copy(part));
+      if (!isDeepStrictEqual(seen, state))
+        this.fail(
+          "snapshot",
+          `stableSnapshots is set, but ${nameOf(step)} changed an open snapshot in ${difference("state", state, seen)}`,
+        );
+    };
+  }
+
   /** Applies a newly committed command to the reference and its twin. */
   private extend(command: unknown, context: ApplyContext): Step {
-    const { machine, query } = this.options;
-    const [reference, twin] = (this.references ??= [createMachine(machine), createMachine(machine)]);
+    const { query } = this.options;
+    const [reference, twin] = (this.references ??= [this.create(), this.create()]);
     const queries =
       query === undefined ? [undefined] : Array.from({ length: queriesPerStep }, () => query(this.random));
     const step = { command, context, queries };
     this.steps.push(step);
     const before = this.expected.at(-1)?.state ?? this.stateOf(reference);
     const restored = context.sequence % stepsPerCatchUp === 0 ? this.catchUpWith(reference) : null;
+    if (reference.validate !== undefined)
+      this.checkUnchanged(reference, before, `validating ${nameOf(step)}`, () =>
+        reference.validate?.(this.copy(command)),
+      );
+    const finishSnapshot = this.openStable(reference, step, before);
     const observed = this.observe(reference, step, "exception");
     this.expected.push(observed);
+    finishSnapshot();
     if (!isDeepStrictEqual(observed.state, this.stateOf(reference)))
       this.fail("mutation", `two snapshots differ although only the queries ${show(queries)} ran between them`);
     if ("rejected" in observed.outcome && !isDeepStrictEqual(before, observed.state))
@@ -112,6 +189,7 @@ export class Checker {
         "mutation",
         `${nameOf(step)} was rejected but changed the ${difference("state", before, observed.state)}`,
       );
+    this.runScheduled(reference, observed.state);
     this.compare(twin, step, null);
     if (restored !== null) this.compare(restored, step, context.sequence - 1);
     return step;
@@ -119,10 +197,11 @@ export class Checker {
 
   /** Restores a snapshot into an instance that holds older state. Faults alone cause this in only some seeds. */
   private catchUpWith(reference: StateMachine): StateMachine {
-    const lagging = (this.lagging ??= createMachine(this.options.machine));
+    const lagging = (this.lagging ??= this.create());
     this.guard("snapshot", "restore", () => {
       const state = reference.snapshot();
-      lagging.restore(isIterator(state) ? Array.from(state, (part) => this.copy(part)).values() : this.copy(state));
+      const copy = isIterator(state) ? Array.from(state, (part) => this.copy(part)).values() : this.copy(state);
+      this.within(lagging, () => lagging.restore(copy));
     });
     return lagging;
   }
@@ -156,7 +235,7 @@ export class Checker {
     const outcome = this.guard(kind, step, () => {
       this.isInApply = true;
       try {
-        return { result: this.copy(machine.apply(this.copy(step.command), step.context)) };
+        return { result: this.copy(this.within(machine, () => machine.apply(this.copy(step.command), step.context))) };
       } catch (error) {
         if (error instanceof RejectedError) return { rejected: error.message };
         throw error;
@@ -171,7 +250,7 @@ export class Checker {
   /** A query may throw, but then it must throw on all replicas. */
   private runQuery(machine: StateMachine, query: unknown): unknown {
     try {
-      return this.copy(machine.query(query));
+      return this.copy(this.within(machine, () => machine.query(query)));
     } catch (error) {
       return { threw: String(error) };
     }

@@ -60,6 +60,7 @@ function runSeed(
   const checker = new Checker(options, seed, randomOf(seed, "queries"));
   const world = new World(checker, { seed, replicas, write: options.trace ?? null });
   const workload = new Workload(world, options, randomOf(seed, "commands"));
+  const undos = checker.deferred.install();
   try {
     withSeededGlobals(
       streamOf(seed, "globals"),
@@ -69,8 +70,12 @@ function runSeed(
   } catch (error) {
     checker.fail("exception", String(error), error);
   } finally {
-    for (const host of world.hosts) host.stop();
-    checker.close();
+    try {
+      for (const host of world.hosts) host.stop();
+      checker.close();
+    } finally {
+      for (const undo of undos) undo();
+    }
   }
   return { checker, world, workload };
 }
@@ -90,7 +95,7 @@ function runPhases(
       checker.fail("replication", "the cluster did not recover after the faults ended");
   };
   for (const host of hosts) host.start();
-  const faults = Object.entries<Fault<World>>({ ...networkFaults, crashes, transfers })
+  const faults = Object.entries<Fault<World>>({ ...networkFaults, crashes, transfers, backups })
     .filter(([name]) => happens(random, name in networkFaults ? 0.15 : 0.6))
     .map(([name, fault]) => ({ name, fault, strength: between(random, 0.05, 1) }));
   const endFaults = runFaults(world, { seed, timeoutMs: world.limits.electionTimeoutMs, faults });
@@ -118,6 +123,9 @@ const crashes: Fault<World> = (context) => {
 
 const transfers: Fault<World> = (context) =>
   context.repeat(meanIntervalMs(context), () => context.cluster.leader?.node?.transferLeader(null, () => undefined));
+
+const backups: Fault<World> = (context) =>
+  context.repeat(meanIntervalMs(context), () => context.cluster.victim(context.random).backUp());
 
 function randomOf(seed: number, name: string): SimulationRandom {
   const random = streamOf(seed, name);

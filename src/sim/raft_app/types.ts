@@ -46,9 +46,9 @@ export interface SimulationReport {
 
 /**
  * - `nondeterministic`: instances that applied the same commands differ.
- * - `snapshot`: an instance differs after `restore`.
+ * - `snapshot`: an instance differs after `restore`, or a stable snapshot changed.
  * - `invariant`: the application's invariant failed.
- * - `mutation`: a query or a rejected command changed the state.
+ * - `mutation`: a query, a validator, a scheduled callback or a rejected command changed the state.
  * - `exception`: the state machine, the codec or a generator threw.
  * - `replication`: proa broke one of its own guarantees.
  */

@@ -1,6 +1,6 @@
 /** Replicas of an application's state machine on the simulator's network, disks and clocks. */
 import type { Random } from "../../lib/random.ts";
-import { MachineNode, type StateMachine } from "../../raft_app/mod.ts";
+import { MachineNode, type StateMachine, type Capture, RecordSink, formatVersion } from "../../raft_app/mod.ts";
 import { newMembership, type NodeId } from "../../raft/mod.ts";
 import { defaultReplicaLimits, type ReplicaLimits } from "../../driver/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
@@ -13,6 +13,7 @@ import { healthyConditions, SimNetwork } from "../world/network.ts";
 import { Timeline } from "../world/timeline.ts";
 import { epochMs } from "./ambient.ts";
 import type { Checker } from "./checker.ts";
+import { ProaError } from "../../lib/errors.ts";
 
 const clusterId = "70726f615f73696d756c61746f720001";
 const ignore = (): void => undefined;
@@ -113,6 +114,7 @@ export class ReplicaHost {
     const transport = new SimFrames({ self: id, clusterId: clusterIdBytes(clusterId), network, onSend: ignore });
     const machine = checker.newMachine();
     const skewMs = random.integer(-1000, 1000);
+    let [workMs, reported] = [0, 0];
     const node = new MachineNode(
       {
         id,
@@ -135,11 +137,46 @@ export class ReplicaHost {
         transport,
         clock,
         random,
+        workClock: () => (workMs += 2 * random.next()), // so that turns end within entries
+        onRestored: ({ sequence }) => (reported = sequence),
+        onApplied: ({ sequence }) => {
+          checker.checkReported(reported, sequence);
+          reported = sequence;
+        },
         timeOfDay: () => epochMs + skewMs + timeline.now,
         logger: { log: (_level, event, fields) => trace.note(id, () => `n${id} ${event} ${JSON.stringify(fields)}`) },
       },
     );
     this.running = { node, machine, clock, transport };
+  }
+
+  /** Requests a snapshot on disk, and reads a backup in slices while the replica keeps running. */
+  backUp(): void {
+    const { running } = this;
+    if (running === null) return;
+    const { timeline, random, checker } = this.world;
+    const { captures } = running.node;
+    if (happens(random, 0.5)) captures.store(ignore);
+    const done = (capture: Capture | null): void => {
+      if (capture === null) return;
+      const sink = new RecordSink([formatVersion], (records) =>
+        checker.checkBackup(capture.sequence, records.slice(1)),
+      );
+      const step = (): void => {
+        let slice: Uint8Array | null;
+        try {
+          slice = capture.source.next(random.integer(50, 5000));
+        } catch (error) {
+          if (error instanceof ProaError && error.code === "STOPPING") return;
+          throw error;
+        }
+        if (slice === null) return sink.finish();
+        sink.push(slice);
+        timeline.after(5 * random.next(), step);
+      };
+      step();
+    };
+    captures.open({ index: captures.nextIndex, kind: "snapshot", done });
   }
 
   /** Cuts the power. Writes that were not synced may be lost. */

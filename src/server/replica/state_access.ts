@@ -1,0 +1,138 @@
+/** Reads the whole state of a running replica: for a backup, or for a hash that `proa doctor` compares. */
+import { createHash, randomUUID } from "node:crypto";
+import { open, rename, rm } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { ProaError } from "../../lib/errors.ts";
+import { barrier, type Capture, type MachineNode, type ReadOptions } from "../../raft_app/mod.ts";
+import { systemPlatform } from "../../runtime/platform.ts";
+import { systemClock } from "../../runtime/system_clock.ts";
+import { SnapshotStream } from "../../service/cluster/snapshot_streams.ts";
+import { defaultServiceLimits as limits } from "../../service/limits.ts";
+import { syncDirectory } from "../../storage/mod.ts";
+import { errorCode } from "../../lib/system_errors.ts";
+
+/** How long a hash waits for its index. Milliseconds. */
+const indexWaitMs = 1000;
+
+export interface StateHash {
+  /** The index of the hash; without one, the index that the replica has reached. */
+  readonly index: number;
+  readonly sequence: number;
+  /** Null if the replica was past the index, did not reach it, or did not finish before the deadline. */
+  readonly hash: string | null;
+}
+
+export class StateAccess {
+  /** The backups and hashes in progress. */
+  private readers = 0;
+  private readonly streams = new Set<SnapshotStream>();
+
+  constructor(private readonly node: MachineNode) {}
+
+  /** The caller must close the backup or read it to its end. */
+  async openBackup(options: ReadOptions): Promise<{ readonly backup: SnapshotStream; readonly sequence: number }> {
+    const { node } = this;
+    await new Promise((resolve, reject) => node.read({ query: barrier, resolve, reject }, options));
+    const capture = await this.capture(node.captures.nextIndex, "snapshot", Infinity);
+    if (capture === null)
+      throw new ProaError(
+        "NO_LEADER",
+        "Cannot save a backup: the replica has stopped, or has not joined its cluster yet",
+      );
+    const { meta, sequence: revision, source: image, blocksApply: readsAhead } = capture;
+    const { cluster, cluster_id: clusterId, version } = node.status();
+    const facts = {
+      clusterId,
+      cluster,
+      nodeId: node.id,
+      revision,
+      keys: 0,
+      version,
+      otherSpaces: 0,
+      isReplica: true,
+    } as const;
+    const backup = new SnapshotStream(
+      { fileName: `${cluster}-${revision}.snapshot`, facts, meta, image, readsAhead },
+      { clock: systemClock, platform: systemPlatform, limits },
+      () => this.streams.delete(backup),
+    );
+    this.streams.add(backup);
+    return { backup, sequence: revision };
+  }
+
+  /** Replaces `file` only once the whole backup is on disk. Unlike the CLI, it must not block while the file is synced. */
+  async saveBackup(file: string, options: ReadOptions): Promise<{ readonly sequence: number; readonly bytes: number }> {
+    const temporary = `${file}.${randomUUID()}.tmp`;
+    try {
+      const output = await open(temporary, "wx", 0o600);
+      try {
+        const { backup, sequence } = await this.openBackup(options);
+        let bytes = 0;
+        for await (const chunk of backup.stream()) {
+          await output.writeFile(chunk);
+          bytes += chunk.length;
+        }
+        await output.sync();
+        await rename(temporary, file);
+        syncDirectory(dirname(resolve(file)));
+        return { sequence, bytes };
+      } finally {
+        await output.close();
+        await rm(temporary, { force: true });
+      }
+    } catch (error) {
+      if (error instanceof ProaError || errorCode(error) === null) throw error;
+      throw new ProaError("LOCAL_RESOURCE", `Cannot write ${file}: ${errorCode(error)}`, { cause: error });
+    }
+  }
+
+  async hashAt(index: number, deadline: number): Promise<StateHash> {
+    const { captures, group } = this.node;
+    const waitUntil = Math.min(deadline, systemClock.now() + indexWaitMs);
+    const capture = index < captures.nextIndex ? null : await this.capture(index, "fingerprint", waitUntil);
+    const hash = capture === null ? null : await this.digestOf(capture, deadline);
+    if (capture !== null && hash !== null) return { index: capture.meta.index, sequence: capture.sequence, hash };
+    return { index: group.machine.appliedIndex, sequence: group.machine.revision, hash: null };
+  }
+
+  stop(): void {
+    for (const stream of this.streams) stream.close();
+  }
+
+  private async digestOf({ source }: Capture, deadline: number): Promise<string | null> {
+    const hash = createHash("sha256");
+    this.readers++;
+    try {
+      while (systemClock.now() < deadline) {
+        const slice = source.next(limits.snapshotSliceBytes);
+        if (slice === null) return hash.digest("hex").slice(0, 16);
+        hash.update(slice);
+        await new Promise<void>((resolve) => systemClock.defer(resolve));
+      }
+      return null;
+    } finally {
+      this.readers--;
+      source.close();
+    }
+  }
+
+  private capture(index: number, kind: "snapshot" | "fingerprint", deadline: number): Promise<Capture | null> {
+    if (this.node.closeReason === "stopped") return Promise.resolve(null);
+    if (this.readers + this.streams.size >= limits.snapshotsMax)
+      throw new ProaError(
+        "OVERLOADED",
+        `Cannot read the state: the replica is already doing so ${limits.snapshotsMax} times`,
+      );
+    this.readers++;
+    return new Promise<Capture | null>((resolve) => {
+      const done = (capture: Capture | null): void => {
+        this.readers--;
+        cancelTimer();
+        cancel();
+        resolve(capture);
+      };
+      const cancelTimer = systemClock.at(deadline, () => done(null));
+      const cancel = this.node.captures.open({ index, kind, done });
+    });
+  }
+}
