@@ -1,9 +1,10 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, Java properties and nested JSON. */
-import { parseKeepingDigits } from "./json_text.ts";
+import { namesIn, parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
 import { badDocument, flatten, Literal, type FlatDocument } from "./tree.ts";
+import { linesOfKeys } from "../config/toml_lines.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { isRecord, readJsonText, findDuplicateKey } from "../../src/lib/json.ts";
+import { isRecord } from "../../src/lib/json.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 
 export type DocumentFormat = "yaml" | "toml" | "properties" | "json";
@@ -54,12 +55,14 @@ async function readAllBytes(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> 
   return Buffer.concat(parts);
 }
 
-function readNestedJson(text: string): FlatDocument {
-  const result = readJsonText(text);
-  if (!result.ok) throw badDocument(result.reason);
-  const repeated = findDuplicateKey(text);
-  if (repeated !== null) throw badDocument(`the name ${repeated} appears twice in one object`);
-  return flatten(parseKeepingDigits(text));
+async function readNestedJson(content: string): Promise<FlatDocument> {
+  const { text } = parseStrict(content, 1) ?? (await parseWithComments(content, 1));
+  const lineOf = (key: string): number => {
+    let found = 0;
+    for (const { path, line } of namesIn(text, 1)) if (path.join("/") === key) found = line;
+    return found;
+  };
+  return flatten(parseKeepingDigits(text), { first: text.slice(0, text.search(/\S/)).split("\n").length, lineOf });
 }
 
 const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
@@ -76,13 +79,19 @@ async function readToml(text: string): Promise<FlatDocument> {
     const all = spellings.get(date.toISOString()) ?? [];
     const precise = all.find((time) => /\.\d{4}/.test(time));
     if (precise !== undefined && all.length > 1)
-      throw badDocument(`the times ${all.join(" and ")} differ by less than a millisecond; put quotes around them`);
+      throw badLine(
+        text.slice(0, text.indexOf(precise)).split("\n").length,
+        `the times ${all.join(" and ")} differ by less than a millisecond`,
+        "put quotes around them",
+      );
     return precise ?? date.toISOString().replace(".000", "");
   };
+  const lineOf = (key: string): number =>
+    [...linesOfKeys(text)].findLast(([path]) => path.replaceAll(".", "/") === key.replaceAll(".", "/"))?.[1] ?? 0;
   try {
     const marked = withInvalidDatesMarked(text);
     if (marked !== text) parse(marked, { integersAsBigInt: true });
-    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText));
+    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText), { first: 1, lineOf });
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
     throw badLine(

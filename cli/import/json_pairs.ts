@@ -3,24 +3,29 @@
  * keys.
  */
 import { ExportFrame } from "./export_frame.ts";
-import { readTextOfJson } from "./json_text.ts";
+import { namesIn, readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
 import { wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
-import { isRecord, readJson, findDuplicateKey, type JsonParseResult } from "../../src/lib/json.ts";
+import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/client/keys/key_text.ts";
-import { decodeText, notUtf8 } from "../../src/lib/text_encoding.ts";
 
 export type JsonFormat = "proa" | "etcd" | "consul" | "json";
 
 type Fields = Readonly<Record<string, unknown>>;
 
+/** An object of the input, with its text as strict JSON. */
+export interface ParsedPiece extends Omit<JsonPiece, "bytes"> {
+  readonly value: Fields;
+  readonly text: string;
+}
+
 interface KeyedObject {
-  readonly names: readonly string[];
+  readonly names: ReadonlySet<string>;
   readonly pairs: readonly Pair[];
 }
 
-const emptyObject: KeyedObject = { names: [], pairs: [] };
+const emptyObject: KeyedObject = { names: new Set(), pairs: [] };
 
 /** Parses pieces of JSON in order. */
 export class JsonReader {
@@ -50,10 +55,10 @@ export class JsonReader {
   }
 
   /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
-  push(piece: JsonPiece): readonly Pair[] {
+  push(piece: ParsedPiece): readonly Pair[] {
     const { latest } = this;
-    const value = objectOf(piece);
-    const read = this.read(value, piece);
+    const { value } = piece;
+    const read = this.read(piece);
     const isGuess = this.from === null && this.form === "proa";
     const isAmbiguous = isGuess && piece.position === "element";
     if (isGuess && !isAmbiguous && this.lineValues.isPossible && "value" in value && Object.keys(value).length === 2)
@@ -64,7 +69,7 @@ export class JsonReader {
     return [...latest.pairs, ...pairs];
   }
 
-  private read(value: Fields, { bytes, line, position }: JsonPiece): readonly Pair[] {
+  private read({ value, text, line, position }: ParsedPiece): readonly Pair[] {
     if (this.from !== "json") {
       if (position === "alone" && (this.frame.consume(value, line) || isResponseEnvelope(value))) return [];
     }
@@ -85,14 +90,14 @@ export class JsonReader {
         if (member === null) this.nulls.push(name);
         this.hasNested ||= isRecord(member);
       }
-      const pairs = memberPairs(value, bytes, line);
+      const pairs = memberPairs(value, text, line);
       return this.from === null ? this.releasePrevious(Object.keys(value), pairs, line) : pairs;
     }
     if (typeof value["key"] === "string" && value["value"] === null) {
       this.nulls.push(value["key"]);
       return [];
     }
-    return [pairOf(withText(value, bytes), line)];
+    return [pairOf(withText(value, text), line)];
   }
 
   /**
@@ -103,7 +108,7 @@ export class JsonReader {
     const isKeyed = ["key", "value"].every((field) => names.some((name) => name.toLowerCase() === field));
     if (
       isKeyed ||
-      (names.length > 0 && names.length === latest.names.length && names.every((name) => latest.names.includes(name)))
+      (names.length > 0 && names.length === latest.names.size && names.every((name) => latest.names.has(name)))
     ) {
       const reason = isKeyed
         ? "the fields key and value must be lowercase"
@@ -114,7 +119,7 @@ export class JsonReader {
         "make records with jq -c '{key: .NAME, value: .NAME}'; --from json makes each name a key",
       );
     }
-    this.latest = { names, pairs };
+    this.latest = { names: new Set(names), pairs };
     return latest.pairs;
   }
 
@@ -137,26 +142,6 @@ export class JsonReader {
     this.frame.check(keys);
     return [...this.latest.pairs, ...this.guard.finish()];
   }
-}
-
-function objectOf({ bytes, line }: JsonPiece): Fields {
-  const result = readJson(bytes);
-  if (!result.ok) throw badLine(line, reasonOf(result, bytes));
-  if (!isRecord(result.value)) throw badLine(line, "it is not a JSON object");
-  rejectDuplicateNames(bytes, line);
-  return result.value;
-}
-
-/** The parser would silently keep the last of two members with the same name. */
-function rejectDuplicateNames(bytes: Uint8Array, line: number): void {
-  const decoded = decodeText(bytes);
-  const name = decoded.ok ? findDuplicateKey(decoded.text) : null;
-  if (name !== null) throw badLine(line, `it has the name ${name} twice in one object`, "remove one of them");
-}
-
-function reasonOf({ cause, reason }: Extract<JsonParseResult, { readonly ok: false }>, bytes: Uint8Array): string {
-  if (cause === "syntax" && bytes[0] !== 0x7b) return "it is not a JSON object";
-  return cause === "encoding" ? `it ${notUtf8}` : reason;
 }
 
 /** Whether `value` is the output of etcdctl or `proa kv ls --json` with its `kvs` removed. */
@@ -227,18 +212,21 @@ function rejectUnknownFields(value: Fields, known: readonly string[], line: numb
 }
 
 /** A value that is not a string is stored as its JSON text: `{"key":"a","value":1}`. */
-function withText(value: Fields, bytes: Uint8Array): Fields {
+function withText(value: Fields, text: string): Fields {
   const { value: content } = value;
   if (content === undefined || typeof content === "string" || content === null) return value;
-  return { ...value, value: readTextOfJson(bytes)["value"] };
+  return { ...value, value: readTextOfJson(text)["value"] };
 }
 
 /** Each name is a key. */
-function memberPairs(value: Fields, bytes: Uint8Array, line: number): readonly Pair[] {
-  const isText = Object.values(value).every((member) => typeof member === "string");
-  return Object.entries(isText ? value : readTextOfJson(bytes)).flatMap(([key, text]) =>
-    text === null ? [] : pairOf({ key, value: text }, line),
-  );
+function memberPairs(value: Fields, text: string, firstLine: number): readonly Pair[] {
+  const members = Object.values(value).every((member) => typeof member === "string") ? value : readTextOfJson(text);
+  const pairs: Pair[] = [];
+  for (const { path, line } of namesIn(text, firstLine)) {
+    const [key = ""] = path;
+    if (path.length === 1 && members[key] !== null) pairs.push(pairOf({ key, value: members[key] }, line));
+  }
+  return pairs;
 }
 
 /** How many records are held back before the decision. */

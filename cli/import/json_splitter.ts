@@ -1,7 +1,9 @@
 /**
  * Splits streaming JSON into the values to import: consecutive top-level values in any line layout, the elements of a
- * list, or the elements of an object's `kvs` list, as in etcdctl's output. Buffers at most one value.
+ * list, or the elements of an object's `kvs` list, as in etcdctl's output. Buffers at most one value, and
+ * skips the comments between values.
  */
+import { badLine } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** The maximum size of one value. It applies to objects with many keys, since records are smaller. Bytes. */
@@ -30,6 +32,8 @@ export class JsonSplitter {
   /** The depth at which values are extracted: 0, 1 in a list, 2 in `kvs`. */
   private level: 0 | 1 | 2 = 0;
   private inside: "string" | "escape" | "word" | null = null;
+  /** "slash" may begin a comment, and "star" may end a block comment. */
+  private comment: "slash" | "line" | "block" | "star" | null = null;
   /** The start of the latest string in a top-level object, which may be the name of the next member. */
   private name = "";
   private pending: Uint8Array[] = [];
@@ -61,11 +65,17 @@ export class JsonSplitter {
     });
   }
 
+  /** The object that has begun but not ended, or null. */
+  unfinishedObject(): Omit<JsonPiece, "position"> | null {
+    const bytes = Buffer.concat(this.pending);
+    return bytes[0] === 0x7b ? { line: this.pendingLine, bytes } : null;
+  }
+
   /** The value that is terminated by the end of the file. Throws USAGE if the file is truncated. */
   finish(): readonly JsonPiece[] {
     const pieces: JsonPiece[] = [];
     if (this.inside === "word") this.end(new Uint8Array(), 0, pieces);
-    if (this.start === null && this.level === 0) return pieces;
+    if (this.start === null && this.level === 0 && (this.comment ?? "line") === "line") return pieces;
     const line = this.start === null ? this.line : this.pendingLine;
     throw new ProaError("USAGE", `Cannot import line ${line}: the file ends in the middle of a JSON value`, {
       hint: "the file is truncated, or a bracket or quote is missing",
@@ -75,6 +85,7 @@ export class JsonSplitter {
   private step(chunk: Uint8Array, at: number, pieces: JsonPiece[]): void {
     const byte = chunk[at] ?? 0;
     if (byte === 0x0a) this.line++;
+    if (this.comment !== null && this.stepComment(byte)) return;
     if (this.inside === "string" || this.inside === "escape") {
       this.stepString(byte, chunk, at, pieces);
       return;
@@ -84,9 +95,24 @@ export class JsonSplitter {
       this.end(chunk, at, pieces);
     }
     if (byte === 0x22) this.begin(at, "string");
+    else if (byte === 0x2f) this.comment = "slash";
     else if (byte === 0x5b || byte === 0x7b) this.open(byte === 0x5b, chunk, at);
     else if (byte === 0x5d || byte === 0x7d) this.close(chunk, at, pieces);
     else if (this.depth === this.level && !endsWord(byte) && !isBomByte(byte)) this.begin(at, "word");
+  }
+
+  /** Whether `byte` belongs to a comment. Throws USAGE for a single slash between values. */
+  private stepComment(byte: number): boolean {
+    if (this.comment === "line") this.comment = byte === 0x0a || byte === 0x0d ? null : "line";
+    else if (this.comment === "star" && byte === 0x2f) this.comment = null;
+    else if (this.comment !== "slash") this.comment = byte === 0x2a ? "star" : "block";
+    else if (byte === 0x2f || byte === 0x2a) this.comment = byte === 0x2f ? "line" : "block";
+    else {
+      if (this.start === null) throw badLine(this.line - (byte === 0x0a ? 1 : 0), "it is not a JSON object");
+      this.comment = null;
+      return false;
+    }
+    return true;
   }
 
   /** Skips the ordinary bytes of a string, which make up most of a file. Never skips the last byte of the chunk. */

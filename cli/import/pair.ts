@@ -62,3 +62,8 @@ function commandOf(put: Fields, line: number): PutCommand {
 export function badLine(line: number, reason: string, hint = "see proa help kv import"): ProaError {
   return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${reason}`, { hint });
 }
+
+/** The first ten items, for a message. */
+export function shortList(items: readonly (string | number)[]): string {
+  return items.slice(0, 10).join(", ") + (items.length > 10 ? ", …" : "");
+}

@@ -1,10 +1,11 @@
 /** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
 import { EnvReader, isAssignment } from "./env_pairs.ts";
-import { JsonReader, type JsonFormat } from "./json_pairs.ts";
-import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
+import type { JsonFormat } from "./json_pairs.ts";
+import { JsonSource } from "./json_source.ts";
 import { badLine, type Pair } from "./pair.ts";
 import { layoutOf, likelyCells, type ColumnNames, type Separator, type TableLayout } from "./table_layout.ts";
 import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
+import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -68,7 +69,7 @@ export async function sourceOf(
   if (titledLayout !== null) return tableSource(all, titledLayout, false); // its title may look like another format
   const from = explicitFormat ?? formatOfFileName(file) ?? (isToml(lines) ? "toml" : null);
   if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
-  if (from === null ? /^\s*(?:[[{]|$)/.test(text) : isJsonFormat(from)) {
+  if (from === null ? isJson(text) : isJsonFormat(from)) {
     if (flatten && (from ?? "json") === "json") return documentSource(all, "json", true);
     return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null);
   }
@@ -92,6 +93,14 @@ export async function sourceOf(
 /** The format that a file name implies. JSON and tables are recognized by their content. */
 export function formatOfFileName(file: string): ImportFormat | null {
   return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
+}
+
+/** Whether an object or a list follows the leading comments. */
+function isJson(head: string): boolean {
+  const skipped = /\s+|\/\/[^\r\n]*|\/\*[^]*?(?:\*\/|$)/y;
+  let at = 0;
+  while (skipped.test(head)) at = skipped.lastIndex;
+  return /^[[{]?$/.test(head.charAt(at));
 }
 
 /** Whether the input has a section header that is not inside a multi-line value. */
@@ -120,54 +129,6 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
   };
 }
 
-function nullNotes(nulls: readonly string[]): readonly string[] {
-  const shown = nulls.slice(0, 10).join(", ") + (nulls.length > 10 ? ", …" : "");
-  return nulls.length === 0 ? [] : [`skipped ${nulls.length} null values: ${shown}`];
-}
-
-class JsonSource implements Source {
-  readonly titleLines = 0;
-  private readonly reader: JsonReader;
-  private readonly splitter: JsonSplitter;
-
-  constructor(
-    private readonly chunks: Chunks,
-    from: JsonFormat | null,
-  ) {
-    this.reader = new JsonReader(from);
-    this.splitter = new JsonSplitter(from !== "json");
-  }
-
-  get form(): ImportFormat {
-    return this.reader.form;
-  }
-
-  get notes(): readonly string[] {
-    const encoded = "warning: all values look like base64, and were not decoded; --from consul decodes them";
-    return [...nullNotes(this.reader.nulls), ...(this.reader.looksEncoded ? [encoded] : [])];
-  }
-
-  get exportPrefix(): Uint8Array {
-    return this.reader.frame.prefix;
-  }
-
-  get hasNested(): boolean {
-    return this.reader.hasNested;
-  }
-
-  async *pairs(): AsyncGenerator<readonly Pair[], void, void> {
-    let keys = 0;
-    const read = (pieces: readonly JsonPiece[]): readonly Pair[] => {
-      const pairs = pieces.flatMap((piece) => this.reader.push(piece));
-      keys += pairs.length;
-      return pairs;
-    };
-    for await (const chunk of this.chunks) yield read(this.splitter.push(chunk));
-    yield read(this.splitter.finish());
-    yield this.reader.finish(keys);
-  }
-}
-
 function separatorsOf(from: ImportFormat | null): readonly Separator[] | undefined {
   if (from === "tsv") return ["\t"];
   return from === "csv" ? [",", ";", "|"] : undefined;
@@ -182,7 +143,6 @@ const formatHints: readonly (readonly [RegExp, string])[] = [
   [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
   [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
   [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json; see docs/guides/importing.md"],
-  [/^\s*\/[/*]/, "JSON cannot have comments: remove them"],
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 

@@ -1,5 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
-import { pairOf, type Pair } from "./pair.ts";
+import { badLine, pairOf, shortList, type Pair } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** The deepest nesting that is imported or exported. */
@@ -16,8 +16,16 @@ export interface FlatDocument {
   readonly nulls: string[];
 }
 
+/** Locates the parts of a document for an error message. */
+export interface DocumentLines {
+  /** The line of the top-level value. */
+  readonly first: number;
+  /** The line of the last entry that gives `key`; 0 if it is unknown. Called at most once, so it may be slow. */
+  lineOf(key: string): number;
+}
+
 /** Mappings may be objects or Maps. Lists and empty mappings are stored as JSON. Throws USAGE. */
-export function flatten(document: unknown): FlatDocument {
+export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
   const result: FlatDocument = { pairs: [], nulls: [] };
   const seen = new Set<string>();
   const visit = (value: unknown, key: string, depth: number): void => {
@@ -26,17 +34,33 @@ export function flatten(document: unknown): FlatDocument {
       for (const [name, member] of members) visit(member, `${key}/${name}`, depth + 1);
       return;
     }
-    if (seen.has(key)) throw badDocument(`two entries give the key ${JSON.stringify(key)}`);
+    if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     if (value === null) result.nulls.push(key);
-    else if (value instanceof Uint8Array)
-      result.pairs.push(pairOf({ key, value_b64: Buffer.from(value).toString("base64") }, 0));
-    else result.pairs.push(pairOf({ key, value: valueText(value) }, 0));
+    else result.pairs.push(leafPair(key, value, lines));
   };
   const members = document === null ? [] : membersOf(document, 0);
-  if (members === null) throw badDocument("its top level must be a mapping of names to values");
+  if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
   for (const [name, member] of members) visit(member, name, 1);
   return result;
+}
+
+function leafPair(key: string, value: unknown, lines: DocumentLines): Pair {
+  const fields =
+    value instanceof Uint8Array
+      ? { key, value_b64: Buffer.from(value).toString("base64") }
+      : { key, value: valueText(value) };
+  try {
+    return pairOf(fields, 0);
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+    return pairOf(fields, lines.lineOf(key)); // fails again, with the line
+  }
+}
+
+/** The note that lists the keys whose value is null. */
+export function nullNotes(nulls: readonly string[]): readonly string[] {
+  return nulls.length === 0 ? [] : [`skipped ${nulls.length} null values: ${shortList(nulls)}`];
 }
 
 /** A string or literal as it is, anything else as JSON. */
@@ -50,10 +74,9 @@ export function badDocument(reason: string): ProaError {
 }
 
 function membersOf(value: unknown, depth: number): readonly (readonly [string, unknown])[] | null {
-  if (depth > 10 * depthMax) throw badDocument("it is nested too deeply, or refers to itself");
+  if (depth > 10 * depthMax) throw badDocument("it is nested too deeply");
   if (value instanceof Map)
     return [...(value as Map<unknown, unknown>)].map(([name, member]) => [valueText(name), member]);
-  if (value instanceof Set) throw badDocument("sets are not supported; use a list");
   if (typeof value !== "object" || value === null) return null;
   return Array.isArray(value) || value instanceof Literal || value instanceof Uint8Array ? null : Object.entries(value);
 }

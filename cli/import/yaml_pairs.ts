@@ -1,5 +1,5 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
-import { isScalar, LineCounter, parseAllDocuments, visit, type Document } from "yaml";
+import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type Node } from "yaml";
 import { wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf } from "./pair.ts";
 import { badDocument, flatten, Literal, valueText, type FlatDocument } from "./tree.ts";
@@ -15,18 +15,64 @@ export function readYaml(text: string, unwraps: boolean): FlatDocument {
   const [document, second] = all.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
   if (second !== undefined)
     throw badLine(lineAt(second.range[0]), "a second YAML document begins", "import one document at a time");
-  if (document === undefined) return flatten(null);
+  if (document === undefined) return { pairs: [], nulls: [] };
+  const first = lineAt(document.contents?.range[0]);
+  checkReferences(document, lineAt);
   keepLiterals(document, lineAt);
   const tree = resolveDocument(document);
   const isWrapped =
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
-  const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, 1) : null;
-  return records === null ? flatten(tree) : { pairs: records.map((record) => pairOf(record, 0)), nulls: [] };
+  const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, first) : null;
+  const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
+  return records === null
+    ? flatten(tree, { first, lineOf })
+    : { pairs: records.map((record) => pairOf(record, 0)), nulls: [] };
+}
+
+/** Rejects invalid aliases and merges, which the parser reports without a position. */
+function checkReferences(document: Document, lineAt: (offset?: number) => number): void {
+  const anchors = new Map<string, Node>();
+  const merges: Node[] = [];
+  const targets = new Map<unknown, Node>();
+  visit(document, {
+    Pair(_position, { key, value }) {
+      if (isScalar(key) && typeof key.value === "symbol" && isNode(value)) merges.push(value);
+    },
+    Value(_position, node) {
+      if (node.anchor !== undefined) anchors.set(node.anchor, node);
+    },
+    Alias(_position, alias, ancestors) {
+      const target = anchors.get(alias.source);
+      if (target === undefined || ancestors.includes(target)) {
+        const reason = target === undefined ? "has no anchor above it" : "is inside its own anchor";
+        throw badLine(lineAt(alias.range?.[0]), `the alias *${alias.source} ${reason}`);
+      }
+      targets.set(alias, target);
+    },
+  });
+  for (const merge of merges) {
+    const source = targets.get(merge) ?? merge;
+    if (!(isSeq(source) ? source.items : [source]).every((item) => isMap(targets.get(item) ?? item)))
+      throw badLine(lineAt(merge.range?.[0]), "<< merges only mappings");
+  }
+}
+
+/** Where the last entry that gives `key` begins; null if the key comes from an alias. */
+function offsetOfKey(node: unknown, key: string): number | null {
+  let found: number | null = null;
+  for (const { key: name, value } of isMap(node) ? node.items : []) {
+    if (!isScalar(name) || typeof name.value !== "string") continue;
+    if (name.value === key) found = name.range?.[0] ?? found;
+    else if (key.startsWith(`${name.value}/`)) found = offsetOfKey(value, key.slice(name.value.length + 1)) ?? found;
+  }
+  return found;
 }
 
 function keepLiterals(document: Document, lineAt: (offset?: number) => number): void {
   visit(document, {
     Map(_position, map) {
+      if (map.tag === "tag:yaml.org,2002:set")
+        throw badLine(lineAt(map.range?.[0]), "sets are not supported", "use a list");
       const names = new Set<string | undefined>();
       for (const { key } of map.items) {
         if (!isScalar(key))
@@ -54,6 +100,6 @@ function resolveDocument(document: Document): unknown {
   try {
     return document.toJS({ mapAsMap: true, maxAliasCount: 10_000 });
   } catch (error) {
-    throw badDocument(error instanceof Error ? error.message : String(error)); // a bad alias or merge
+    throw badDocument(error instanceof Error ? error.message : String(error)); // too many aliases
   }
 }

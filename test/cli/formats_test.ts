@@ -66,7 +66,6 @@ test("ambiguous or malformed input is rejected with its cause", async () => {
     ["a.yaml", "a: 1\n---\na: 2", "a second YAML document"],
     ["a.yaml", "a: !vault x", "Unresolved tag"],
     ["a.yaml", "a: {{ x }}", "must be a scalar"],
-    ["a.yaml", "a: &a\n  b: *a", "Cannot import the document"],
     ["a.yaml", "a/b: 1\na: {b: 2}", 'two entries give the key "a/b"'],
     ["a.properties", "```\na=1\n```", "Markdown code fence"],
     ["a.toml", "a = 1\nb = x", "line 2: "],

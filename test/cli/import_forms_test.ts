@@ -123,7 +123,7 @@ test("unknown fields, columns and formats are rejected with a specific error", a
     ["key;value;if_absnt\na;1;red", null, 'line 1: there is no column "if_absnt"'],
     ["key;key;value\na;b;1", null, "line 1: the column key appears twice"],
     ["key;value\na;1\nKey;Value\nb;2", null, "line 3: it repeats the header"],
-    ['{"key":"a",\n"value":"1",}', null, "line 1: it is not JSON: "],
+    ['{"key":"a",\n"value":"1",,}', null, "line 2: it is not JSON: "],
     ["name;wert\na;1", null, "it is not a JSON object, a table header or NAME=VALUE"],
     ["name;wert\na;1", "csv", "no column of its first lines is called key"],
     ["put\ta\t1", null, "proa kv batch runs such lines"],

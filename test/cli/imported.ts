@@ -5,13 +5,16 @@ import { ProaError } from "../../src/lib/errors.ts";
 
 /** The form that was recognised and each `key=value`; the message and hint where the text is refused. */
 export async function importedFrom(
-  content: string,
+  content: string | Uint8Array,
   from: ImportFormat | null = null,
-  options: SourceOptions = {},
+  options: SourceOptions & { readonly chunkBytes?: number } = {},
 ): Promise<readonly string[] | string> {
   const text = new TextDecoder();
   async function* chunks(): AsyncGenerator<Uint8Array, void, void> {
-    yield await Promise.resolve(new TextEncoder().encode(content));
+    const bytes = Buffer.from(content);
+    const { chunkBytes = bytes.length } = options;
+    for (let at = 0; at < bytes.length; at += chunkBytes)
+      yield await Promise.resolve(bytes.subarray(at, at + chunkBytes));
   }
   try {
     const source = await sourceOf(chunks(), from, options);
