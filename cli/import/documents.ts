@@ -14,11 +14,18 @@ export const documentBytesMax = 32 * 1024 * 1024;
 /** Bytes that suggest another encoding: NUL, the extra characters of Windows-1252, or a UTF-8 sequence. */
 const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2}/;
 
-/** `isPlain`: the document is not checked for being a Kubernetes object. Throws USAGE and TOO_LARGE. */
+export interface DocumentOptions {
+  /** Reads JSON as a nested document, and never looks for the output of another tool in JSON or YAML. */
+  readonly flatten?: boolean;
+  /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
+  readonly document?: string | undefined;
+}
+
+/** Throws USAGE and TOO_LARGE. */
 export async function readDocument(
   chunks: AsyncIterable<Uint8Array>,
   form: DocumentFormat,
-  isPlain: boolean,
+  options: DocumentOptions,
 ): Promise<FlatDocument & { readonly note?: string }> {
   const bytes = await readAllBytes(chunks);
   const decoded = decodeText(bytes);
@@ -26,16 +33,16 @@ export async function readDocument(
     const latin1 = bytes.toString("latin1");
     if (form !== "properties" || notLatin1.test(latin1)) throw badDocument(decoded.reason);
     const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
-    return { ...(await readProperties(withLineFeeds(latin1))), note };
+    return { ...(await readProperties(withLineFeeds(latin1), options.document)), note };
   }
   const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
   switch (form) {
     case "yaml":
-      return (await import("./yaml_pairs.ts")).readYaml(text, !isPlain);
+      return (await import("./yaml_pairs.ts")).readYaml(text, options.flatten !== true, options.document);
     case "toml":
       return readToml(text);
     case "properties":
-      return readProperties(text);
+      return readProperties(text, options.document);
     case "json":
       return readNestedJson(text);
   }
@@ -130,16 +137,16 @@ function withLiterals(value: unknown, timeText: (date: Date) => string): unknown
     : value;
 }
 
-async function readProperties(text: string): Promise<FlatDocument> {
+async function readProperties(text: string, wanted: string | undefined): Promise<FlatDocument> {
   const { default: properties } = await import("dot-properties");
   const pairs: Pair[] = [];
   let [line, counted] = [1, 0];
   // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
   const documentOf = new Map<string, number>();
-  let document = 0;
+  let document = 1;
   for (const node of properties.parseLines(text, true)) {
     if (node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment)) document++;
-    if (!(node instanceof properties.Pair)) continue;
+    if (!(node instanceof properties.Pair) || (wanted !== undefined && Number(wanted) !== document)) continue;
     const [start, , , end] = node.range;
     line += text.slice(counted, start).split("\n").length - 1;
     counted = start;
@@ -147,9 +154,11 @@ async function readProperties(text: string): Promise<FlatDocument> {
     if (/\\u(?![0-9a-fA-F]{4})/.test(text.slice(start, end).replaceAll("\\\\", "")))
       throw badLine(line, "\\u must be followed by four hexadecimal digits", "write a backslash twice");
     if ((documentOf.get(node.key) ?? document) !== document)
-      throw badLine(line, `a later document, after #---, sets ${node.key} again`, "import one document at a time");
+      throw badLine(line, `a later document, after #---, sets ${node.key} again`, "select one with --document NUMBER");
     documentOf.set(node.key, document);
     pairs.push(pairOf({ key: node.key, value: node.value }, line));
   }
+  if (wanted !== undefined && !(/^[1-9]\d*$/.test(wanted) && Number(wanted) <= document))
+    throw badLine(0, `the input has no document ${wanted}`, `--document takes a number from 1 to ${document}`);
   return { pairs, nulls: [] };
 }

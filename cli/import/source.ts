@@ -4,14 +4,14 @@ import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSource } from "./json_source.ts";
 import { badLine, type Pair } from "./pair.ts";
 import { layoutOf, likelyCells, type ColumnNames, type Separator, type TableLayout } from "./table_layout.ts";
-import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
+import { ignoredColumns, indexColumnCount, pairsOfTable } from "./table_pairs.ts";
 import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import type { ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { readDocument, type DocumentFormat } from "./documents.ts";
+import { readDocument, type DocumentFormat, type DocumentOptions } from "./documents.ts";
 
 export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" | "directory";
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
@@ -35,11 +35,9 @@ export interface Source {
   pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
 }
 
-export interface SourceOptions extends ColumnNames {
+export interface SourceOptions extends ColumnNames, DocumentOptions {
   /** The path of the file. */
   readonly file?: string;
-  /** Reads JSON as a nested document, and never looks for the output of another tool in it. */
-  readonly flatten?: boolean;
 }
 
 const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
@@ -68,9 +66,9 @@ export async function sourceOf(
   const titledLayout = explicitFormat === null && hasTableName ? layoutOf(text, undefined, options) : null;
   if (titledLayout !== null) return tableSource(all, titledLayout, false); // its title may look like another format
   const from = explicitFormat ?? formatOfFileName(file) ?? (isToml(lines) ? "toml" : null);
-  if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, flatten);
+  if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
-    if (flatten && (from ?? "json") === "json") return documentSource(all, "json", true);
+    if (flatten && (from ?? "json") === "json") return documentSource(all, "json", options);
     return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null);
   }
   // A value may hold what looks like a header. Excel writes sep=; above a table.
@@ -81,13 +79,13 @@ export async function sourceOf(
   const isTable =
     hasTableName || (layout !== null && first !== "---" && !/^(?:\s|[^\r\n]*: )/.test(text.slice(layout.start)));
   const isErrorText = /^(?:error|fatal|proa|curl): /i.test(first); // of the program at the other end of the pipe
-  if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", flatten);
+  if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", options);
   if (layout !== null) return tableSource(all, layout, from !== null);
-  if (first.includes("\uFFFD"))
-    throw badLine(text.split("\n").findIndex((line) => line.includes("\uFFFD")) + 1, `it ${notUtf8}`);
+  const line = text.slice(0, text.indexOf(first)).split(/\r\n?|\n/).length;
+  if (first.includes("\uFFFD")) throw badLine(line, `it ${notUtf8}`);
   throw from !== null || isTable || options.keyColumn !== undefined
-    ? noKeyColumnError(first, from, options)
-    : unknownFormatError(first);
+    ? noKeyColumnError({ first, line }, from, options)
+    : unknownFormatError({ first, line });
 }
 
 /** The format that a file name implies. JSON and tables are recognized by their content. */
@@ -114,13 +112,17 @@ function isToml(lines: readonly string[]): boolean {
   );
 }
 
-async function documentSource(chunks: Chunks, form: DocumentFormat, isPlain: boolean): Promise<Source> {
-  const { pairs, nulls, note } = await readDocument(chunks, form, isPlain);
+async function documentSource(chunks: Chunks, form: DocumentFormat, options: DocumentOptions): Promise<Source> {
+  const { pairs, nulls, note } = await readDocument(chunks, form, options);
   return { form, titleLines: 0, notes: note === undefined ? nullNotes(nulls) : [note], pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {
-  const ignored = ignoredColumns(layout.columns);
+  const borders = layout.separator === "|" ? 1 : 0; // Markdown begins each row with a bar
+  const ignored = [
+    ...(indexColumnCount(layout.columns) > borders ? ["the unnamed index"] : []),
+    ...ignoredColumns(layout.columns),
+  ];
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
@@ -148,28 +150,33 @@ const formatHints: readonly (readonly [RegExp, string])[] = [
 
 const addHeaderHint = "for a table without a header: (echo key,value; cat FILE) | proa kv import";
 
-function noKeyColumnError(first: string, from: ImportFormat | null, { keyColumn = "key" }: ColumnNames): ProaError {
-  const line = first.slice(0, 200);
-  const [key = "", value] = likelyCells(line, separatorsOf(from));
+/** The first line that is neither empty nor a comment, and its number. */
+interface FirstLine {
+  readonly first: string;
+  readonly line: number;
+}
+
+function noKeyColumnError(
+  { first, line }: FirstLine,
+  from: ImportFormat | null,
+  { keyColumn = "key" }: ColumnNames,
+): ProaError {
+  const shown = first.slice(0, 200);
+  const [key = "", value] = likelyCells(shown, separatorsOf(from));
   const suggestion =
     value === undefined
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
-  return new ProaError("USAGE", `Cannot import the table: no column of its first lines is called ${keyColumn}`, {
-    hint: `it begins with ${JSON.stringify(line)}; ${suggestion}; ${addHeaderHint}`,
-  });
+  const hint = `it begins with ${JSON.stringify(shown)}; ${suggestion}; ${addHeaderHint}`;
+  return badLine(line, `the table has no column called ${keyColumn}`, hint);
 }
 
-function unknownFormatError(first: string): ProaError {
+function unknownFormatError({ first, line }: FirstLine): ProaError {
   const shown = JSON.stringify(first.slice(0, 40));
   const hint =
     formatHints.find(([form]) => form.test(first))?.[1] ??
     `specify the format with --from, or the columns of a table with --key-column and --value-column; ${addHeaderHint}`;
-  return new ProaError(
-    "USAGE",
-    `Cannot import line 1: it is not a JSON object, a table header or NAME=VALUE: ${shown}`,
-    { hint },
-  );
+  return badLine(line, `it is not a JSON object, a table header or NAME=VALUE: ${shown}`, hint);
 }
 
 /** Returns enough of the start of `chunks` to detect the format, and the complete input. */

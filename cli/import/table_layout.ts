@@ -4,6 +4,8 @@ export interface TableLayout {
   readonly separator: Separator;
   /** The column names in lower case; empty for an unnamed column. */
   readonly columns: readonly string[];
+  /** Whether each row begins with a row name that has no cell in the header, as R's `write.table` writes it. */
+  readonly hasRowNames: boolean;
   /** The line of the header, from 1. Titles may precede it. */
   readonly headerLine: number;
   /** Where the header begins. Characters. */
@@ -26,25 +28,40 @@ export interface ColumnNames {
 const keyAliases = ["name", "setting", "variable", "variable_name", "property", "parameter", "path"];
 const valueAliases = ["val", "content", "data"];
 
+/** The header of a single column with its index: `Series.to_csv` in pandas, `write.csv` of a vector in R. */
+const seriesHeader = /^(?:"")?([,;\t])"?(?:value|0|x)"?$/i;
+
 /** The layout of a table that begins with `head`; null if no line names a key column. */
 export function layoutOf(
   head: string,
   allowed: readonly Separator[] = separators,
   names: ColumnNames = {},
 ): TableLayout | null {
+  const lines = head.split(/\r\n|\n|\r/, titleLinesMax + 2);
   let start = 0;
-  for (const [at, line] of head.split(/\r\n|\n|\r/, titleLinesMax + 1).entries()) {
+  for (const [at, line] of lines.slice(0, titleLinesMax + 1).entries()) {
     for (const separator of allowed) {
-      const columns = withRoles(cellsOf(line, separator).map(nameOf), names);
+      const cells = cellsOf(line, separator);
+      const columns = withRoles(cells.map(nameOf), names);
       if (columns.some((name) => name === "key" || name === "key_b64")) {
-        return { separator, columns, headerLine: at + 1, start };
+        const row = cellsOf(lines[at + 1] ?? "", separator);
+        const hasRowNames = areRowNames(cells, row);
+        return { separator, columns: hasRowNames ? ["", ...columns] : columns, hasRowNames, headerLine: at + 1, start };
       }
     }
     start += line.length;
     if (head.startsWith("\r\n", start)) start++;
     start++;
   }
-  return null;
+  const separator = allowed.find((candidate) => candidate === seriesHeader.exec(lines[0] ?? "")?.[1]);
+  if (separator === undefined || (names.keyColumn ?? names.valueColumn) !== undefined) return null;
+  return { separator, columns: ["key", "value"], hasRowNames: false, headerLine: 1, start: 0 };
+}
+
+/** R quotes the column names and the row numbers. Without the quotes, the extra cell may come from a decimal comma. */
+function areRowNames(header: readonly string[], row: readonly string[]): boolean {
+  const isQuoted = header.every((cell) => /^".+"$/.test(cell));
+  return isQuoted && row.length === header.length + 1 && /^"\d+"$/.test(row[0] ?? "") && row.at(-1) !== "";
 }
 
 /** The cells of a line without their quotes, split by the separator that gives the most cells. */
@@ -74,7 +91,9 @@ function withRoles(columns: readonly string[], { keyColumn, valueColumn }: Colum
     ...(columns.some((name) => valueAliases.includes(name)) ? [] : paired),
   ]);
   const key = find("key", keyColumn, columns.includes(value) ? [...new Set([...keyAliases, ...partners(value)])] : []);
-  return columns.map((name) => {
+  return columns.map((name, at) => {
+    // --key-column '' selects the index, which is the first cell of a line that names the value column.
+    if (name === "" && (at > 0 || !columns.includes(value))) return name;
     if (name === key || name === value) return name === key ? "key" : "value";
     return name === "key" || name === "value" ? `(${name})` : name;
   });

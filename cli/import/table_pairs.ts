@@ -1,6 +1,6 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
-import { CsvError, parse } from "csv-parse";
+import { CsvError, Parser, type Options } from "csv-parse";
 import { badLine, isKnownField, knownFields, pairOf, type Pair } from "./pair.ts";
 import { nameOf, type TableLayout } from "./table_layout.ts";
 
@@ -11,8 +11,8 @@ const rowsMax = 500;
 
 interface Row {
   readonly record: readonly string[];
-  /** How many lines the parser has read, this row included. */
-  readonly info: { readonly lines: number };
+  /** The line of the input on which the row begins. */
+  readonly line: number;
 }
 
 /**
@@ -20,28 +20,32 @@ interface Row {
  */
 export async function* pairsOfTable(
   text: AsyncIterable<string>,
-  { separator, columns, headerLine }: TableLayout,
+  { separator, columns, hasRowNames, headerLine }: TableLayout,
   isExplicit: boolean,
 ): AsyncGenerator<readonly Pair[], void, void> {
   checkColumns(columns, headerLine);
-  const parser = parse({
+  // The parser's own count takes a CRLF inside quotes for two lines.
+  let nextLine = headerLine;
+  const numbered = (record: string[]): Row => {
+    const line = nextLine++;
+    for (const cell of record) nextLine += cell.match(/\r\n?|\n/g)?.length ?? 0;
+    return { record, line };
+  };
+  const options: Options<Row, string[]> = {
     delimiter: separator,
     recordDelimiter: ["\r\n", "\n", "\r"],
     relaxColumnCount: true,
     relaxQuotes: true, // 5" and {"a":1} without quotes around them
     trim: true,
-    info: true,
+    on_record: numbered,
     maxRecordSize: rowBytesMax,
-  });
+  };
+  const parser = new Parser(options as unknown as Options); // its types allow other records only with `columns`
   pipeline(Readable.from(text), parser, () => undefined); // an error also ends the loop below
-  const lineOffset = headerLine - 1;
   let pairs: Pair[] = [];
-  let lines = 0;
   let header: readonly string[] | null = null;
   try {
-    for await (const { record, info } of parser as AsyncIterable<Row>) {
-      const line = lineOffset + lines + 1;
-      lines = info.lines;
+    for await (const { record, line } of parser as AsyncIterable<Row>) {
       const names = (header ??= record.map(nameOf));
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isSeparatorRow(record)))
         continue;
@@ -50,6 +54,7 @@ export async function* pairsOfTable(
       const key = record[columns.indexOf("key")] ?? "";
       if (!isExplicit && totalRowPattern.test(key))
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
+      if (hasRowNames && record.length < columns.length) throw badLine(line, "it has fewer cells than the first row");
       pairs.push(pairOfRow(record, columns, line));
       if (pairs.length < rowsMax) continue;
       yield pairs;
@@ -57,11 +62,7 @@ export async function* pairsOfTable(
     }
   } catch (error) {
     if (!(error instanceof CsvError)) throw error;
-    throw badLine(
-      lineOffset + (typeof error["lines"] === "number" ? error["lines"] : lines),
-      reasonOf(error),
-      quotesHint,
-    );
+    throw badLine(nextLine, reasonOf(error), quotesHint);
   }
   yield pairs;
 }
@@ -80,6 +81,11 @@ function isSeparatorRow(record: readonly string[]): boolean {
 /** The columns that an import does not read. */
 export function ignoredColumns(columns: readonly string[]): readonly string[] {
   return columns.filter((name) => name !== "" && !isKnownField(name));
+}
+
+/** The number of unnamed columns before the first named one. pandas and R write their row index there. */
+export function indexColumnCount(columns: readonly string[]): number {
+  return columns.findIndex((name) => name !== "");
 }
 
 function checkColumns(columns: readonly string[], line: number): void {
@@ -104,9 +110,10 @@ function reasonOf({ code, message }: CsvError): string {
 
 function pairOfRow(record: readonly string[], columns: readonly string[], line: number): Pair {
   const fields: Record<string, unknown> = {};
+  const indexColumns = indexColumnCount(columns);
   for (const [at, cell] of record.entries()) {
     const column = columns[at] ?? "";
-    if (column === "" && cell !== "") {
+    if (column === "" && cell !== "" && at >= indexColumns) {
       throw badLine(
         line,
         `${JSON.stringify(cell)} has no column in the header`,

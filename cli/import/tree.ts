@@ -37,7 +37,7 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
     if (seen.has(key)) throw badLine(lines.lineOf(key), `two entries give the key ${JSON.stringify(key)}`);
     seen.add(key);
     if (value === null) result.nulls.push(key);
-    else result.pairs.push(leafPair(key, value, lines));
+    else result.pairs.push(locatedPair(leafFields(key, value), () => lines.lineOf(key)));
   };
   const members = document === null ? [] : membersOf(document, 0);
   if (members === null) throw badLine(lines.first, "the top level must be a mapping of names to values");
@@ -45,16 +45,19 @@ export function flatten(document: unknown, lines: DocumentLines): FlatDocument {
   return result;
 }
 
-function leafPair(key: string, value: unknown, lines: DocumentLines): Pair {
-  const fields =
-    value instanceof Uint8Array
-      ? { key, value_b64: Buffer.from(value).toString("base64") }
-      : { key, value: valueText(value) };
+function leafFields(key: string, value: unknown): Readonly<Record<string, unknown>> {
+  return value instanceof Uint8Array
+    ? { key, value_b64: Buffer.from(value).toString("base64") }
+    : { key, value: valueText(value) };
+}
+
+/** A pair whose line is looked up only for an error. Throws USAGE. */
+export function locatedPair(fields: Readonly<Record<string, unknown>>, findLine: () => number): Pair {
   try {
     return pairOf(fields, 0);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    return pairOf(fields, lines.lineOf(key)); // fails again, with the line
+    return pairOf(fields, findLine()); // fails again, with the line
   }
 }
 

@@ -1,21 +1,19 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
 import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type Node } from "yaml";
 import { wrappedRecords } from "./other_tools.ts";
-import { badLine, pairOf } from "./pair.ts";
-import { badDocument, flatten, Literal, valueText, type FlatDocument } from "./tree.ts";
+import { badLine, shortList } from "./pair.ts";
+import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 
-/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. Throws USAGE. */
-export function readYaml(text: string, unwraps: boolean): FlatDocument {
+/** With `unwraps`, a Kubernetes ConfigMap or Secret gives its data. `wanted` is the value of --document. Throws USAGE. */
+export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatDocument {
   const lineCounter = new LineCounter();
   const lineAt = (offset = 0): number => lineCounter.linePos(offset).line;
   // The parser's own check for duplicate names takes quadratic time.
   const all = parseAllDocuments(text, { lineCounter, merge: true, uniqueKeys: false, prettyErrors: false });
-  const [issue] = all.flatMap(({ errors, warnings }) => [...errors, ...warnings]);
-  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${issue.message}`);
-  const [document, second] = all.filter(({ contents }) => !isScalar(contents) || contents.value !== null);
-  if (second !== undefined)
-    throw badLine(lineAt(second.range[0]), "a second YAML document begins", "import one document at a time");
+  const document = selectDocument(all.filter(hasContent), wanted, lineAt);
   if (document === undefined) return { pairs: [], nulls: [] };
+  const [issue] = [...document.errors, ...document.warnings];
+  if (issue !== undefined) throw badLine(lineAt(issue.pos[0]), `invalid YAML: ${issue.message}`);
   const first = lineAt(document.contents?.range[0]);
   checkReferences(document, lineAt);
   keepLiterals(document, lineAt);
@@ -24,9 +22,39 @@ export function readYaml(text: string, unwraps: boolean): FlatDocument {
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
   const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, first) : null;
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
-  return records === null
-    ? flatten(tree, { first, lineOf })
-    : { pairs: records.map((record) => pairOf(record, 0)), nulls: [] };
+  if (records === null) return flatten(tree, { first, lineOf });
+  const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
+  return { pairs, nulls: [] };
+}
+
+function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {
+  return errors.length + warnings.length > 0 || !isScalar(contents) || contents.value !== null;
+}
+
+/** The document with the number or Kubernetes name `wanted`, or else the only document. */
+function selectDocument(
+  documents: readonly Document.Parsed[],
+  wanted: string | undefined,
+  lineAt: (offset?: number) => number,
+): Document.Parsed | undefined {
+  const isWanted = (document: Document, at: number): boolean => {
+    if (wanted === undefined || /^\d+$/.test(wanted)) return wanted === undefined || Number(wanted) === at + 1;
+    const name = objectName(document).toLowerCase();
+    return name !== "" && (name === wanted.toLowerCase() || name.endsWith(`/${wanted}`));
+  };
+  const [only, second] = documents.filter(isWanted);
+  if (second === undefined && (only !== undefined || wanted === undefined)) return only;
+  const labels = documents.map((document, at) => `${at + 1} ${objectName(document)}`.trim());
+  const hint = `select one of the ${labels.length} documents with --document: ${shortList(labels)}`;
+  if (second === undefined) throw badLine(0, `the input has no document ${wanted}`, hint);
+  const reason = wanted === undefined ? "a second YAML document begins" : `a second document is called ${wanted}`;
+  throw badLine(lineAt(second.range[0]), reason, hint);
+}
+
+/** `Kind/name` of a Kubernetes object; empty for any other document. */
+function objectName(document: Document): string {
+  const [kind, name] = [document.get("kind"), document.getIn(["metadata", "name"])];
+  return typeof kind === "string" && typeof name === "string" ? `${kind}/${name}` : "";
 }
 
 /** Rejects invalid aliases and merges, which the parser reports without a position. */

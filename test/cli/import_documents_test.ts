@@ -42,6 +42,9 @@ test("an error in JSON gives its own line, not the first line of the object", as
 });
 
 test("an error in a nested document gives its line", async () => {
+  expect(await importedFrom("apiVersion: v1\nkind: ConfigMap\ndata:\n  v: 1.10")).toContain(
+    "line 4: value is not text",
+  );
   for (const [file, content, cause] of [
     ["a.json", '{"a/b": 1,\n"a": {\n"b": 2}}', 'line 3: two entries give the key "a/b"'],
     ["a.yaml", "a/b: 1\na:\n  b: 2", 'line 3: two entries give the key "a/b"'],
@@ -53,4 +56,62 @@ test("an error in a nested document gives its line", async () => {
     ["a.yaml", "a: 1\nb:\n  <<: 1", "line 3: "],
   ] as const)
     expect(await importedFrom(content, null, { file, flatten: true })).toContain(cause);
+});
+
+test("one document of a stream is selected by its number or its name", async () => {
+  const stream = [
+    "---\n# nothing",
+    "apiVersion: v1\nkind: Service\nmetadata: {name: db}\nspec: !custom x",
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: db}\ndata: {v: '1.10'}",
+    "apiVersion: v1\nkind: Secret\nmetadata: {name: word}\ndata: {w: S8O2bG4=}",
+  ].join("\n---\n");
+  const read = (document?: string): ReturnType<typeof importedFrom> => importedFrom(stream, null, { document });
+  for (const document of ["2", "ConfigMap/db", "configmap/db"])
+    expect(await read(document)).toEqual(["yaml", "v=1.10"]);
+  expect(await read("word")).toEqual(["yaml", "w=Köln"]);
+  expect(await read("1")).toContain("line 7: invalid YAML");
+  expect(await read()).toMatch(/line 8: a second YAML document.*--document: 1 Service\/db, 2 ConfigMap\/db, 3 Secret/);
+  expect(await read("db")).toContain("line 8: a second document is called db");
+  for (const document of ["0", "4", "other"]) expect(await read(document)).toContain(`has no document ${document}`);
+
+  const profiles = "port=80\n#---\nport=81\n";
+  expect(await importedFrom(profiles, "properties", { document: "2" })).toEqual(["properties", "port=81"]);
+  expect(await importedFrom(profiles, "properties", { document: "3" })).toContain("has no document 3");
+});
+
+test("a table may have the index column of pandas or R", async () => {
+  for (const content of [
+    ",key,value\n0,a,1.10\n1,b,007\n",
+    ";value;key\n0;1.10;a\n1;007;b\n",
+    "\tkey\tvalue\n0\ta\t1.10\n1\tb\t007\n",
+    ",,key,value\nx,0,a,1.10\nx,1,b,007\n",
+    ",Unnamed: 0,name,value\n0,0,a,1.10\n1,1,b,007\n",
+    '"","key","value"\n"1","a","1.10"\n"2","b","007"\n',
+    '"key"\t"value"\n"1"\t"a"\t1.10\n"2"\t"b"\t"007"\n', // write.table omits the name of the index
+    "|    | key | value |\n|---:|:----|:------|\n|  0 | a   | 1.10  |\n|  1 | b   | 007   |\n",
+    ",value\na,1.10\nb,007\n",
+    ",0\na,1.10\nb,007\n",
+    '"","x"\n"a",1.10\n"b","007"\n',
+  ]) {
+    for (const file of ["-", "a.csv"])
+      expect([content, ...(await importedFrom(content, null, { file })).slice(1)]).toEqual([
+        content,
+        "a=1.10",
+        "b=007",
+      ]);
+  }
+  expect(await importedFrom(",x,y\na,1,2\n", "csv")).toMatch(/line 1: .*--key-column '' --value-column x/);
+  expect(await importedFrom("\n,x,y,\na,1,2,\n", null, { keyColumn: "", valueColumn: "y" })).toEqual(["csv", "a=2"]);
+  expect(await importedFrom("key,value\n1,12,5\n")).toContain('line 2: "5" has no column');
+  expect(await importedFrom('"key","value"\n"1","12"\n')).toEqual(["csv", "1=12"]);
+});
+
+test("an error in a table gives the first line of its row", async () => {
+  for (const end of ["\n", "\r\n"]) {
+    const read = (rows: string): ReturnType<typeof importedFrom> =>
+      importedFrom(`key,value\na,"1\n2"\n${rows}`.replaceAll("\n", end));
+    expect(await read('b,"open\nc,3\nd,4\n')).toContain("line 4: a quote is not closed");
+    expect(await read("b,1,2\n")).toContain('line 4: "2" has no column');
+    expect(await read('b,"1" x\n')).toContain("line 4: text follows the quote");
+  }
 });

@@ -125,7 +125,7 @@ test("unknown fields, columns and formats are rejected with a specific error", a
     ["key;value\na;1\nKey;Value\nb;2", null, "line 3: it repeats the header"],
     ['{"key":"a",\n"value":"1",,}', null, "line 2: it is not JSON: "],
     ["name;wert\na;1", null, "it is not a JSON object, a table header or NAME=VALUE"],
-    ["name;wert\na;1", "csv", "no column of its first lines is called key"],
+    ["name;wert\na;1", "csv", "line 1: the table has no column called key"],
     ["put\ta\t1", null, "proa kv batch runs such lines"],
     ['{"op":"del","key":"a"}', null, 'its op is "del", and only puts are imported'],
     ['{"key":"caf\\udce9","value":"1"}', null, "line 1: key has an unpaired surrogate"],

@@ -92,6 +92,8 @@ async function openSource(request: FileImportRequest): Promise<Source> {
     throw usageError("kv import", `--flatten does not apply to ${source.form}`);
   if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
     throw usageError("kv import", "--key-column and --value-column apply only to tables");
+  if (request.document !== undefined && source.form !== "yaml" && source.form !== "properties")
+    throw usageError("kv import", "--document applies only to YAML and Java properties");
   return source;
 }
 

@@ -109,6 +109,11 @@ const importKeys = command({
     from: option("format", choice(...importFormats), importFormats.join(", "), { defaultText: "detected" }),
     prefix: prefixOption("prepend this to every key; with the URL of an etcd, import only keys with this prefix"),
     flatten: flag("make a key of each value in nested JSON, as for YAML and TOML"),
+    document: option(
+      "document",
+      text,
+      "one document of a YAML stream: its number from 1, or its Kubernetes [KIND/]NAME",
+    ),
     keyColumn: option("name", text, "the column of a table that holds the keys"),
     valueColumn: option("name", text, "the column of a table that holds the values"),
     follow: flag("with the URL of an etcd: keep copying changes until Ctrl-C"),
@@ -148,8 +153,8 @@ const importKeys = command({
         `proa kv import --from etcd ${isUrl ? path : "URL"}`,
       );
     if (!isUrl) return (await import("./import.ts")).importKeys({ ...request, file: path ?? options.file }, context);
-    if (options.flatten || (options.keyColumn ?? options.valueColumn) !== undefined)
-      throw usageError("kv import", "--flatten, --key-column and --value-column apply only to files");
+    if (options.flatten || (options.document ?? options.keyColumn ?? options.valueColumn) !== undefined)
+      throw usageError("kv import", "--flatten, --document, --key-column and --value-column apply only to files");
     return (await import("./import_etcd.ts")).importFromEtcd({ ...request, url: path }, context);
   },
 });
