@@ -1,13 +1,11 @@
-/** Reads the formats that are parsed as a whole: YAML, TOML, Java properties and nested JSON. */
+/** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
 import { namesIn, parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
 import { badLine, pairOf, type Pair } from "./pair.ts";
-import { badDocument, flatten, Literal, type FlatDocument } from "./tree.ts";
-import { linesOfKeys } from "../config/toml_lines.ts";
+import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { isRecord } from "../../src/lib/json.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
 
-export type DocumentFormat = "yaml" | "toml" | "properties" | "json";
+export type DocumentFormat = "yaml" | "toml" | "ini" | "properties" | "json";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 
@@ -15,32 +13,41 @@ export const documentBytesMax = 32 * 1024 * 1024;
 const notLatin1 = /[\0\x80-\x9f]|[\xc2-\xdf][\xa0-\xbf]|[\xe0-\xef][\xa0-\xbf]{2}/;
 
 export interface DocumentOptions {
+  /** The path of the file. */
+  readonly file?: string;
   /** Reads JSON as a nested document, and never looks for the output of another tool in JSON or YAML. */
   readonly flatten?: boolean;
   /** The number or name of one document in a YAML stream, or the number of one Spring profile. */
   readonly document?: string | undefined;
 }
 
-/** Throws USAGE and TOO_LARGE. */
+/** "sections" is TOML or INI, as the content decides. Throws USAGE and TOO_LARGE. */
 export async function readDocument(
   chunks: AsyncIterable<Uint8Array>,
-  form: DocumentFormat,
+  form: DocumentFormat | "sections",
   options: DocumentOptions,
-): Promise<FlatDocument & { readonly note?: string }> {
+): Promise<FlatDocument & { readonly form: DocumentFormat }> {
   const bytes = await readAllBytes(chunks);
   const decoded = decodeText(bytes);
   if (!decoded.ok) {
     const latin1 = bytes.toString("latin1");
     if (form !== "properties" || notLatin1.test(latin1)) throw badDocument(decoded.reason);
     const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
-    return { ...(await readProperties(withLineFeeds(latin1), options.document)), note };
+    return { ...(await readProperties(withLineFeeds(latin1), options.document)), form, notes: [note] };
   }
   const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
+  if (form === "sections") return (await import("./toml_or_ini.ts")).readTomlOrIni(text, options.file ?? "-");
+  return { ...(await readText(text, form, options)), form };
+}
+
+async function readText(text: string, form: DocumentFormat, options: DocumentOptions): Promise<FlatDocument> {
   switch (form) {
     case "yaml":
       return (await import("./yaml_pairs.ts")).readYaml(text, options.flatten !== true, options.document);
     case "toml":
-      return readToml(text);
+      return (await import("./toml_pairs.ts")).readToml(text);
+    case "ini":
+      return (await import("./ini_pairs.ts")).readIni(text);
     case "properties":
       return readProperties(text, options.document);
     case "json":
@@ -70,71 +77,6 @@ async function readNestedJson(content: string): Promise<FlatDocument> {
     return found;
   };
   return flatten(parseKeepingDigits(text), { first: text.slice(0, text.search(/\S/)).split("\n").length, lineOf });
-}
-
-const tomlTime = /(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)?/gi;
-
-async function readToml(text: string): Promise<FlatDocument> {
-  const { parse, TomlDate, TomlError } = await import("smol-toml");
-  // The parser truncates times to milliseconds, so finer times are looked up in the text.
-  const spellings = new Map<string, readonly string[]>();
-  for (const time of new Set(text.match(tomlTime))) {
-    const date = new TomlDate(time);
-    if (date.isValid()) spellings.set(date.toISOString(), [...(spellings.get(date.toISOString()) ?? []), time]);
-  }
-  const timeText = (date: Date): string => {
-    const all = spellings.get(date.toISOString()) ?? [];
-    const precise = all.find((time) => /\.\d{4}/.test(time));
-    if (precise !== undefined && all.length > 1)
-      throw badLine(
-        text.slice(0, text.indexOf(precise)).split("\n").length,
-        `the times ${all.join(" and ")} differ by less than a millisecond`,
-        "put quotes around them",
-      );
-    return precise ?? date.toISOString().replace(".000", "");
-  };
-  const lineOf = (key: string): number =>
-    [...linesOfKeys(text)].findLast(([path]) => path.replaceAll(".", "/") === key.replaceAll(".", "/"))?.[1] ?? 0;
-  try {
-    const marked = withInvalidDatesMarked(text);
-    if (marked !== text) parse(marked, { integersAsBigInt: true });
-    return flatten(withLiterals(parse(text, { integersAsBigInt: true }), timeText), { first: 1, lineOf });
-  } catch (error) {
-    if (!(error instanceof TomlError)) throw error;
-    throw badLine(
-      error.line,
-      error.message.split("\n")[0] ?? "",
-      "if the file is not TOML, name its format with --from",
-    );
-  }
-}
-
-/**
- * The parser rolls February 30 and the hour 24 over to a later day. This replaces them with a month or hour that it
- * rejects, so that parsing fails only where they are values, and not in strings, keys or comments.
- */
-function withInvalidDatesMarked(text: string): string {
-  return text
-    .replace(/(\d{4})-(0[1-9]|1[0-2])-(29|3[01])/g, (date, year: string, month: string, day: string) =>
-      new Date(date).getUTCDate() === Number(day) ? date : `${year}-${Number(month) + 80}-${day}`,
-    )
-    .replace(/(?<![\d:])24(?=:00)/g, "94");
-}
-
-function withLiterals(value: unknown, timeText: (date: Date) => string): unknown {
-  if (value instanceof Date) return new Literal(timeText(value));
-  if (typeof value === "bigint") return new Literal(String(value));
-  if (typeof value === "number")
-    return new Literal(
-      String(value)
-        .replace(/^-?\d+$/, "$&.0")
-        .replace("Infinity", "inf")
-        .toLowerCase(),
-    );
-  if (Array.isArray(value)) return value.map((element) => withLiterals(element, timeText));
-  return isRecord(value)
-    ? new Map(Object.entries(value).map(([name, member]) => [name, withLiterals(member, timeText)]))
-    : value;
 }
 
 async function readProperties(text: string, wanted: string | undefined): Promise<FlatDocument> {

@@ -1,4 +1,5 @@
 /** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
+import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSource } from "./json_source.ts";
@@ -35,20 +36,9 @@ export interface Source {
   pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
 }
 
-export interface SourceOptions extends ColumnNames, DocumentOptions {
-  /** The path of the file. */
-  readonly file?: string;
-}
+export type SourceOptions = ColumnNames & DocumentOptions;
 
-const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [
-  [/\.ya?ml$/i, "yaml"],
-  [/\.toml$/i, "toml"],
-  [/\.properties$/i, "properties"],
-  [/\.env(?:rc|\.(?!jsonl?$|[ct]sv$)[\w.-]+)?$/i, "env"],
-];
-
-const tomlSection = /^\s*\[\[?\s*(?!(?:true|false|null)\])[A-Za-z_][\w .'"/-]*\]\]?\s*(?:#.*)?$/;
-const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
+const yamlStart = /^\s*(?:---|%YAML|(?:[\p{L}\d_./$-]+|"[^"]*"|'[^']*'):(?:\s|$))/u;
 
 /** The source for `chunks`, which are UTF-8. `explicitFormat` is the value of --from. Throws USAGE for an unknown format. */
 export async function sourceOf(
@@ -65,8 +55,9 @@ export async function sourceOf(
   const hasTableName = /\.[ct]sv$/i.test(file);
   const titledLayout = explicitFormat === null && hasTableName ? layoutOf(text, undefined, options) : null;
   if (titledLayout !== null) return tableSource(all, titledLayout, false); // its title may look like another format
-  const from = explicitFormat ?? formatOfFileName(file) ?? (isToml(lines) ? "toml" : null);
-  if (from === "yaml" || from === "toml" || from === "properties") return documentSource(all, from, options);
+  const from = explicitFormat ?? formatOfFileName(file) ?? (isIniOrToml(lines, file) ? "sections" : null);
+  if (from === "yaml" || from === "toml" || from === "ini" || from === "sections" || from === "properties")
+    return documentSource(all, from, options);
   if (from === null ? isJson(text) : isJsonFormat(from)) {
     if (flatten && (from ?? "json") === "json") return documentSource(all, "json", options);
     return new JsonSource(all, from !== null && isJsonFormat(from) ? from : null);
@@ -82,39 +73,20 @@ export async function sourceOf(
   if (from === null && yamlStart.test(first) && !isTable && !isErrorText) return documentSource(all, "yaml", options);
   if (layout !== null) return tableSource(all, layout, from !== null);
   const line = text.slice(0, text.indexOf(first)).split(/\r\n?|\n/).length;
+  if (from === null && lines.every((other) => /^\s*;/.test(other))) return documentSource(all, "ini", options);
   if (first.includes("\uFFFD")) throw badLine(line, `it ${notUtf8}`);
   throw from !== null || isTable || options.keyColumn !== undefined
     ? noKeyColumnError({ first, line }, from, options)
     : unknownFormatError({ first, line });
 }
 
-/** The format that a file name implies. JSON and tables are recognized by their content. */
-export function formatOfFileName(file: string): ImportFormat | null {
-  return formatsByFileName.find(([name]) => name.test(file))?.[1] ?? null;
-}
-
-/** Whether an object or a list follows the leading comments. */
-function isJson(head: string): boolean {
-  const skipped = /\s+|\/\/[^\r\n]*|\/\*[^]*?(?:\*\/|$)/y;
-  let at = 0;
-  while (skipped.test(head)) at = skipped.lastIndex;
-  return /^[[{]?$/.test(head.charAt(at));
-}
-
-/** Whether the input has a section header that is not inside a multi-line value. */
-function isToml(lines: readonly string[]): boolean {
-  const at = lines.findIndex((line) => tomlSection.test(line));
-  return (
-    at !== -1 &&
-    lines
-      .slice(0, at)
-      .every((line) => isAssignment(line) && /^[^=]*=\s*(?:[^\s"'`]|"(?:[^"\\]|\\.)*"|'[^']*')/.test(line))
-  );
-}
-
-async function documentSource(chunks: Chunks, form: DocumentFormat, options: DocumentOptions): Promise<Source> {
-  const { pairs, nulls, note } = await readDocument(chunks, form, options);
-  return { form, titleLines: 0, notes: note === undefined ? nullNotes(nulls) : [note], pairs: () => [pairs] };
+async function documentSource(
+  chunks: Chunks,
+  from: DocumentFormat | "sections",
+  options: DocumentOptions,
+): Promise<Source> {
+  const { form, pairs, nulls, notes = [] } = await readDocument(chunks, from, options);
+  return { form, titleLines: 0, notes: [...notes, ...nullNotes(nulls)], pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {

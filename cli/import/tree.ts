@@ -14,6 +14,8 @@ export class Literal {
 export interface FlatDocument {
   readonly pairs: Pair[];
   readonly nulls: string[];
+  /** Tells the user how ambiguous input was interpreted. */
+  readonly notes?: readonly string[];
 }
 
 /** Locates the parts of a document for an error message. */

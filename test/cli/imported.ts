@@ -10,14 +10,8 @@ export async function importedFrom(
   options: SourceOptions & { readonly chunkBytes?: number } = {},
 ): Promise<readonly string[] | string> {
   const text = new TextDecoder();
-  async function* chunks(): AsyncGenerator<Uint8Array, void, void> {
-    const bytes = Buffer.from(content);
-    const { chunkBytes = bytes.length } = options;
-    for (let at = 0; at < bytes.length; at += chunkBytes)
-      yield await Promise.resolve(bytes.subarray(at, at + chunkBytes));
-  }
   try {
-    const source = await sourceOf(chunks(), from, options);
+    const source = await sourceOf(chunksOf(content, options.chunkBytes), from, options);
     const found: string[] = [];
     for await (const pairs of source.pairs())
       for (const { command } of pairs) found.push(`${text.decode(command.key)}=${text.decode(command.value)}`);
@@ -26,4 +20,14 @@ export async function importedFrom(
     if (!(error instanceof ProaError)) throw error;
     return `${error.message} (${error.hint ?? ""})`;
   }
+}
+
+/** `content` as the input of an import. */
+export async function* chunksOf(
+  content: string | Uint8Array,
+  chunkBytes = Infinity,
+): AsyncGenerator<Uint8Array, void, void> {
+  const bytes = Buffer.from(content);
+  for (let at = 0; at < bytes.length; at += chunkBytes)
+    yield await Promise.resolve(bytes.subarray(at, at + chunkBytes));
 }

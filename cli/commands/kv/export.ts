@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "../../export/formats.ts";
 import { documentBytesMax } from "../../import/documents.ts";
-import { formatOfFileName } from "../../import/source.ts";
+import { formatOfFileName } from "../../import/detection.ts";
 import { AtomicFile } from "../../../src/host/atomic_file.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";

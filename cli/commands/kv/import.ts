@@ -88,7 +88,7 @@ async function openSource(request: FileImportRequest): Promise<Source> {
   const isDirectory = file !== "-" && statSync(file, { throwIfNoEntry: false })?.isDirectory() === true;
   if (isDirectory && from !== undefined) throw usageError("kv import", "--from does not apply to a directory");
   const source = isDirectory ? directorySource(file) : await sourceOf(readTextChunks(file), from ?? null, request);
-  if (flatten === true && !["json", "yaml", "toml"].includes(source.form))
+  if (flatten === true && !["json", "yaml", "toml", "ini"].includes(source.form))
     throw usageError("kv import", `--flatten does not apply to ${source.form}`);
   if ((keyColumn ?? valueColumn) !== undefined && source.form !== "csv" && source.form !== "tsv")
     throw usageError("kv import", "--key-column and --value-column apply only to tables");

@@ -91,14 +91,26 @@ const exportKeys = command({
   },
 });
 
-const importFormats = ["proa", "etcd", "consul", "json", "yaml", "toml", "properties", "env", "csv", "tsv"] as const;
+const importFormats = [
+  "proa",
+  "etcd",
+  "consul",
+  "json",
+  "yaml",
+  "toml",
+  "ini",
+  "properties",
+  "env",
+  "csv",
+  "tsv",
+] as const;
 
 const importKeys = command({
   path: ["kv", "import"],
   inSpace: true,
   summary: "Import keys from a file, a directory or another store",
   description:
-    "Reads YAML, TOML, JSON, Java properties, .env, CSV, TSV, a directory of files, and the output of kv " +
+    "Reads YAML, TOML, INI, JSON with or without comments, Java properties, .env, CSV, TSV, a directory of files, and the output of kv " +
     "export, etcdctl, consul and kubectl (docs/guides/importing.md). Nested names are joined by slashes, lists " +
     "are stored as JSON, and null values are skipped. Records and tables have key and value, or key_b64 and " +
     "value_b64, and may have ttl, if_absent and if_rev. An import is not atomic; if it fails, it can be " +
