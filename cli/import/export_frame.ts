@@ -9,7 +9,8 @@ export const exportFormat = { format: "proa-export", version: 1 } as const;
 export class ExportFrame {
   /** The prefix that the export was limited to. */
   prefix: Uint8Array = new Uint8Array();
-  private isExport = false;
+  /** Whether the input began with the header. */
+  isExport = false;
   private isFirst = true;
   /** The key count in the trailer; null until the trailer has been read. */
   private declaredKeys: number | null = null;
@@ -19,13 +20,19 @@ export class ExportFrame {
     const { isFirst } = this;
     this.isFirst = false;
     if (this.declaredKeys !== null) throw badLine(line, "it follows the end of the export");
-    if (isFirst && "format" in value) {
+    if (isFirst && isHeader(value)) {
       if (value["format"] !== exportFormat.format || value["version"] !== exportFormat.version)
         throw badLine(line, "it is another format", "--from json makes a key of each of its names");
       this.isExport = true;
       this.prefix = bytesOfJson("prefix", value) ?? this.prefix;
       return true;
     }
+    if (!this.isExport && isTrailer(value))
+      throw badLine(
+        line,
+        "the export is truncated: its first line is missing",
+        "to import a part, remove this line too",
+      );
     if (!this.isExport || value["end"] !== true) return false;
     if (typeof value["keys"] !== "number") throw badLine(line, "it has no key count");
     this.declaredKeys = value["keys"];
@@ -41,4 +48,17 @@ export class ExportFrame {
         : `the export declares ${this.declaredKeys} keys but holds a different number`;
     throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
+}
+
+/** A configuration file may have a setting called `format`, but then it has other settings too. */
+function isHeader(value: Readonly<Record<string, unknown>>): boolean {
+  const names = ["format", "version", "revision", "prefix", "prefix_b64"];
+  return (
+    value["format"] === exportFormat.format ||
+    ("format" in value && Object.keys(value).every((name) => names.includes(name)))
+  );
+}
+
+function isTrailer(value: Readonly<Record<string, unknown>>): boolean {
+  return value["end"] === true && typeof value["keys"] === "number" && Object.keys(value).length === 2;
 }

@@ -2,11 +2,12 @@
  * Reads keys and values from JSON: lines or lists of records, etcdctl or consul output, or one object whose names are
  * keys.
  */
+import { DumpPages } from "./dump_pages.ts";
 import { ExportFrame } from "./export_frame.ts";
 import { namesIn, readTextOfJson } from "./json_text.ts";
 import type { JsonPiece } from "./json_splitter.ts";
-import { wrappedRecords } from "./other_tools.ts";
-import { badLine, pairOf, type Pair } from "./pair.ts";
+import { wrappedGap, wrappedRecords } from "./other_tools.ts";
+import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/client/keys/key_text.ts";
 
@@ -34,6 +35,8 @@ export class JsonReader {
   readonly nulls: string[] = [];
   /** Whether a nested object became a single value. */
   hasNested = false;
+  private readonly pages = new DumpPages();
+  private otherGap: Gap | null = null;
   private readonly guard = new Base64Guard();
   /** Covers JSON lines with only a key and a value. They are proa's own format, so they are never rejected. */
   private readonly lineValues = new Base64Evidence();
@@ -54,6 +57,11 @@ export class JsonReader {
     return this.lineValues.isLikely;
   }
 
+  /** Evidence that the input is incomplete. Known after {@link finish}. */
+  get gap(): Gap | null {
+    return this.pages.gap ?? this.otherGap;
+  }
+
   /** The pairs up to `piece`, in order. The pairs of `piece` itself may be returned by the next call. Throws USAGE. */
   push(piece: ParsedPiece): readonly Pair[] {
     const { latest } = this;
@@ -70,15 +78,21 @@ export class JsonReader {
   }
 
   private read({ value, text, line, position }: ParsedPiece): readonly Pair[] {
-    if (this.from !== "json") {
-      if (position === "alone" && (this.frame.consume(value, line) || isResponseEnvelope(value))) return [];
+    if (this.from !== "json" && position === "alone") {
+      if (this.frame.consume(value, line)) return [];
+      if (isResponseEnvelope(value)) {
+        this.pages.endPage(value, line);
+        return [];
+      }
     }
+    if (position === "kvs") this.pages.addKey(value);
     const wrapped = this.from === null ? wrappedRecords(value, line) : null;
     if (wrapped !== null) {
       this.form = "json";
+      this.otherGap ??= wrappedGap(value, line);
       return wrapped.map((record) => pairOf(record, line));
     }
-    this.form = this.from ?? detectFormat(value, line);
+    this.form = this.from ?? this.detectFormat(value, line, position);
     if (this.form === "etcd") return this.withValues(etcdPair(value, line), "value" in value);
     if (this.form === "consul") return [consulPair(value, line)];
     if (this.from === null && Object.keys(value).sort().join() === "Key,Value") {
@@ -98,6 +112,14 @@ export class JsonReader {
       return [];
     }
     return [pairOf(withText(value, text), line)];
+  }
+
+  private detectFormat(value: Fields, line: number, position: JsonPiece["position"]): JsonFormat {
+    const isKey = "key" in value || "key_b64" in value;
+    if ((isKey && "flags" in value) || ("Key" in value && "Flags" in value)) return "consul";
+    if (!isKey) return "json";
+    if (this.frame.isExport || !("create_revision" in value)) return "proa";
+    return detectEtcdOrProa(value, line, this.form === "etcd" || position === "kvs");
   }
 
   /**
@@ -124,7 +146,7 @@ export class JsonReader {
   }
 
   private withValues(pair: Pair, hasValue: boolean): readonly Pair[] {
-    if (this.from !== null || this.withoutValue === null) return [pair];
+    if (this.withoutValue === null) return [pair];
     this.withoutValue.push(pair);
     if (!hasValue) return [];
     const pairs = this.withoutValue;
@@ -134,13 +156,15 @@ export class JsonReader {
 
   /** The remaining pairs. Throws USAGE if the input is incomplete. */
   finish(keys: number): readonly Pair[] {
-    const [first] = this.withoutValue ?? [];
+    const withoutValue = this.withoutValue ?? [];
+    const [first] = withoutValue;
     if (first !== undefined) {
       const reason = "no key has a value, as after etcdctl get --keys-only";
-      throw badLine(first.line, reason, "omit --keys-only; --from etcd imports empty values");
+      if (this.from === null) throw badLine(first.line, reason, "omit --keys-only; --from etcd imports empty values");
+      this.otherGap ??= { line: first.line, reason };
     }
     this.frame.check(keys);
-    return [...this.latest.pairs, ...this.guard.finish()];
+    return [...withoutValue, ...this.latest.pairs, ...this.guard.finish()];
   }
 }
 
@@ -154,28 +178,32 @@ function isResponseEnvelope(value: Fields): boolean {
   );
 }
 
-function detectFormat(value: Fields, line: number): JsonFormat {
-  const isKey = "key" in value || "key_b64" in value;
-  if ((isKey && "flags" in value) || ("Key" in value && "Flags" in value)) return "consul";
-  if (!isKey) return "json";
-  return "create_revision" in value ? detectEtcdOrProa(value, line) : "proa";
-}
-
 /**
- * etcd and proa use the same field names, but only etcd encodes key and value in base64. proa writes the value before
- * the revisions, and always a lease; etcd writes the value after them, and a lease only if the key has one.
+ * etcd and proa use the same field names, but only etcd encodes key and value in base64. proa always writes a lease,
+ * and etcd only if the key has one. `suggestsEtcd`: the record is part of a response, or follows a record of etcd.
  */
-function detectEtcdOrProa(value: Fields, line: number): JsonFormat {
-  const names = Object.keys(value);
-  const { lease, value: text } = value;
-  if ("key_b64" in value || "value_b64" in value || lease === 0) return "proa";
-  if (text !== undefined && names.indexOf("value") < names.indexOf("create_revision")) return "proa";
-  if (lease === undefined || !Number.isSafeInteger(lease)) return "etcd";
+function detectEtcdOrProa(value: Fields, line: number, suggestsEtcd: boolean): JsonFormat {
+  const { key, lease, value: text = "" } = value;
+  if ("key_b64" in value || "value_b64" in value || "revision" in value || lease === 0) return "proa";
+  if (lease === undefined ? suggestsEtcd : !Number.isSafeInteger(lease)) return "etcd";
+  const keyBytes = canonicalBase64(key);
+  if (keyBytes === null) return "proa";
+  const isTextKey = /^\P{C}+$/u.test(utf8Text(keyBytes) ?? "");
+  // A name such as app/name is valid base64 too, but it decodes to binary data.
+  if (lease === undefined) return isTextKey || !/^(?:[A-Z]?[a-z\d/]+|[A-Z]+)$/.test(String(key)) ? "etcd" : "proa";
+  if (canonicalBase64(text) === null || !(isTextKey || String(key).endsWith("="))) return "proa";
   throw badLine(
     line,
     "it could be the output of either proa kv export or etcdctl",
     "select the format with --from proa or --from etcd",
   );
+}
+
+/** The bytes of `text`; null unless it is base64 exactly as etcd writes it. */
+function canonicalBase64(text: unknown): Uint8Array | null {
+  if (typeof text !== "string") return null;
+  const bytes = Buffer.from(text, "base64");
+  return bytes.toString("base64") === text ? bytes : null;
 }
 
 /** Consul and etcd encode bytes in base64, and omit an empty value. */

@@ -2,7 +2,7 @@
 import { JsonReader, type JsonFormat, type ParsedPiece } from "./json_pairs.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { parseStrict, parseWithComments, type ParsedJson } from "./json_text.ts";
-import { badLine, type Pair } from "./pair.ts";
+import { badLine, type Gap, type Pair } from "./pair.ts";
 import type { Source } from "./source.ts";
 import { nullNotes } from "./tree.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
@@ -38,6 +38,10 @@ export class JsonSource implements Source {
 
   get hasNested(): boolean {
     return this.reader.hasNested;
+  }
+
+  get partial(): Gap | null {
+    return this.reader.gap;
   }
 
   async *pairs(): AsyncGenerator<readonly Pair[], void, void> {

@@ -1,7 +1,7 @@
 /**
  * Extracts keys and values from the JSON of other tools: a ConfigMap or Secret of kubectl, or the output of etcdctl 2.
  */
-import { badLine } from "./pair.ts";
+import { badLine, type Gap } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -20,8 +20,32 @@ export function wrappedRecords(value: Fields, line: number): readonly Fields[] |
     throw badLine(line, "it is the output of an etcdctl command other than get", fromJsonHint);
   if (isRecord(value["Header"]) && Array.isArray(value["Events"]))
     throw badLine(line, "it is the output of etcdctl watch", 'import the output of etcdctl get --prefix "" -w json');
+  if (
+    errorResponses.includes(Object.keys(value).sort().join()) &&
+    typeof (value["code"] ?? value["errorCode"]) === "number"
+  )
+    throw badLine(line, `it is an error response: ${JSON.stringify(value["message"])}`, fromJsonHint);
   return null;
 }
+
+/** Why the records that {@link wrappedRecords} finds in `value` are incomplete; null if nothing says so. */
+export function wrappedGap({ metadata, node }: Fields, line: number): Gap | null {
+  if (isRecord(metadata) && (Boolean(metadata["continue"]) || Number(metadata["remainingItemCount"]) > 0))
+    return { line, reason: "the list says that more objects follow" };
+  // etcd 2 shows an empty directory and an unlisted one alike. One listed subdirectory proves a recursive request.
+  const children: readonly unknown[] = isRecord(node) && Array.isArray(node["nodes"]) ? node["nodes"] : [];
+  const directories = children.filter(isRecord).filter((child) => child["dir"] === true);
+  if (directories.length === 0 || directories.some((directory) => "nodes" in directory)) return null;
+  return { line, reason: "the dump lists directories without their keys, as without recursive=true" };
+}
+
+/** The sorted field names of the errors of etcd's HTTP gateway and of etcd 2. */
+const errorResponses = [
+  "code,error,message",
+  "code,details,message",
+  "code,details,error,message",
+  "cause,errorCode,index,message",
+];
 
 const fromJsonHint = "--from json makes a key of each of its names";
 
@@ -40,9 +64,12 @@ function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
       `it is a Kubernetes object of the kind ${String(kind)}, and not a ConfigMap or Secret`,
       fromJsonHint,
     );
-  const encoded = kind === "Secret" ? "data" : "binaryData";
-  const plain = kind === "Secret" ? "stringData" : "data";
-  return [...membersOf(value[plain], "value"), ...membersOf(value[encoded], "value_b64")];
+  if (kind === "ConfigMap")
+    return [...membersOf(value["data"], "value"), ...membersOf(value["binaryData"], "value_b64")];
+  // As in Kubernetes, stringData overrides data.
+  const plain = isRecord(value["stringData"]) ? value["stringData"] : {};
+  const encoded = membersOf(value["data"], "value_b64").filter(({ key }) => !Object.hasOwn(plain, String(key)));
+  return [...membersOf(plain, "value"), ...encoded];
 }
 
 function membersOf(members: unknown, field: "value" | "value_b64"): readonly Fields[] {

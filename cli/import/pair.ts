@@ -11,6 +11,12 @@ export interface Pair {
   readonly dropped: "lease" | "flags" | null;
 }
 
+/** Evidence in the input that it lacks keys or values of the store that it comes from. */
+export interface Gap {
+  readonly line: number;
+  readonly reason: string;
+}
+
 type Fields = Readonly<Record<string, unknown>>;
 
 const recordFields = ["key", "value", "key_b64", "value_b64", "ttl", "if_absent", "if_rev", "lease"];

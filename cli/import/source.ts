@@ -3,7 +3,7 @@ import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
 import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSource } from "./json_source.ts";
-import { badLine, type Pair } from "./pair.ts";
+import { badLine, type Gap, type Pair } from "./pair.ts";
 import { layoutOf, likelyCells, type ColumnNames, type Separator, type TableLayout } from "./table_layout.ts";
 import { ignoredColumns, indexColumnCount, pairsOfTable } from "./table_pairs.ts";
 import { nullNotes } from "./tree.ts";
@@ -32,6 +32,8 @@ export interface Source {
   readonly exportPrefix?: Uint8Array;
   /** Whether a nested JSON object became a single value. */
   readonly hasNested?: boolean;
+  /** Set if the input says that it is incomplete. Known once all pairs have been read. */
+  readonly partial?: Gap | null;
   /** All keys, in their order. Throws USAGE. */
   pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
 }
@@ -85,8 +87,8 @@ async function documentSource(
   from: DocumentFormat | "sections",
   options: DocumentOptions,
 ): Promise<Source> {
-  const { form, pairs, nulls, notes = [] } = await readDocument(chunks, from, options);
-  return { form, titleLines: 0, notes: [...notes, ...nullNotes(nulls)], pairs: () => [pairs] };
+  const { form, pairs, nulls, notes = [], partial = null } = await readDocument(chunks, from, options);
+  return { form, titleLines: 0, notes: [...notes, ...nullNotes(nulls)], partial, pairs: () => [pairs] };
 }
 
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {
@@ -95,11 +97,17 @@ function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): 
     ...(indexColumnCount(layout.columns) > borders ? ["the unnamed index"] : []),
     ...ignoredColumns(layout.columns),
   ];
+  let partial: Gap | null = null;
   return {
     form: layout.separator === "\t" ? "tsv" : "csv",
     titleLines: layout.headerLine - 1,
     notes: ignored.length === 0 ? [] : [`ignored columns: ${ignored.join(", ")}`],
-    pairs: () => pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit),
+    get partial() {
+      return partial;
+    },
+    async *pairs() {
+      partial = yield* pairsOfTable(decodeChunks(chunks, layout.start), layout, isExplicit);
+    },
   };
 }
 

@@ -1,7 +1,7 @@
 /** Reads keys and values from a CSV or TSV table, row by row. Every cell is treated as text. */
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
-import { badLine, isKnownField, knownFields, pairOf, type Pair } from "./pair.ts";
+import { badLine, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
 import { nameOf, type TableLayout } from "./table_layout.ts";
 
 /** The maximum size of a row: a key and a 1 MiB value that consists of doubled quotes. Bytes. */
@@ -16,13 +16,14 @@ interface Row {
 }
 
 /**
- * The pairs of a table; `text` begins with its header. `isExplicit`: the format was specified, not detected. Throws USAGE.
+ * The pairs of a table; `text` begins with its header. `isExplicit`: the format was specified, not detected.
+ * Returns a gap if psql's row count exceeds the rows. Throws USAGE.
  */
 export async function* pairsOfTable(
   text: AsyncIterable<string>,
   { separator, columns, hasRowNames, headerLine }: TableLayout,
   isExplicit: boolean,
-): AsyncGenerator<readonly Pair[], void, void> {
+): AsyncGenerator<readonly Pair[], Gap | null, void> {
   checkColumns(columns, headerLine);
   // The parser's own count takes a CRLF inside quotes for two lines.
   let nextLine = headerLine;
@@ -43,10 +44,14 @@ export async function* pairsOfTable(
   const parser = new Parser(options as unknown as Options); // its types allow other records only with `columns`
   pipeline(Readable.from(text), parser, () => undefined); // an error also ends the loop below
   let pairs: Pair[] = [];
+  let rows = 0;
+  let gap: Gap | null = null;
   let header: readonly string[] | null = null;
   try {
     for await (const { record, line } of parser as AsyncIterable<Row>) {
       const names = (header ??= record.map(nameOf));
+      const declared = separator === "|" ? declaredRows(record) : null;
+      if (declared !== null && declared > rows) gap = { line, reason: `the table holds ${rows} of ${declared} rows` };
       if (line === headerLine || record.every((cell) => cell === "") || (separator === "|" && isSeparatorRow(record)))
         continue;
       if (record.every((cell, at) => nameOf(cell) === names[at]))
@@ -56,6 +61,7 @@ export async function* pairsOfTable(
         throw badLine(line, `${JSON.stringify(key)} may be the sum of a column`, totalHint);
       if (hasRowNames && record.length < columns.length) throw badLine(line, "it has fewer cells than the first row");
       pairs.push(pairOfRow(record, columns, line));
+      rows++;
       if (pairs.length < rowsMax) continue;
       yield pairs;
       pairs = [];
@@ -65,6 +71,7 @@ export async function* pairsOfTable(
     throw badLine(nextLine, reasonOf(error), quotesHint);
   }
   yield pairs;
+  return gap;
 }
 
 /** The label of a totals row below a table. Real keys are seldom capitalized. */
@@ -74,8 +81,14 @@ const totalHint = "remove the row, or import it as a key with --from csv or --fr
 
 /** Whether a row is the rule that psql, mysql and Markdown draw under the header, or psql's final row count. */
 function isSeparatorRow(record: readonly string[]): boolean {
-  if (record.length === 1 && /^\(\d+ rows?\)$/.test(record[0] ?? "")) return true;
+  if (declaredRows(record) !== null) return true;
   return record.some((cell) => cell !== "") && record.every((cell) => /^(?:\+?:?-{2,}[-+]*:?)?$/.test(cell));
+}
+
+/** The number in psql's final row count; null for any other row. */
+function declaredRows(record: readonly string[]): number | null {
+  const count = record.length === 1 ? /^\((\d+) rows?\)$/.exec(record[0] ?? "")?.[1] : undefined;
+  return count === undefined ? null : Number(count);
 }
 
 /** The columns that an import does not read. */

@@ -1,5 +1,5 @@
 /** Turns a nested document into keys: the names on the path to each value, joined by slashes. */
-import { badLine, pairOf, shortList, type Pair } from "./pair.ts";
+import { badLine, pairOf, shortList, type Gap, type Pair } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** The deepest nesting that is imported or exported. */
@@ -16,6 +16,7 @@ export interface FlatDocument {
   readonly nulls: string[];
   /** Tells the user how ambiguous input was interpreted. */
   readonly notes?: readonly string[];
+  readonly partial?: Gap | null;
 }
 
 /** Locates the parts of a document for an error message. */

@@ -1,6 +1,6 @@
 /** Reads YAML. Scalars keep the text that they were written with, so `007` and `1.10` stay as they are. */
 import { isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments, visit, type Document, type Node } from "yaml";
-import { wrappedRecords } from "./other_tools.ts";
+import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, shortList } from "./pair.ts";
 import { badDocument, flatten, Literal, locatedPair, valueText, type FlatDocument } from "./tree.ts";
 
@@ -20,11 +20,12 @@ export function readYaml(text: string, unwraps: boolean, wanted?: string): FlatD
   const tree = resolveDocument(document);
   const isWrapped =
     unwraps && document.has("apiVersion") && /^(?:ConfigMap|Secret|List)$/.test(String(document.get("kind")));
-  const records = isWrapped ? wrappedRecords(JSON.parse(valueText(tree)) as Record<string, unknown>, first) : null;
+  const object = isWrapped ? (JSON.parse(valueText(tree)) as Record<string, unknown>) : {};
+  const records = wrappedRecords(object, first);
   const lineOf = (key: string): number => lineAt(offsetOfKey(document.contents, key) ?? document.contents?.range[0]);
   if (records === null) return flatten(tree, { first, lineOf });
   const pairs = records.map((record) => locatedPair(record, () => lineOf(`data/${String(record["key"])}`)));
-  return { pairs, nulls: [] };
+  return { pairs, nulls: [], partial: wrappedGap(object, first) };
 }
 
 function hasContent({ contents, errors, warnings }: Document.Parsed): boolean {

@@ -98,3 +98,17 @@ test("import honors the fields of kv batch in any format, and a dry run writes n
     const flagged = await kv(["import"], '[{"key":"c","flags":7,"value":"MQ=="}]');
     expect(flagged.stderr).toBe("1 keys had flags, which proa does not keep\n");
   }));
+
+test("a partial dump is imported with a warning, but cannot be used with --delete", () =>
+  withNode(async (kv, client) => {
+    await client.put("app/b", "old");
+    const dump = '{"kvs":[{"key":"YQ==","create_revision":2,"value":"MQ=="}],"more":true,"count":500}';
+    for (const flags of [[], ["--yes"], ["--dry-run"]]) {
+      const refused = await kv(["import", "--prefix", "app/", "--delete", ...flags], dump);
+      expect([refused.status, refused.stdout]).toEqual([2, ""]);
+      expect(refused.stderr).toContain("line 1: --delete needs the complete input, but the dump holds 1 of 500 keys");
+    }
+    expect(await client.revision()).toBe(2);
+    const imported = await kv(["import", "--prefix", "app/"], dump);
+    expect([imported.status, imported.stderr]).toEqual([0, "warning: line 1: the dump holds 1 of 500 keys\n"]);
+  }));

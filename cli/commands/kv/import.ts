@@ -69,6 +69,11 @@ export async function importKeys(request: FileImportRequest, context: Context): 
   if (!request.delete || prefix === undefined) await importSource(source, request, context);
   else {
     const pairs = await readAll(source, request, context);
+    if (opened.partial) {
+      const { line, reason } = opened.partial;
+      const hint = "dump all keys with their values, or import without --delete";
+      throw badLine(line, `--delete needs the complete input, but ${reason}`, hint);
+    }
     if (opened.hasNested === true && request.from === undefined)
       throw usageError(
         "kv import",
@@ -78,6 +83,7 @@ export async function importKeys(request: FileImportRequest, context: Context): 
     if (request.dryRun) await showDryRun({ pairs, form: source.form, deletePrefix: prefix }, context);
     else await synchronize({ ...request, prefix, pairs, form: source.form }, context);
   }
+  if (opened.partial) context.output.note(`warning: line ${opened.partial.line}: ${opened.partial.reason}`);
   for (const note of opened.notes ?? []) context.output.note(escapeText(note));
   if (opened.hasNested === true && request.from === undefined)
     context.output.note("each nested object is one JSON value; --flatten makes a key of each nested value");
