@@ -6,7 +6,7 @@ import { documentBytesMax } from "../import/documents.ts";
 import { envName } from "../import/env_pairs.ts";
 import { depthMax } from "../import/tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
-import { escapeBytes } from "../output/escape.ts";
+import { escapeBytes, escapeControls } from "../output/escape.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
@@ -61,7 +61,11 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
       mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
       writeFileSync(path, item.value, { flag: "wx", mode: 0o600 }); // wx: the file system may ignore case
     } catch (cause) {
-      throw new ProaError("LOCAL_RESOURCE", `Cannot export ${escapeBytes(item.key)}: ${String(cause)}`, { cause });
+      throw new ProaError(
+        "LOCAL_RESOURCE",
+        `Cannot export ${escapeBytes(item.key)}: ${escapeControls(String(cause))}`,
+        { cause },
+      );
     }
   }
 }
@@ -145,7 +149,7 @@ function textOf(item: ExportItem): string {
 }
 
 function cannotExport({ key }: ExportItem, reason: string): ProaError {
-  return new ProaError("USAGE", `Cannot export ${escapeBytes(key)} in this format: ${reason}`, {
+  return new ProaError("USAGE", `Cannot export ${escapeBytes(key)} in this format: ${escapeControls(reason)}`, {
     hint: "the default format, jsonl, holds every key",
   });
 }

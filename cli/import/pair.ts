@@ -1,4 +1,5 @@
 /** One key to import, the common result of all formats: a put of `kv batch`, and its position in the input. */
+import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
@@ -64,9 +65,11 @@ function commandOf(put: Fields, line: number): PutCommand {
   }
 }
 
-/** Why a line cannot be imported. */
+/** Why a line cannot be imported. `reason` and `hint` may quote the input. */
 export function badLine(line: number, reason: string, hint = "see proa help kv import"): ProaError {
-  return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${reason}`, { hint });
+  return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${escapeControls(reason)}`, {
+    hint: escapeControls(hint),
+  });
 }
 
 /** The first ten items, for a message. */

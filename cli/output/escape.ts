@@ -35,6 +35,19 @@ export function escapeText(text: string): string {
   });
 }
 
+/** Characters that a terminal interprets, apart from tab and line feed, and those that reorder or break a line. */
+const controls = /[^\P{Cc}\t\n]|[\p{Bidi_Control}\p{Zl}\p{Zp}]/gu;
+
+/** Escapes only the control characters, as `\xNN`. Unlike {@link escapeText}, it keeps lines and is not reversible. */
+export function escapeControls(text: string): string {
+  return text.replace(controls, escapeText);
+}
+
+/** Escapes the control characters that `JSON.stringify` leaves in `json`. The JSON keeps its value. */
+export function escapeJsonControls(json: string): string {
+  return json.replace(controls, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
 function hex(byte: number): string {
   return `\\x${byte.toString(16).padStart(2, "0")}`;
 }

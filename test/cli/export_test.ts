@@ -4,18 +4,22 @@ import { createHash } from "node:crypto";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { withCluster } from "../service/service_cluster.ts";
-import { jsonObject, proa } from "./proa.ts";
-import type { Finished } from "../helpers/run.ts";
+import { cleanEnvironment, jsonObject, proa, proaCommand } from "./proa.ts";
+import { run, type Finished } from "../helpers/run.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 
 type Kv = (args: readonly string[], stdin?: string) => Promise<Finished>;
 
-function withNode(use: (kv: Kv, client: Client) => Promise<void>): Promise<void> {
+function withNode(
+  use: (kv: Kv, client: Client, env: Readonly<Record<string, string>>) => Promise<void>,
+): Promise<void> {
   return withCluster(1, async (cluster) => {
     await cluster.leader();
     const endpoint = `127.0.0.1:${cluster.one.service.port}`;
     using client = connect({ endpoints: [endpoint], timeoutMs: 30_000 });
     const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
-    await use((args, stdin = "") => proa(["kv", ...args], { env, stdin }), client);
+    await use((args, stdin = "") => proa(["kv", ...args], { env, stdin }), client, env);
   });
 }
 
@@ -112,3 +116,25 @@ test("a partial dump is imported with a warning, but cannot be used with --delet
     const imported = await kv(["import", "--prefix", "app/"], dump);
     expect([imported.status, imported.stderr]).toEqual([0, "warning: line 1: the dump holds 1 of 500 keys\n"]);
   }));
+
+const noTerminal = missing(["script"]);
+
+test.skipIf(noTerminal !== null)(`export escapes control characters only on a terminal${leftOut(noTerminal)}`, () =>
+  withNode(async (kv, client, env) => {
+    const onTerminal = async (args: string): Promise<string> => {
+      const command = `${proaCommand.map(quoteWord).join(" ")} kv export ${args}`;
+      const { stdout } = await run("script", ["-qc", command, "/dev/null"], { env: { ...cleanEnvironment, ...env } });
+      expect(stdout).not.toMatch(/[^\P{Cc}\r\n]|\u202e/u);
+      return stdout;
+    };
+    const value = "ö\x1b[2J\x7f\x9b\u202e";
+    await client.put("a/A", value);
+    await client.put("b/\x9b", "1");
+    expect(jsonObject((await onTerminal("")).split("\n")[1] ?? "")["value"]).toBe(value);
+    expect(await onTerminal("--format json -q")).toContain("ö\\u001b[2J\\u007f\\u009b\\u202e");
+    await onTerminal("--format yaml");
+    expect(await onTerminal("--format env --prefix a/")).toMatch(/A='ö\\x1b\[2J\\x7f[^]*redirect/);
+    expect(await onTerminal("--format env --prefix b/")).toContain("is not a variable name");
+    expect((await kv(["export", "--format", "env", "--prefix", "a/"])).stdout).toBe(`A='${value}'\n`);
+  }),
+);

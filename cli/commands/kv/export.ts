@@ -9,7 +9,8 @@ import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
-import { jsonLine, out } from "../../output/output.ts";
+import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
+import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 
@@ -32,7 +33,7 @@ export async function exportKeys(request: ExportRequest, context: Context): Prom
   const format = request.format ?? formatOfPath(path);
   if (format === "dir" && path === "-") throw usageError("kv export", "--format dir needs the path of a directory");
   const file = path === "-" || format === "dir" ? null : new AtomicFile(path);
-  const write = (text: string): void => (file === null ? out(text) : file.append(Buffer.from(text)));
+  const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
   const scan = { items: client.scan({ prefix }, { revision }), prefix, revision };
@@ -41,6 +42,15 @@ export async function exportKeys(request: ExportRequest, context: Context): Prom
   if (path !== "-")
     context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
+}
+
+/** A terminal would interpret the control characters in keys and values. */
+function print(text: string, format: Format, { output }: Context): void {
+  if (!stdoutIsTerminal()) return out(text);
+  if (format === "jsonl" || format === "json") return out(escapeJsonControls(text));
+  const shown = escapeControls(text);
+  out(shown);
+  if (shown !== text) output.note("control characters are shown as \\xNN; redirect the output to get them unchanged");
 }
 
 interface Scan {
