@@ -4,8 +4,15 @@ import { EnvReader, isAssignment } from "./env_pairs.ts";
 import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSource } from "./json_source.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
-import { layoutOf, likelyCells, type ColumnNames, type Separator, type TableLayout } from "./table_layout.ts";
-import { ignoredColumns, indexColumnCount, pairsOfTable } from "./table_pairs.ts";
+import {
+  indexColumnCount,
+  layoutOf,
+  likelyCells,
+  type ColumnNames,
+  type Separator,
+  type TableLayout,
+} from "./table_layout.ts";
+import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
@@ -94,7 +101,7 @@ async function documentSource(
 function tableSource(chunks: Chunks, layout: TableLayout, isExplicit: boolean): Source {
   const borders = layout.separator === "|" ? 1 : 0; // Markdown begins each row with a bar
   const ignored = [
-    ...(indexColumnCount(layout.columns) > borders ? ["the unnamed index"] : []),
+    ...(indexColumnCount(layout.columns) > borders ? ["(index)"] : []),
     ...ignoredColumns(layout.columns),
   ];
   let partial: Gap | null = null;

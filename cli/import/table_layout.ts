@@ -37,16 +37,17 @@ export function layoutOf(
   allowed: readonly Separator[] = separators,
   names: ColumnNames = {},
 ): TableLayout | null {
-  const lines = head.split(/\r\n|\n|\r/, titleLinesMax + 2);
+  const lines = head.split(/\r\n|\n|\r/, titleLinesMax + 3);
   let start = 0;
   for (const [at, line] of lines.slice(0, titleLinesMax + 1).entries()) {
     for (const separator of allowed) {
       const cells = cellsOf(line, separator);
       const columns = withRoles(cells.map(nameOf), names);
       if (columns.some((name) => name === "key" || name === "key_b64")) {
-        const row = cellsOf(lines[at + 1] ?? "", separator);
-        const hasRowNames = areRowNames(cells, row);
-        return { separator, columns: hasRowNames ? ["", ...columns] : columns, hasRowNames, headerLine: at + 1, start };
+        const rows = lines.slice(at + 1, at + 3).map((row) => cellsOf(row, separator));
+        const hasRowNames = areRowNames(cells, rows[0] ?? []);
+        const named = hasRowNames ? ["", ...columns] : withNamedCounter(columns, rows);
+        return { separator, columns: named, hasRowNames, headerLine: at + 1, start };
       }
     }
     start += line.length;
@@ -62,6 +63,18 @@ export function layoutOf(
 function areRowNames(header: readonly string[], row: readonly string[]): boolean {
   const isQuoted = header.every((cell) => /^".+"$/.test(cell));
   return isQuoted && row.length === header.length + 1 && /^"\d+"$/.test(row[0] ?? "") && row.at(-1) !== "";
+}
+
+/** Names an unnamed column that counts the rows, so that it is ignored in any position. */
+function withNamedCounter(columns: readonly string[], rows: readonly (readonly string[])[]): readonly string[] {
+  const isCounter = (at: number): boolean => ["0,1", "1,2"].includes(rows.map((row) => unquoted(row[at] ?? "")).join());
+  const leading = indexColumnCount(columns);
+  return columns.map((name, at) => (name === "" && at > leading && isCounter(at) ? "(index)" : name));
+}
+
+/** The number of unnamed columns before the first named one. pandas and R write their row index there. */
+export function indexColumnCount(columns: readonly string[]): number {
+  return columns.findIndex((name) => name !== "");
 }
 
 /** The cells of a line without their quotes, split by the separator that gives the most cells. */

@@ -2,7 +2,7 @@
 import { pipeline, Readable } from "node:stream";
 import { CsvError, Parser, type Options } from "csv-parse";
 import { badLine, isKnownField, knownFields, pairOf, type Gap, type Pair } from "./pair.ts";
-import { nameOf, type TableLayout } from "./table_layout.ts";
+import { indexColumnCount, nameOf, type TableLayout } from "./table_layout.ts";
 
 /** The maximum size of a row: a key and a 1 MiB value that consists of doubled quotes. Bytes. */
 const rowBytesMax = 4 * 1024 * 1024;
@@ -94,11 +94,6 @@ function declaredRows(record: readonly string[]): number | null {
 /** The columns that an import does not read. */
 export function ignoredColumns(columns: readonly string[]): readonly string[] {
   return columns.filter((name) => name !== "" && !isKnownField(name));
-}
-
-/** The number of unnamed columns before the first named one. pandas and R write their row index there. */
-export function indexColumnCount(columns: readonly string[]): number {
-  return columns.findIndex((name) => name !== "");
 }
 
 function checkColumns(columns: readonly string[], line: number): void {

@@ -89,6 +89,7 @@ test("a table may have the index column of pandas or R", async () => {
     '"","key","value"\n"1","a","1.10"\n"2","b","007"\n',
     '"key"\t"value"\n"1"\t"a"\t1.10\n"2"\t"b"\t"007"\n', // write.table omits the name of the index
     "|    | key | value |\n|---:|:----|:------|\n|  0 | a   | 1.10  |\n|  1 | b   | 007   |\n",
+    "value,key,\n1.10,a,0\n007,b,1\n",
     ",value\na,1.10\nb,007\n",
     ",0\na,1.10\nb,007\n",
     '"","x"\n"a",1.10\n"b","007"\n',
