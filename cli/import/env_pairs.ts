@@ -26,6 +26,8 @@ interface PendingValue {
   readonly line: number;
   /** Empty for a value without quotes. */
   readonly quote: string;
+  /** Whether the value is a certificate or key in PEM format, without quotes. */
+  readonly isPem: boolean;
   text: string;
 }
 
@@ -43,7 +45,7 @@ export class EnvReader {
     if (this.open !== null) {
       this.open.text += `\n${text}`;
       if (this.open.text.length > valueLengthMax) this.finish();
-      return text.includes(this.open.quote) ? this.tryComplete(this.open) : null;
+      return continues(this.open, `\n${text}`) ? null : this.complete(this.open);
     }
     if (/^\s*(?:#|$)/.test(text)) return null;
     const [, name, gap, rest = ""] = assignment.exec(text) ?? [];
@@ -62,7 +64,8 @@ export class EnvReader {
       );
     const error = value.startsWith("$'") ? "proa does not read the quotes $'…' of bash" : curlyQuoteError(value);
     if (error !== null) throw badLine(number, error, "JSON holds every value: direnv export json, or jq -n env");
-    return this.tryComplete({ name, line: number, quote, text: value });
+    this.open = { name, line: number, quote, isPem: value.startsWith("-----BEGIN "), text: value };
+    return continues(this.open, value) ? null : this.complete(this.open);
   }
 
   /** Throws USAGE if a quote is still open. */
@@ -71,16 +74,11 @@ export class EnvReader {
       throw badLine(this.open.line, this.open.quote === "" ? "the value is incomplete" : "a quote is not closed");
   }
 
-  private tryComplete(open: PendingValue): Pair | null {
+  private complete(open: PendingValue): Pair {
     const { name, line, text } = open;
-    if (open.quote === "") {
-      const continues = text.startsWith("-----BEGIN ") ? !text.includes("-----END ") : /^[^#]*[\s,]\\$/.test(text);
-      this.open = continues ? open : null;
-      return continues ? null : pairOf({ key: name, value: withoutComment(text.replaceAll("\\\n", ""), line) }, line);
-    }
+    this.open = null;
+    if (open.quote === "") return pairOf({ key: name, value: withoutComment(text.replaceAll("\\\n", ""), line) }, line);
     const end = closingQuote(text, open.quote);
-    this.open = end === -1 ? open : null;
-    if (end === -1) return null;
     const [content, rest] = [text.slice(1, end), text.slice(end + 1).trim()];
     if (text.startsWith('"') && windowsPath.test(content))
       throw badLine(
@@ -101,6 +99,12 @@ export class EnvReader {
       line,
     );
   }
+}
+
+/** Whether a value continues after its latest line, which begins with the opening quote or the line feed before it. */
+function continues({ quote, isPem }: PendingValue, latest: string): boolean {
+  if (quote !== "") return closingQuote(latest, quote) === -1;
+  return isPem ? !latest.includes("-----END ") : /^[^#]*[\s,]\\$/.test(latest);
 }
 
 function withoutComment(text: string, line: number): string {
