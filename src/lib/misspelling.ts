@@ -25,7 +25,7 @@ function resembles(word: string, option: string): boolean {
   const target = option.toLowerCase();
   const stem = option.replace(/Ms$/, "").toLowerCase();
   if (abbreviations[word] === target || (word.startsWith(stem) && suffix.test(word.slice(stem.length)))) return true;
-    const sorted = (text: string): string => text.split("").sort().join("");
+  const sorted = (text: string): string => text.split("").sort().join("");
   const isSwap = target.length > 2 && sorted(word) === sorted(target); // it counts as two edits
   const editsMax = isSwap || target.length >= 9 ? 2 : Number(target.length >= 5);
   return nearest(word, [target], editsMax) !== null;

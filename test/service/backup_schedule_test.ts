@@ -146,3 +146,16 @@ test("backups from a clock that was ahead expire like any other", () =>
     await cluster.sleep(10_000);
     expect([early.length > 0, files().filter((name) => early.includes(name))]).toEqual([true, []]);
   }));
+
+test("a backup that lacks a space is repeated before the next interval", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, follower, newSession } = scene;
+    await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
+    await cluster.sleep(1000);
+    follower.sleep();
+    const { files } = await schedule(scene, "24h", 3);
+    expect(await cluster.until(() => files().length > 0, 30_000)).toBe(true);
+    follower.wakeUp();
+    await cluster.sleep(60_000);
+    expect(files().map((name) => name.includes(".partial."))).toEqual([true, false]);
+  }));

@@ -77,7 +77,7 @@ export class BackupRun {
     return {
       ...{ since: this.schedule.since, startedAt, durationMs, warning, last },
       ...{ wrote: file !== null, verified: outcomeOf("verify"), pruned: outcomeOf("prune") },
-      failures: file === null ? this.earlierFailures + 1 : 0,
+      failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
       error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
     };
   }

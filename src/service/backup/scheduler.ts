@@ -57,5 +57,8 @@ export class BackupScheduler {
 function isDue({ since, intervalMs }: Schedule, previous: RunResult | null, now: number): boolean {
   if (previous?.since !== since) return true;
   const { wrote, durationMs, failures, startedAt } = previous;
-  return Math.abs(now - startedAt) >= Math.min(intervalMs, wrote ? Infinity : durationMs + backoffMs(failures));
+  return (
+    Math.abs(now - startedAt) >=
+    Math.min(intervalMs, wrote && failures === 0 ? Infinity : durationMs + backoffMs(failures))
+  );
 }

@@ -28,8 +28,8 @@ test("real responses match the OpenAPI document and cover everything in it", asy
   await withCluster(3, (cluster) => askWithoutMajority(api, cluster));
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
-  // These nodes have neither certificates nor names. The tests of the doctor and of etcd's members cover those fields.
-  const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name/;
+  // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
+  const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service/;
   expect(api.unseen().filter((missing) => !elsewhere.test(missing))).toEqual([]);
 }, 60_000);
 
