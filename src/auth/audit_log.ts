@@ -4,7 +4,7 @@
  */
 import { closeSync, fstatSync, fsyncSync, openSync, statSync, write } from "node:fs";
 import type { Logger } from "../lib/logger.ts";
-import { errorCode } from "../lib/system_errors.ts";
+import { errorCode, isError } from "../lib/system_errors.ts";
 
 export type AuditFields = Readonly<Record<string, unknown>>;
 
@@ -123,9 +123,9 @@ export class AuditLog {
     this.isWriting = true;
     write(this.file, bytes, (error, written) => {
       this.isWriting = false;
-      if (error instanceof Error || written < bytes.length) {
-        this.isTruncated = !(error instanceof Error) || this.isTruncated;
-        this.dropLines(lines.length, error instanceof Error ? (errorCode(error) ?? error.message) : "the disk is full");
+      if (isError(error) || written < bytes.length) {
+        this.isTruncated = !isError(error) || this.isTruncated;
+        this.dropLines(lines.length, isError(error) ? (errorCode(error) ?? error.message) : "the disk is full");
       } else {
         this.isTruncated = false;
         if (gap !== "") this.lost = 0;

@@ -9,6 +9,7 @@
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
 import { matchesBcrypt } from "../runtime/bcrypt.ts";
 import { queueHash, type Requester } from "./hash_queue.ts";
+import { isError } from "../lib/system_errors.ts";
 
 export interface Cost {
   readonly log2N: number;
@@ -81,7 +82,7 @@ function hashOf(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
   return new Promise((resolve, reject) => {
     // Different systems encode the same characters as different code points.
     scrypt(password.normalize("NFKC"), salt, hashBytes, options, (error, hash) => {
-      if (error instanceof Error) reject(error);
+      if (isError(error)) reject(error);
       else resolve(hash); // Bun passes undefined, not null
     });
   });

@@ -6,6 +6,7 @@
 import type { Timers } from "../lib/deadlines.ts";
 import type { ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
+import { isError } from "../lib/system_errors.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
 export type RequestKind = "read" | "write" | "identified";
@@ -109,5 +110,5 @@ export function pause(clock: Timers, delayMs: number, { signal, until, closing }
 
 /** The rejection value of an aborted call: the signal's reason if it is an `Error`, otherwise an `AbortError`. */
 export function abortReason({ reason }: AbortSignal, what: "call" | "watch"): Error {
-  return reason instanceof Error ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
+  return isError(reason) ? reason : new DOMException(`the ${what} was aborted`, "AbortError");
 }

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { isRecord, parseJson } from "../lib/json.ts";
-import { hasCode } from "../lib/system_errors.ts";
+import { hasCode, isError } from "../lib/system_errors.ts";
 
 /**
  * Replaces the file atomically, even with concurrent writers. The write is not synced, so a power cut may lose it. The
@@ -15,7 +15,7 @@ export function replaceFile(path: string, text: string): void {
     renameSync(temporary, path);
   } catch (error) {
     rmSync(temporary, { force: true });
-    throw error instanceof Error ? Object.assign(error, { path }) : error; // errors of write() carry no path
+    throw isError(error) ? Object.assign(error, { path }) : error; // errors of write() carry no path
   }
 }
 

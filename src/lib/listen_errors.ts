@@ -1,5 +1,6 @@
 /** Error handling shared by both HTTP servers: a failure to listen is explained, and a bug stops the process. */
 import { ProaError } from "./errors.ts";
+import { isError } from "./system_errors.ts";
 
 /** The message with which a node exits if one of its ports is taken. A demo searches the node's log for it. */
 export const portInUse = "the port is in use";
@@ -8,7 +9,7 @@ export const portInUse = "the port is in use";
  * The error for a port that could not be opened. Errors other than a busy or unusable address are returned unchanged.
  */
 export function portError(error: unknown, address: { readonly hostname: string; readonly port: number }): unknown {
-  const code = error instanceof Error && "code" in error ? error.code : undefined;
+  const code = isError(error) && "code" in error ? error.code : undefined;
   const endpoint = `${address.hostname.includes(":") ? `[${address.hostname}]` : address.hostname}:${address.port}`;
   if (code === "EADDRINUSE") {
     return new ProaError("PORT_BUSY", `Cannot listen on ${endpoint}: ${portInUse}`, {
@@ -32,5 +33,5 @@ function reason(code: unknown): string {
 
 /** On Deno, a failed name lookup has no error code. */
 function isLookupFailure(error: unknown): boolean {
-  return error instanceof Error && error.message.includes("failed to lookup address");
+  return isError(error) && error.message.includes("failed to lookup address");
 }

@@ -3,6 +3,7 @@ import process from "node:process";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { SqliteDatabase, SqliteRow, SqliteParameter, SqliteStatement } from "./runtime.ts";
 import { copyRow, sqliteError } from "./sqlite_driver.ts";
+import { isError } from "../lib/system_errors.ts";
 
 /** Opens the database at `path`, creating it if there is none. Throws {@link SqliteError}. */
 export function openNodeSqlite(path: string): SqliteDatabase {
@@ -73,7 +74,7 @@ function translateErrors<T>(operation: () => T): T {
   try {
     return operation();
   } catch (error) {
-    if (!(error instanceof Error) || !("code" in error) || error.code !== "ERR_SQLITE_ERROR") throw error;
+    if (!isError(error) || !("code" in error) || error.code !== "ERR_SQLITE_ERROR") throw error;
     throw sqliteError(error, "errcode" in error && typeof error.errcode === "number" ? error.errcode : codeOf(error));
   }
 }

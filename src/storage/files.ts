@@ -17,6 +17,7 @@ import {
 } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
+import { isError } from "../lib/system_errors.ts";
 
 /** Creates `directory` and its missing parents with mode 0700. */
 export function createDirectory(directory: string): void {
@@ -110,7 +111,7 @@ export function wrapFileErrors<T>(action: string, work: () => T): T {
 
 /** Whether `cause` is an operating system error rather than a bug. */
 export function isFileError(cause: unknown): cause is Error & { readonly code: unknown } {
-  return cause instanceof Error && "code" in cause && /^E[A-Z0-9]+$/.test(String(cause.code));
+  return isError(cause) && "code" in cause && /^E[A-Z0-9]+$/.test(String(cause.code));
 }
 
 /** Random access to one file. The owner must close it. Closing is idempotent. */

@@ -2,6 +2,7 @@
  * Classifies the errors of `fetchOnce`, which differ between `fetch` on Bun and `node:http` on Deno. An ambiguous error
  * counts as possibly sent, because a write that is wrongly considered unsent would be applied twice.
  */
+import { isError } from "../../lib/system_errors.ts";
 
 export interface FetchFailure {
   /** Whether the server may have seen the request. */
@@ -29,14 +30,14 @@ const certificateCode = /^(?:CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|ERR_TLS_C
 
 /** Whether a certificate may have caused this connection failure. */
 export function mayBeCertificate(error: unknown): boolean {
-  if (!(error instanceof Error) || error.name === "AbortError" || error.name === "TimeoutError") return false;
+  if (!isError(error) || error.name === "AbortError" || error.name === "TimeoutError") return false;
   const code = codeOf(error);
   return code === "FailedToOpenSocket" || reasonOfUnsentCode[code] === undefined;
 }
 
 /** Classifies an error thrown by `fetchOnce` or while reading the response body. */
 export function classifyFetchFailure(error: unknown): FetchFailure {
-  if (!(error instanceof Error)) return { sent: "maybe", reason: String(error) };
+  if (!isError(error)) return { sent: "maybe", reason: String(error) };
   if (error.name === "AbortError" || error.name === "TimeoutError")
     return { sent: "maybe", reason: "no response", isTimeout: true };
   const unsent = reasonOfUnsentCode[codeOf(error)];

@@ -16,6 +16,7 @@ import { changeRecords } from "../cluster/records.ts";
 import type { Call } from "../call.ts";
 import { ownCaller } from "../access/access.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
+import { isError } from "../../lib/system_errors.ts";
 
 export interface RunOptions {
   readonly context: ServiceContext;
@@ -163,7 +164,7 @@ export class BackupRun {
       this.errors.set(step, null);
     } catch (error) {
       this.isOutOfRoom ||= error instanceof ProaError && error.code === "DISK_FAILED";
-      this.errors.set(step, error instanceof Error ? error.message : String(error));
+      this.errors.set(step, isError(error) ? error.message : String(error));
     }
   }
 

@@ -3,7 +3,7 @@ import { createReadStream } from "node:fs";
 import { mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { join, sep } from "node:path";
 import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
-import { hasCode } from "../../lib/system_errors.ts";
+import { hasCode, isError } from "../../lib/system_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
 
 const temporarySuffix = ".tmp";
@@ -96,7 +96,7 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   private readonly fail = (cause: unknown): never => {
-    if (cause instanceof ProaError || !(cause instanceof Error)) throw cause;
+    if (cause instanceof ProaError || !isError(cause)) throw cause;
     const message = `Cannot use ${this.directory}: ${cause.message}`;
     const reason = hasCode(cause, "EACCES") ? "unreadable_file" : undefined;
     throw new ProaError(hasCode(cause, "ENOSPC") ? "DISK_FAILED" : "LOCAL_RESOURCE", message, { cause, reason });
