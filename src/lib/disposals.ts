@@ -2,6 +2,16 @@
 export class Disposals implements AsyncDisposable {
   private actions: (() => void | Promise<void>)[] = [];
 
+  /** Stands in for `await using`, which bundlers pass through by default and Node.js 22 cannot parse. */
+  static async during<T>(work: (disposals: Disposals) => Promise<T>): Promise<T> {
+    const disposals = new Disposals();
+    try {
+      return await work(disposals);
+    } finally {
+      await disposals.disposeAsync();
+    }
+  }
+
   defer(action: () => void | Promise<void>): void {
     this.actions.push(action);
   }

@@ -20,11 +20,20 @@ export async function matchesBcrypt(password: string, hash: string): Promise<boo
 
 export async function compareInWorker(password: string, hash: string): Promise<boolean> {
   const { Worker } = await import("node:worker_threads");
-  const workerData = { library: import.meta.resolve("bcryptjs"), password, hash };
+  const workerData = { library: libraryUrl(), password, hash };
   const worker = new Worker(workerSource, { eval: true, workerData });
   try {
     return await new Promise<boolean>((resolve, reject) => worker.once("message", resolve).once("error", reject));
   } finally {
     await worker.terminate();
+  }
+}
+
+function libraryUrl(): string {
+  // CommonJS has no `import.meta`. esbuild warns of that, except in a try block.
+  try {
+    return import.meta.resolve("bcryptjs");
+  } catch (cause) {
+    throw new Error("Cannot locate bcryptjs", { cause });
   }
 }

@@ -4,6 +4,7 @@
  */
 import type { ConnectionOptions } from "node:tls";
 import type { WebSocket } from "ws";
+import { withBundledRequire } from "./bundled_require.ts";
 
 type Handler<E> = ((event: E) => void) | null;
 
@@ -34,7 +35,7 @@ export class NodeWebSocket {
   }
 
   private async open(url: string, options: object): Promise<void> {
-    const { WebSocket: Socket } = await import("ws");
+    const { WebSocket: Socket } = await withBundledRequire(() => import("ws"));
     if (this.closed) return;
     const socket = new Socket(url, { perMessageDeflate: false, ...options });
     this.socket = socket;

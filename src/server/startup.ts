@@ -91,11 +91,26 @@ export interface Ports {
  * Disposing of `running` stops the node and releases its ports and its directory. If the start fails, throws a
  * `ProaError`, and leaves nothing running.
  */
-export async function startServer<T>(
+export function startServer<T>(
   options: StartOptions,
   environment: NodeEnvironment,
   application: Application<T>,
-): Promise<{ readonly handle: T; readonly self: Server; readonly running: Disposals }> {
+): Promise<StartedServer<T>> {
+  return Disposals.during((running) => start(options, environment, application, running));
+}
+
+interface StartedServer<T> {
+  readonly handle: T;
+  readonly self: Server;
+  readonly running: Disposals;
+}
+
+async function start<T>(
+  options: StartOptions,
+  environment: NodeEnvironment,
+  application: Application<T>,
+  running: Disposals,
+): Promise<StartedServer<T>> {
   const { runtime, logger } = environment;
   const { data } = options;
   rejectIncompleteRecovery(data);
@@ -111,7 +126,6 @@ export async function startServer<T>(
     mayJoin && !isManaged(secured) ? await (await import("./join.ts")).joinCluster(secured) : secured,
   );
 
-  await using running = new Disposals();
   const { id, cluster, clusterKey: key, etcdMember } = settings;
   const expected = { clusterId: clusterIdOf(settings), cluster, nodeId: id };
   const {

@@ -90,6 +90,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/runtime\/(proxy_variables|system_trust)\.ts$/,
     because: "requests to S3 use the host's proxies and CAs",
   },
+  { from: /^src\/service\/backup\//, to: /^src\/runtime\/bundled_require\.ts$/, because: "the AWS SDK is CommonJS" },
   { from: /^src\/ui\/page\//, to: /^src\/client\/space_path\.ts$/, because: "the paths of spaces" },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
@@ -206,7 +207,8 @@ function problemOfTest(from: string, item: Import): string | null {
   if (specifier === "(computed)" && from === "test/deno/shard.ts") return null;
   if (specifier === "zod" && from.startsWith("test/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
-  if (specifier === "typescript" && /^test\/(tidy|limits\/)/.test(from)) return null;
+  if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
+  if (specifier === "esbuild" && from === "test/long/consumers.ts") return null;
   if (["@grpc/grpc-js", "protobufjs"].includes(specifier) && from.startsWith("test/conformance/")) return null;
   if (specifier === "playwright-core" && /^test\/e2e\/(browser|ui_test)\.ts$/.test(from)) return null;
   if (["bun:sqlite", "bun:ffi"].includes(specifier) && /^test\/(helpers|storage|runtime)\//.test(from)) return null;

@@ -38,7 +38,16 @@ const retryMs = 500;
 const joinTimeoutMs = 30_000;
 
 /** Writes nothing. Waits for as long as the cluster is unavailable, and throws if the cluster rejects the host. */
-export async function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
+export function enroll(settings: NodeSettings, options: ManagedOptions, logger: Logger): Promise<Enrollment> {
+  return Disposals.during((waiting) => joinOrCreate(settings, options, logger, waiting));
+}
+
+async function joinOrCreate(
+  settings: NodeSettings,
+  options: ManagedOptions,
+  logger: Logger,
+  waiting: Disposals,
+): Promise<Enrollment> {
   const { join = [], advertise = null, joinTimeoutMs: timeoutMs = 5000, transport, clusterKey, auditLog } = settings;
   const { init } = options;
   const token = options.token?.() ?? null;
@@ -65,7 +74,6 @@ export async function enroll(settings: NodeSettings, options: ManagedOptions, lo
   if (token === null || join.length === 0) return newCluster(settings);
 
   const self = advertise === null ? "" : formatHostPort(advertise.service).toLowerCase();
-  await using waiting = new Disposals();
   if (init) waiting.defer(await announceEmpty(serviceHere, self, token));
   const key = newPrivateKey();
   const request = {

@@ -18,6 +18,8 @@ import type { TargetOptions, BackupTarget, StoredFile } from "./target.ts";
 import type { S3Address } from "./s3_address.ts";
 import { S3Transport } from "./s3_transport.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { withBundledRequire } from "../../runtime/bundled_require.ts";
+import { isError } from "../../lib/system_errors.ts";
 
 export interface S3Options extends TargetOptions {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -71,6 +73,8 @@ export class S3Target implements BackupTarget {
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,
     });
+    // The SDK loads its credential providers during a request.
+    this.client.middlewareStack.add((next) => (args) => withBundledRequire(() => next(args)), { priority: "high" });
   }
 
   addressOf(name: string): string {
@@ -171,7 +175,7 @@ export class S3Target implements BackupTarget {
   }
 
   private readonly fail = (cause: unknown, name?: string): never => {
-    if (cause instanceof ProaError || !(cause instanceof Error)) throw cause;
+    if (cause instanceof ProaError || !isError(cause)) throw cause;
     const [message = ""] = cause.message.split("\n");
     if (cause.name === "CredentialsProviderError") {
       const hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give this host a role";
