@@ -12,7 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createGunzip, createZstdDecompress } from "node:zlib";
+import zlib from "node:zlib";
 import { PassThrough, type Transform } from "node:stream";
 import { errorCode } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -55,8 +55,8 @@ export async function withPlainFile<T>(
       format === "age"
         ? (input: Chunks) => decrypt(input, identities, name)
         : format === "gzip"
-          ? createGunzip()
-          : createZstdDecompress();
+          ? zlib.createGunzip()
+          : zstdDecompressor(name);
     return withCopy(name, [createReadStream(current), stage], async (copy) => unpack(copy, layers + 1));
   };
   if (path !== "-" && statSync(path).isFile()) return unpack(path, 0);
@@ -85,6 +85,15 @@ export async function withCopy<T>(
     remove();
     process.off("exit", remove);
   }
+}
+
+function zstdDecompressor(name: string): Transform {
+  const { createZstdDecompress } = zlib as { createZstdDecompress?: () => Transform };
+  if (createZstdDecompress !== undefined) return createZstdDecompress();
+  const reason = `it is compressed with zstd, which Node.js ${process.versions.node} does not support`;
+  throw new ProaError("USAGE", `Cannot use ${name}: ${reason}`, {
+    hint: "unpack it with zstd -d, or use Node.js 22.15 or newer",
+  });
 }
 
 function headOf(path: string): Uint8Array {
