@@ -1,18 +1,19 @@
 /**
- * Compiles the npm package to `dist/npm`: JavaScript for Bun, Deno and Node.js, and the public type declarations. npm
- * runs this script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
+ * Compiles the npm package to `dist/npm`: ES modules, a CommonJS copy, and the public type declarations. npm runs this
+ * script before it packs a clone, and with the argument `prepare` after it installs the dependencies.
  */
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { dirname, join, posix, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const out = join(root, "dist", "npm");
+const commonJs = join(out, "cjs");
 /** The public entry points. */
 const entries = ["src/mod.js", "src/connect.js", "src/raft_library.js", "src/raft_testing.js"];
 
-if (process.argv[2] !== "prepare" || isInstalledElsewhere()) build();
+if (process.argv[2] !== "prepare" || isInstalledElsewhere()) await build();
 else if (existsSync(join(root, "node_modules", "bun"))) runNode(["scripts/run.mjs", "page"]);
 
 /** npm also runs `prepare` for `npm ci` in a clone, where the slow package build is not needed. */
@@ -21,14 +22,17 @@ function isInstalledElsewhere() {
   return startedIn.startsWith("..") || resolve(startedIn) === startedIn; // on another drive
 }
 
-function build() {
+async function build() {
   runNode(["scripts/run.mjs", process.argv[2] === "prepare" ? "page" : "install"]);
   rmSync(out, { recursive: true, force: true });
   runNode(["node_modules/@typescript/native/bin/tsc", "-p", "tsconfig.package.json"]);
   rewriteLazyImports();
-  keepPublicTypes();
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
-  writeFileSync(join(out, "package.json"), `${JSON.stringify({ type: "module", version })}\n`);
+  const manifest = { type: "module", version, sideEffects: ["./cli/node.js"] };
+  writeFileSync(join(out, "package.json"), `${JSON.stringify(manifest)}\n`);
+  const { buildCommonJs } = await import("./package_commonjs.mjs"); // needs the installed packages
+  await buildCommonJs({ root, from: out, to: commonJs });
+  movePublicTypes();
   chmodSync(join(out, "cli", "node.js"), 0o755);
 }
 
@@ -40,28 +44,29 @@ function rewriteLazyImports() {
   }
 }
 
-/** Deletes the declarations that no entry point imports, and rewrites the imports of the others to `.js`. */
-function keepPublicTypes() {
-  const wanted = new Set();
-  const waiting = entries.map((entry) => join(out, entry));
-  for (let module = waiting.pop(); module !== undefined; module = waiting.pop()) {
-    const file = module.replace(/\.js$/, ".d.ts");
-    if (wanted.has(file)) continue;
-    wanted.add(file);
-    const types = readFileSync(file, "utf8").replace(/(["'])(\.{1,2}\/[^"']+)\.ts\1/g, (_all, quote, path) => {
-      waiting.push(join(dirname(file), `${path}.js`));
-      return `${quote}${path}.js${quote}`;
-    });
-    writeFileSync(file, types);
-  }
-  for (const entry of entries) {
-    const file = join(out, entry.replace(/\.js$/, ".d.ts"));
-    writeFileSync(file, `/// <reference lib="esnext.disposable" />\n${readFileSync(file, "utf8")}`); // for `using`
+/**
+ * Moves the declarations that the entry points import to the CommonJS copy, and deletes the others. The ES modules
+ * re-export those declarations, so that a class has one type in a program that mixes both module kinds.
+ */
+function movePublicTypes() {
+  const wanted = new Set(entries);
+  for (const module of wanted) {
+    const name = module.replace(/\.js$/, ".d.ts");
+    const types = readFileSync(join(out, name), "utf8").replace(
+      /(["'])(\.{1,2}\/[^"']+)\.ts\1/g,
+      (_all, quote, path) => {
+        wanted.add(posix.join(posix.dirname(module), `${path}.js`));
+        return `${quote}${path}.js${quote}`;
+      },
+    );
+    const head = entries.includes(module) ? '/// <reference lib="esnext.disposable" />\n' : ""; // for `using`
+    writeFileSync(join(commonJs, name), head + types);
   }
   for (const name of readdirSync(out, { recursive: true })) {
-    const file = join(out, name);
-    if (name.endsWith(".d.ts") && !wanted.has(file)) rmSync(file);
+    if (name.endsWith(".d.ts") && !name.startsWith("cjs")) rmSync(join(out, name));
   }
+  for (const entry of entries)
+    writeFileSync(join(out, entry.replace(/\.js$/, ".d.ts")), `export * from "../cjs/${entry}";\n`);
 }
 
 function runNode(args) {

@@ -9,10 +9,14 @@ import { gzipSync } from "node:zlib";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
+interface Conditions {
+  readonly [condition: string]: string | Conditions;
+}
+
 interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
   readonly engines?: { readonly node?: string };
-  readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
+  readonly exports: Readonly<Record<string, string | Conditions>>;
   readonly bin: string;
   readonly files: readonly string[];
 }
@@ -30,9 +34,11 @@ test("every dependency supports the Node.js versions that the package supports",
 
 test("every entry point has an existing source file", () => {
   const { exports, bin } = manifestOf(".");
-  const paths = Object.values(exports).flatMap((entry) => (typeof entry === "string" ? [] : Object.values(entry)));
+  const pathsOf = (entry: string | Conditions): string[] =>
+    typeof entry === "string" ? [entry] : Object.values(entry).flatMap(pathsOf);
+  const paths = pathsOf(exports).filter((path) => path !== "./package.json");
   const sources = [bin, ...paths].map((path) =>
-    path.replace(/^\.\/(dist\/npm\/)?/, "").replace(/\.(js|d\.ts)$/, ".ts"),
+    path.replace(/^\.\/(dist\/npm\/(cjs\/)?)?/, "").replace(/\.(js|d\.ts)$/, ".ts"),
   );
   expect(new Set(sources)).toEqual(
     new Set(["cli/node.ts", "src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"]),

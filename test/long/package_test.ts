@@ -1,21 +1,30 @@
 /**
- * What npm packs, in a project outside of the checkout. Needs the package registry, for what it depends on and for other
- * versions of Node.js, so it is left out offline.
+ * What npm packs, in a project outside of the checkout. Needs the package registry for the dependencies, and micromamba
+ * for other versions of Node.js. test/nightly/packaged_test.ts has the slower checks.
  */
 import { expect, test } from "bun:test";
 import { withoutPortWarning } from "../e2e/local_demo.ts";
-import { execFileSync } from "node:child_process";
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { startNode } from "../../src/mod.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
-import { freePort } from "../helpers/free_port.ts";
+import { freePorts } from "../helpers/free_port.ts";
+import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
 import { run, type Finished } from "../helpers/run.ts";
-import { inProject, obstacleToRegistry, quiet, root } from "./project.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { missing } from "../helpers/tools.ts";
+import {
+  clientConsumer,
+  expectBundleToRun,
+  type RunConsumer,
+  serverConsumer,
+  sourceOf,
+  withConsumerServers,
+} from "./consumers.ts";
+import { inProject, modulesIn, obstacleToRegistry, quiet, root, withPackedPackage } from "./project.ts";
 
-const obstacle = await obstacleToRegistry();
+const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
 
 const program = `
@@ -54,76 +63,132 @@ export async function isTyped(): Promise<number> {
 }
 `;
 
-/** The executables of Node.js that the registry has, and the one here. */
-async function nodesIn(project: string): Promise<readonly string[]> {
-  const here = execFileSync("node", ["--version"], { encoding: "utf8" });
-  const versions = ["20", "22", "24"].filter((version) => !here.startsWith(`v${version}.`));
-  const install = (version: string): Promise<Finished> =>
-    run("npm", ["install", ...quiet, "--prefix", join(project, "nodes", version), `node@${version}`], { cwd: project });
-  await Promise.all(versions.map(install));
-  const found = versions.map((version) => join(project, "nodes", version, "node_modules", "node", "bin", "node"));
-  return ["node", ...found.filter((path) => existsSync(path))];
+/** A client has one type and an error has one class, whichever module kind and entry point they come from. */
+const mixedModules = {
+  "required.cts": `
+import client = require("proa/client");
+import raft = require("proa/raft");
+export const connect = (): client.Client => client.connect();
+export const errors = [client.ProaError, raft.ProaError];
+`,
+  "imported.ts": `
+import { type Client, ProaError } from "proa";
+import { connect, errors } from "./required.cjs";
+const client: Client = connect();
+client.close();
+console.log(errors.map((error) => error === ProaError).join());
+`,
+};
+
+interface Scene {
+  readonly project: string;
+  readonly nodes: Readonly<Record<keyof typeof nodeVersions, string>>;
+  readonly runConsumer: RunConsumer;
 }
 
 test.skipIf(obstacle !== null)(
-  "the npm package runs on every runtime and includes types and the CLI",
-  async () => {
-    const target = mkdtempSync(join(tmpdir(), "proa-packed-"));
-    expect(await run("npm", ["pack", "--pack-destination", target], { cwd: root })).toMatchObject({ status: 0 });
-    const [packed = ""] = readdirSync(target);
-    const ports = [await freePort(), await freePort()] as const;
-    const servers = `1,127.0.0.1:${ports[0]},127.0.0.1:${ports[1]}`;
-    await using node = await startNode({ id: 1, servers, data: join(target, "n1") });
-    await inProject(join(target, packed), async (project) => {
-      expect(missingImports(join(project, "node_modules", "proa", "dist", "npm"))).toEqual([]);
-      expect(existsSync(join(project, "node_modules", "proa", "docs", "start", "cluster.md"))).toBe(true);
-      writeFileSync(join(project, "program.ts"), program);
-      cpSync(join(project, "node_modules", "proa", "examples", "raft"), project, { recursive: true });
-      writeFileSync(join(project, "simulation.ts"), simulation);
-      const compiler = join(root, "node_modules", "typescript", "bin", "tsc6");
-      const strict = [
-        "--strict",
-        "--module",
-        "nodenext",
-        "--target",
-        "es2022",
-        "--types",
-        "node",
-        "--skipLibCheck",
-        "false",
-      ];
-      expect(
-        await run("node", [compiler, ...strict, "program.ts", "counter.ts", "simulation.ts"], { cwd: project }),
-      ).toMatchObject({
-        stdout: "",
-        status: 0,
-      });
-      const nodes = await nodesIn(project);
-      const { bun, deno } = { bun: process.execPath, deno: join(root, "node_modules", ".bin", "deno") };
-      for (const runtime of [...nodes.map((path) => [path]), [bun], [deno, "run", "--allow-all"]]) {
-        const [command = "", ...before] = runtime;
-        const finished = await run(command, [...before, "program.js", node.service], { cwd: project });
-        expect([command, finished]).toEqual([command, { status: 0, stdout: "true 2\n1 here\n", stderr: "" }]);
-      }
-      const withSqlite = nodes.filter(
-        (path) => !execFileSync(path, ["--version"], { encoding: "utf8" }).startsWith("v20."),
-      );
-      const runtimes = [[bun], [deno, "run", "--allow-all"], ...withSqlite.map((path) => [path, "--no-warnings"])];
-      await followCounterTutorial(
-        runtimes.map((runtime) => [...runtime, "counter.js"]),
-        project,
-      );
-      const reports = new Set<string>();
-      for (const [command = "", ...before] of runtimes)
-        reports.add((await run(command, [...before, "simulation.js"], { cwd: project })).stdout);
-      expect([...reports]).toEqual([expect.stringContaining('"seeds":1')]); // the same run on every runtime
-      for (const path of nodes) await demoRuns(path, project);
-    });
-    await node.stop();
-    rmSync(target, { recursive: true, force: true });
-  },
+  "the npm package runs on every runtime, in bundles and as CommonJS, and includes types and the CLI",
+  () =>
+    withPackedPackage(async (packed) => {
+      const nodes = {
+        oldestClient: await nodeBuild(nodeVersions.oldestClient),
+        oldestNode: await nodeBuild(nodeVersions.oldestNode),
+        recent: await nodeBuild(nodeVersions.recent),
+      };
+      const check = async (scene: Scene): Promise<void> => {
+        const checks = [programsRun, commandRuns, bundlesRun, commonJsRuns];
+        const results = await Promise.allSettled(checks.map((check) => check(scene)));
+        expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
+      };
+      const use = (project: string) => withConsumerServers((runConsumer) => check({ project, nodes, runConsumer }));
+      await inProject(packed, use);
+    }),
   1_200_000,
 );
+
+/** Code for Bun has no types here, and the old types are less precise about two functions. */
+const expectedTypeErrors = [
+  /^src\/runtime\/(bun|.*Cannot find name 'Bun')/,
+  /Type 'string \| Buffer<ArrayBufferLike>' is not assignable to type 'string'/, // KeyObject.export
+  /^src\/sim\/whole\/world\/http\.ts.*No overload matches/, // Buffer.from
+];
+
+// The old types are no development dependencies, because `deno check` would prefer them to the current types.
+for (const [subject, config, version] of [
+  ["the client uses", "tsconfig.client.json", "20.19.0"],
+  ["nodes and commands use", "tsconfig.node.json", "22.13.17"],
+] as const) {
+  test.skipIf(obstacle !== null)(
+    `${subject} only APIs that @types/node ${version} declares`,
+    () =>
+      inTempDirectory(async (prefix) => {
+        expect(await run("npm", ["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).toMatchObject({
+          status: 0,
+        });
+        const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
+        const types = join(prefix, "node_modules", "@types");
+        const flags = ["--typeRoots", types, "--types", "node", "--listFiles", "--pretty", "false"];
+        const lines = (await run("node", [compiler, "-p", config, ...flags], { cwd: root })).stdout.split("\n");
+        expect(lines.filter((line) => line.endsWith("@types/node/index.d.ts"))).toEqual([
+          join(types, "node", "index.d.ts"),
+        ]);
+        const errors = lines.filter((line) => line.includes("error TS"));
+        expect(errors.filter((line) => !expectedTypeErrors.some((expected) => expected.test(line)))).toEqual([]);
+      }),
+    300_000,
+  );
+}
+
+async function programsRun({ project, nodes }: Scene): Promise<void> {
+  const [replicate, service] = await freePorts(2);
+  const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
+  await using node = await startNode({ id: 1, servers, data: join(project, "store") });
+  expect(missingImports(join(project, "node_modules", "proa", "dist", "npm"))).toEqual([]);
+  expect(existsSync(join(project, "node_modules", "proa", "docs", "start", "cluster.md"))).toBe(true);
+  const sources = { "program.ts": program, "simulation.ts": simulation, ...mixedModules };
+  for (const [name, source] of Object.entries(sources)) writeFileSync(join(project, name), source);
+  cpSync(join(project, "node_modules", "proa", "examples", "raft"), project, { recursive: true });
+  const compiler = join(root, "node_modules", "typescript", "bin", "tsc6");
+  const strict = "--strict --module nodenext --target es2022 --types node --skipLibCheck false".split(" ");
+  const compiled = await run("node", [compiler, ...strict, "counter.ts", ...Object.keys(sources)], { cwd: project });
+  expect(compiled).toMatchObject({ stdout: "", status: 0 });
+
+  const others = [[process.execPath], [join(root, "node_modules", ".bin", "deno"), "run", "--allow-all"]];
+  for (const [command = "", ...before] of [...Object.values(nodes).map((path) => [path]), ...others]) {
+    const finished = await run(command, [...before, "program.js", node.service], { cwd: project });
+    expect([command, finished]).toEqual([command, { status: 0, stdout: "true 2\n1 here\n", stderr: "" }]);
+    const mixed = await run(command, [...before, "imported.js"], { cwd: project });
+    expect([command, mixed]).toEqual([command, { status: 0, stdout: "true,true\n", stderr: "" }]);
+  }
+  const runtimes = [...others, [nodes.oldestNode], [nodes.recent]];
+  await followCounterTutorial(
+    runtimes.map((runtime) => [...runtime, "counter.js"]),
+    project,
+  );
+  const reports = new Set<string>();
+  for (const [command = "", ...before] of runtimes)
+    reports.add((await run(command, [...before, "simulation.js"], { cwd: project })).stdout);
+  expect([...reports]).toEqual([expect.stringContaining('"seeds":1')]); // the same run on every runtime
+}
+
+async function bundlesRun({ project, nodes, runConsumer }: Scene): Promise<void> {
+  const fromSource = { project: null, format: "esm", minify: false } as const;
+  await expectBundleToRun(serverConsumer, fromSource, [runConsumer, nodes.oldestNode]);
+  for (const bundling of [fromSource, { project, format: "cjs", minify: true } as const])
+    await expectBundleToRun(clientConsumer, bundling, [runConsumer, nodes.oldestClient]);
+}
+
+/** Without `require` of ES modules, Node.js loads the CommonJS copy, as Jest does. */
+async function commonJsRuns({ project, nodes, runConsumer }: Scene): Promise<void> {
+  const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm", "cjs"));
+  const loadAll = `for (const path of ${JSON.stringify(modules)}) require(path);`;
+  writeFileSync(
+    join(project, "server.cjs"),
+    `${sourceOf(serverConsumer, "cjs")}${loadAll}main().then(() => console.log("done"));`,
+  );
+  const finished = await runConsumer(nodes.oldestNode, ["--no-experimental-require-module", "server.cjs"], project);
+  expect(finished).toEqual({ status: 0, stdout: "done\n", stderr: "" });
+}
 
 /** Lazy imports fail only when a rarely used feature loads them, so this checks all of them. */
 function missingImports(directory: string): string[] {
@@ -135,28 +200,33 @@ function missingImports(directory: string): string[] {
   );
 }
 
-/** The command on this Node.js: a cluster, or a sentence that says what is missing. */
-async function demoRuns(node: string, project: string): Promise<void> {
+async function commandRuns({ project, nodes }: Scene): Promise<void> {
   const env = { ...process.env, XDG_STATE_HOME: join(project, "state") };
-  const proa = (...args: readonly string[]): Promise<Finished> =>
-    run(node, [join(project, "node_modules", ".bin", "proa"), ...args], { env, cwd: project });
-  const version = execFileSync(node, ["--version"], { encoding: "utf8" }).trim().slice(1);
-  if (version.startsWith("20.")) {
-    const { status, stderr } = await proa("demo", "up");
-    expect([status, stderr.split("\n")[0]]).toEqual([
-      9,
-      `proa: error: Cannot run proa on Node.js ${version}: it comes without SQLite`,
-    ]);
-    return;
-  }
-  try {
-    expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
-    expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({
-      status: 0,
-      stdout: "ok rev=2\n",
-      stderr: "",
-    });
-  } finally {
-    await proa("demo", "down", "--wipe");
+  const proaOn =
+    (node: string) =>
+    (...args: readonly string[]): Promise<Finished> =>
+      run(node, [join(project, "node_modules", ".bin", "proa"), ...args], { env, cwd: project });
+  const { status, stderr } = await proaOn(nodes.oldestClient)("demo", "up");
+  expect([status, stderr.split("\n")[0]]).toEqual([
+    9,
+    `proa: error: Cannot run proa on Node.js ${nodeVersions.oldestClient}: it comes without SQLite`,
+  ]);
+  const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm"));
+  writeFileSync(join(project, "all.js"), modules.map((path) => `import ${JSON.stringify(path)};\n`).join(""));
+  expect(await run(nodes.oldestNode, ["all.js"], { cwd: project })).toEqual({ status: 0, stdout: "", stderr: "" });
+  for (const proa of [nodes.oldestNode, nodes.recent].map(proaOn)) {
+    try {
+      expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
+      expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({
+        status: 0,
+        stdout: "ok rev=2\n",
+        stderr: "",
+      });
+      expect(await proa("snapshot", "save", "saved")).toMatchObject({ status: 0 });
+      expect(await proa("snapshot", "info", "saved")).toMatchObject({ status: 0 });
+      rmSync(join(project, "saved"));
+    } finally {
+      await proa("demo", "down", "--wipe");
+    }
   }
 }

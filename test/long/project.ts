@@ -1,13 +1,21 @@
 /** Projects outside of the checkout that install the npm package. Needs the package registry for what it depends on. */
 import { expect } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const quiet = ["--no-audit", "--no-fund", "--loglevel=error", "--fetch-retries=0", "--prefer-offline"];
+
+export const sourceOfEntry: Readonly<Record<string, string>> = {
+  proa: "src/mod.ts",
+  "proa/client": "src/connect.ts",
+  "proa/raft": "src/raft_library.ts",
+  "proa/raft/testing": "src/raft_testing.ts",
+};
 
 /** Why the package cannot be tested; null where it can. */
 export async function obstacleToRegistry(): Promise<string | null> {
@@ -15,16 +23,41 @@ export async function obstacleToRegistry(): Promise<string | null> {
   return status === 0 ? null : "the package registry cannot be reached";
 }
 
-/** An empty project with the package from `source`, deleted afterwards. */
-export async function inProject(source: string, use: (project: string) => Promise<void>): Promise<void> {
+/** Builds the package, and runs `use` with the path of its tarball. */
+export function withPackedPackage(use: (packed: string) => Promise<void>): Promise<void> {
+  return inTempDirectory(async (target) => {
+    expect(await run("npm", ["pack", "--pack-destination", target], { cwd: root })).toMatchObject({ status: 0 });
+    const [packed = ""] = readdirSync(target);
+    await use(join(target, packed));
+  });
+}
+
+/** An empty project with the package from `source` and with `others`, deleted afterwards. */
+export async function inProject(
+  source: string,
+  use: (project: string) => Promise<void>,
+  others: readonly string[] = [],
+): Promise<void> {
   const project = mkdtempSync(join(tmpdir(), "proa-project-"));
   try {
     writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }');
-    expect(await run("npm", ["install", ...quiet, source, "@types/node@20"], { cwd: project })).toMatchObject({
+    expect(
+      await run("npm", ["install", ...quiet, source, "@types/node@20", ...others], { cwd: project }),
+    ).toMatchObject({
       status: 0,
     });
     await use(project);
   } finally {
     rmSync(project, { recursive: true, force: true });
   }
+}
+
+/** The modules that Node.js may load: all but the CLI's entry point and the adapters for other runtimes. */
+export function modulesIn(directory: string): readonly string[] {
+  const names = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const modules = names.filter(
+    (name) => /^(src|cli)\/.*\.js$/.test(name) && !/^(cli\/node\.|src\/runtime\/(bun|deno))/.test(name),
+  );
+  expect(modules.length).toBeGreaterThan(300);
+  return modules.map((name) => join(directory, name));
 }

@@ -1,0 +1,167 @@
+/** Programs that use the entry points as a service would, for bundlers and for Jest, and the servers that they need. */
+import { expect } from "bun:test";
+import { build, type Plugin } from "esbuild";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { startNode } from "../../src/mod.ts";
+import { readSigner, writeCa, writeCertificate } from "../../src/net/tls/ca_files.ts";
+import { freePorts } from "../helpers/free_port.ts";
+import { run } from "../helpers/run.ts";
+import { withS3Mock } from "../helpers/s3_mock.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { root, sourceOfEntry } from "./project.ts";
+
+/** An async function body. It sees each entry point under its name in `imports`, `assert` and `given`. */
+export interface Consumer {
+  readonly imports: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
+export const clientConsumer: Consumer = {
+  imports: { proaClient: "proa/client" },
+  body: `
+  for (const options of [{ endpoints: [given.plain] }, { endpoints: [given.secure], tls: { cert: given.clientCert } }]) {
+    const client = proaClient.connect({ ...options, timeoutMs: 30_000 });
+    await client.put(given.data, "1");
+    assert.equal((await client.get(given.data)).text, "1");
+    assert.equal((await client.admin.status()).role, "leader"); // over HTTP
+    client.close();
+  }
+  const refused = proaClient.connect({ endpoints: ["127.0.0.1:" + given.ports[0]], timeoutMs: 200 });
+  await assert.rejects(refused.admin.addRole({ name: "app" }), proaClient.NotAppliedError);
+  refused.close();`,
+};
+
+/** Loads the parts that are imported lazily: TLS, the etcd API, the dashboard, tokens, encryption and the AWS SDK. */
+export const serverConsumer: Consumer = {
+  imports: { proa: "proa", proaClient: "proa/client", raft: "proa/raft", testing: "proa/raft/testing" },
+  body: `
+  assert.equal(proa.ProaError, proaClient.ProaError);
+  assert.equal(proa.ProaError, raft.ProaError);
+  const serverAt = (at) => "1,127.0.0.1:" + given.ports[at] + ",127.0.0.1:" + given.ports[at + 1];
+  const timings = { id: 1, electionTimeoutMs: 60, heartbeatMs: 20 };
+
+  const options = { ...timings, servers: serverAt(0), data: given.data + "/node", etcdPort: given.ports[2] };
+  const node = await proa.startNode(options);
+  await assert.rejects(proa.startNode(options), { name: "ProaError", code: "DATA_LOCKED" });
+  await assert.rejects(proa.startNode({ ...options, data: given.data + "/other" }), { code: "PORT_BUSY" });
+  const client = proa.connect({ endpoints: [node.service], timeoutMs: 30_000 });
+  await client.put("a", Buffer.from("1"));
+  const range = { method: "POST", body: '{"key":"YQ=="}' };
+  assert.match(await (await fetch("http://127.0.0.1:" + given.ports[2] + "/v3/kv/range", range)).text(), /"MQ=="/);
+  assert.match(await (await fetch("http://" + node.service, { headers: { accept: "text/html" } })).text(), /<!doctype html>/i);
+  await client.admin.changeSettings({ backup_recipients: given.recipient, backup_to: given.bucket });
+  let backups;
+  do backups = await client.admin.backupStatus();
+  while (backups.state === "pending");
+  assert.equal(backups.state, "ok", JSON.stringify(backups));
+  await client.admin.addUser({ name: "root", password: "correct horse", roles: ["root"] });
+  await client.admin.setAuth(true);
+  assert.ok((await client.admin.signIn({ user: "root", password: "correct horse" })).token);
+  client.close();
+  await node.stop();
+
+  const machine = () => {
+    let sum = 0;
+    return { apply: (n) => (sum += n), query: () => sum, snapshot: () => ({ sum }), restore: (state) => (sum = state.sum) };
+  };
+  const tls = { cert: given.nodeCert };
+  for (const sum of [2, 4]) {
+    const replica = await raft.startReplica({ ...timings, servers: serverAt(3), data: given.data + "/app", tls, machine });
+    assert.equal((await replica.propose(2, { timeoutMs: 30_000 })).result, sum);
+    await replica.stop();
+  }
+  assert.equal(testing.simulate({ machine, command: (random) => random.integer(1, 9), seeds: 1, commands: 20 }).seeds, 1);`,
+};
+
+export type ModuleFormat = "esm" | "cjs";
+
+/** The source of a module that defines the function `main`. */
+export function sourceOf({ imports, body }: Consumer, format: ModuleFormat): string {
+  const lines = Object.entries(imports).map(([name, entry]) =>
+    format === "esm" ? `import * as ${name} from "${entry}";` : `const ${name} = require("${entry}");`,
+  );
+  return `${lines.join("\n")}
+const assert = process.getBuiltinModule("node:assert/strict");
+const given = JSON.parse(process.env.GIVEN);
+async function main() {${body}
+  assert.equal(globalThis.require, undefined);
+}
+`;
+}
+
+export interface Bundling {
+  /** The project that has the package installed, or null for the sources of this clone. */
+  readonly project: string | null;
+  readonly format: ModuleFormat;
+  readonly minify: boolean;
+}
+
+/** Runs Node.js with the environment that a consumer expects. */
+export type RunConsumer = (node: string, args: readonly string[], cwd?: string) => ReturnType<typeof run>;
+
+/** Bundles without any workaround, and runs the bundle in a directory that has no packages. */
+export function expectBundleToRun(
+  consumer: Consumer,
+  { project, format, minify }: Bundling,
+  [runConsumer, node]: readonly [RunConsumer, string],
+): Promise<void> {
+  return inTempDirectory(async (directory) => {
+    const outfile = join(directory, format === "esm" ? "bundle.mjs" : "bundle.cjs");
+    const contents = `${sourceOf(consumer, format)}main().then(() => console.log("done"));`;
+    const { warnings } = await build({
+      stdin: { contents, resolveDir: project ?? root },
+      plugins: project === null ? [sourceEntries] : [],
+      ...{ bundle: true, platform: "node", format, minify, outfile, logLevel: "silent" },
+    });
+    expect({ project, format, minify, warnings, ...(await runConsumer(node, [outfile], directory)) }).toEqual({
+      ...{ project, format, minify, warnings: [] },
+      ...{ status: 0, stdout: "done\n", stderr: "" },
+    });
+  });
+}
+
+const sourceEntries: Plugin = {
+  name: "source entries",
+  setup: (bundler) =>
+    bundler.onResolve({ filter: /^proa(\/|$)/ }, ({ path }) => ({ path: join(root, sourceOfEntry[path] ?? "") })),
+};
+
+/** The public key of test/released/level_5/identity.txt. */
+const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
+
+/** Runs `use` while a plain node, a node with TLS and an S3 mock are serving. */
+export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<void>): Promise<void> {
+  return inTempDirectory(async (directory) => {
+    await writeCa({ directory, name: "test", days: 1, isRenewal: false });
+    const signer = readSigner(directory, { ca: null, key: null });
+    const issue = async (kind: "node" | "client"): Promise<string> => {
+      const subject = { commonName: kind, hosts: kind === "node" ? ["127.0.0.1"] : [] };
+      return (await writeCertificate(signer, { directory, kind, file: kind, subject, days: 1 })).cert;
+    };
+    const [nodeCert, clientCert] = [await issue("node"), await issue("client")];
+    const optionsOf = async (name: string) => {
+      const [replicate, service] = await freePorts(2);
+      return { id: 1, servers: `1,127.0.0.1:${replicate},127.0.0.1:${service}`, data: join(directory, name) };
+    };
+    await using plain = await startNode(await optionsOf("plain"));
+    await using secure = await startNode({ ...(await optionsOf("secure")), tls: { cert: nodeCert } });
+    // The SDK loads its reader for this file only when it sends the first request.
+    const credentials = join(directory, "credentials");
+    writeFileSync(credentials, "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n");
+    const env = { PATH: process.env["PATH"], HOME: directory, AWS_EC2_METADATA_DISABLED: "true" };
+    await withS3Mock(({ endpoint }) =>
+      use(async (node, args, cwd = directory) => {
+        const data = mkdtempSync(join(directory, "data-"));
+        const given = {
+          ...{ plain: plain.service, secure: secure.service, nodeCert, clientCert, recipient, data },
+          ports: await freePorts(5),
+          bucket: `s3://backups${data}?endpoint=${endpoint}`,
+        };
+        const own = { AWS_SHARED_CREDENTIALS_FILE: credentials, TMPDIR: data, GIVEN: JSON.stringify(given) };
+        return run(node, args, { cwd, env: { ...env, ...own } });
+      }),
+    );
+  });
+}
