@@ -35,7 +35,7 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
       },
     },
   ],
-  ["suites", { command: [...long, "test/nightly/"], env: { ALL_SETUPS: "1" } }],
+  ["suites", { command: [...long, "test/nightly/", "test/long/released_library_test.ts"], env: { ALL_SETUPS: "1" } }],
   ["programs", { command: [process.execPath, "scripts/real_programs.ts"] }],
   ["mutants", { command: [process.execPath, "scripts/mutants.ts", "--seeds", "2000", "--jobs", jobs] }],
 ]);

@@ -1,16 +1,18 @@
-/** The programs under examples/ work as described, on one node. */
+/** The programs under examples/ work as described on one node, and so do their released versions. */
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect, startNode, type Client } from "../src/mod.ts";
 import { proaBinary } from "./helpers/binary.ts";
 import { freePort } from "./helpers/free_port.ts";
+import { obstacleToReleasedBuilds, previousRelease, releasedCommits, releasedFiles } from "./helpers/released_build.ts";
 import { inTempDirectory } from "./helpers/temp_directory.ts";
 import { until } from "./helpers/until.ts";
 
-const examples = join(dirname(dirname(fileURLToPath(import.meta.url))), "examples");
+const current = join(dirname(dirname(fileURLToPath(import.meta.url))), "examples");
 const binary = proaBinary();
 
 interface Program {
@@ -26,7 +28,21 @@ interface Scene {
   run(file: string, ...args: readonly string[]): Program;
 }
 
-async function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
+/** Declares a test for each distinct version of an example: the current version and those of the releases. */
+function testExample(file: string, title: string, body: (scene: Scene) => Promise<void>): void {
+  test(title, () => onNode(current, body));
+  if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released versions`, () => undefined);
+  const seen = new Set([readFileSync(join(current, file), "utf8")]);
+  for (const release of [previousRelease, ...releasedCommits] as const) {
+    const examples = join(releasedFiles(release), "examples");
+    const source = existsSync(examples) ? readFileSync(join(examples, file), "utf8") : null;
+    if (source === null || seen.has(source)) continue;
+    seen.add(source);
+    test(`${title}, in the version of ${release}`, () => onNode(examples, body));
+  }
+}
+
+async function onNode(examples: string, body: (scene: Scene) => Promise<void>): Promise<void> {
   await inTempDirectory(async (data) => {
     const servers = `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`;
     await using node = await startNode({
@@ -72,8 +88,10 @@ function printed(program: Program, line: string): Promise<void> {
   return until(`it prints ${line}`, async () => program.lines().includes(line));
 }
 
-test("the configuration example loads the existing keys and follows changes", () =>
-  onNode(async ({ client, run }) => {
+testExample(
+  "config_reload.ts",
+  "the configuration example loads the existing keys and follows changes",
+  async ({ client, run }) => {
     await client.put("config/greeting", "hello");
     const program = run("config_reload.ts");
     await printed(program, 'configuration: {"greeting":"hello"}');
@@ -81,10 +99,13 @@ test("the configuration example loads the existing keys and follows changes", ()
     await printed(program, 'configuration: {"greeting":"hello","size":"3"}');
     await client.delete("config/greeting");
     await printed(program, 'configuration: {"size":"3"}');
-  }));
+  },
+);
 
-test("one worker is the leader, and another takes over when the first exits", () =>
-  onNode(async ({ client, run }) => {
+testExample(
+  "leader_worker.ts",
+  "one worker is the leader, and another takes over when the first exits",
+  async ({ client, run }) => {
     const first = run("leader_worker.ts", "first");
     await printed(first, "first leads");
     await until("it works", async () => (await client.get("examples/last-run"))?.text.startsWith("first at ") === true);
@@ -93,24 +114,26 @@ test("one worker is the leader, and another takes over when the first exits", ()
     expect(second.lines()).toEqual([]);
     await first.kill();
     await printed(second, "second leads");
-  }));
+  },
+);
 
-test("each queued job is processed once, by a program or a script", () =>
-  onNode(async ({ client, run }) => {
-    expect(await run("job_queue.ts", "add", "one", "two words", "it's").ended).toBe(0);
-    const script = run("job_worker.sh");
-    expect(await script.ended).toBe(0);
-    expect(script.lines()).toEqual(["doing it's", "doing one", "doing two words"]);
-    const workers = [run("job_queue.ts", "work"), run("job_queue.ts", "work")];
-    const jobs = Array.from({ length: 20 }, (_, i) => `job ${i + 10}`);
-    await run("job_queue.ts", "add", ...jobs).ended;
-    await until("the queue is empty", async () => (await client.range({ prefix: "queue/" })).items.length === 0);
-    const done = workers.flatMap((worker) => worker.lines());
-    expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
-  }));
+testExample("job_queue.ts", "each queued job is processed once, by a program or a script", async ({ client, run }) => {
+  expect(await run("job_queue.ts", "add", "one", "two words", "it's").ended).toBe(0);
+  const script = run("job_worker.sh");
+  expect(await script.ended).toBe(0);
+  expect(script.lines()).toEqual(["doing it's", "doing one", "doing two words"]);
+  const workers = [run("job_queue.ts", "work"), run("job_queue.ts", "work")];
+  const jobs = Array.from({ length: 20 }, (_, i) => `job ${i + 10}`);
+  await run("job_queue.ts", "add", ...jobs).ended;
+  await until("the queue is empty", async () => (await client.range({ prefix: "queue/" })).items.length === 0);
+  const done = workers.flatMap((worker) => worker.lines());
+  expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
+});
 
-test("the rate limit is shared by all callers, and its window expires through a lease", () =>
-  onNode(async ({ client, run }) => {
+testExample(
+  "rate_limiter.ts",
+  "the rate limit is shared by all callers, and its window expires through a lease",
+  async ({ client, run }) => {
     const callers = [
       run("rate_limiter.ts", "ada", "5", "3600000", "4"),
       run("rate_limiter.ts", "ada", "5", "3600000", "4"),
@@ -121,4 +144,5 @@ test("the rate limit is shared by all callers, and its window expires through a 
     const { leases } = await client.lease.list();
     expect(leases.map(({ keyCount }) => keyCount)).toEqual([1]);
     expect((await client.get("limits/ada"))?.lease).toBe(leases[0]?.id ?? 0);
-  }));
+  },
+);

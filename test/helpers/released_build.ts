@@ -23,7 +23,7 @@ export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
   const isHere = (commit: string): boolean =>
     spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
-  const missing = releasedCommits.find((commit) => !isHere(commit));
+  const missing = [...releasedCommits, previousRelease].find((commit) => !isHere(commit));
   return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
 }
 
@@ -46,6 +46,24 @@ export function releasedBinary(released: ReleasedCommit | typeof previousRelease
     rmSync(temporary, { recursive: true, force: true });
   }
   return binary;
+}
+
+/** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
+export function releasedFiles(released: ReleasedCommit | typeof previousRelease): string {
+  const directory = join(root, "dist", "released", `${released}-files`);
+  if (existsSync(directory)) return directory;
+  mkdirSync(dirname(directory), { recursive: true });
+  const temporary = mkdtempSync(`${directory}-`);
+  try {
+    const parts = "$(git ls-tree --name-only $1 src docs examples README.md)";
+    must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
+    renameSync(temporary, directory);
+  } catch (error) {
+    if (!existsSync(directory)) throw error; // else another process was faster
+  } finally {
+    rmSync(temporary, { recursive: true, force: true });
+  }
+  return directory;
 }
 
 function must(program: string, args: readonly string[], cwd: string): void {
