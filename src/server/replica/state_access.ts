@@ -14,6 +14,9 @@ import { errorCode } from "../../lib/system_errors.ts";
 /** How long a hash waits for its index. Milliseconds. */
 const indexWaitMs = 1000;
 
+/** One sync of a whole backup would delay the syncs of the log. */
+const unsyncedBytesMax = 4 * 1024 * 1024;
+
 export interface StateHash {
   /** The index of the hash; without one, the index that the replica has reached. */
   readonly index: number;
@@ -70,6 +73,8 @@ export class StateAccess {
         let bytes = 0;
         for await (const chunk of backup.stream()) {
           await output.writeFile(chunk);
+          if (Math.floor((bytes + chunk.length) / unsyncedBytesMax) > Math.floor(bytes / unsyncedBytesMax))
+            await output.datasync();
           bytes += chunk.length;
         }
         await output.sync();
