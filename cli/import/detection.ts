@@ -1,6 +1,6 @@
 /** Recognizes a format by the name or the first lines of a file, without parsing it. */
+import type { ImportFormat } from "./formats.ts";
 import { isAssignment } from "./env_pairs.ts";
-import type { ImportFormat } from "./source.ts";
 import { readJsonText } from "../../src/lib/json.ts";
 
 const formatsByFileName: readonly (readonly [RegExp, ImportFormat])[] = [

@@ -1,8 +1,8 @@
 /** Reads a directory tree: each file is a key, named by its relative path, with exactly the file's bytes. */
+import type { Source } from "./formats.ts";
 import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { join, sep } from "node:path";
 import { fileBytes } from "../input/file_bytes.ts";
-import type { Source } from "./source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../src/wire/limits.ts";
 

@@ -4,8 +4,7 @@ import { badLine, pairOf, type Pair } from "./pair.ts";
 import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
-
-export type DocumentFormat = "yaml" | "toml" | "ini" | "properties" | "json";
+import type { DocumentFormat } from "./formats.ts";
 
 export const documentBytesMax = 32 * 1024 * 1024;
 

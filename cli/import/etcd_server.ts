@@ -1,8 +1,8 @@
 /** Reads the keys of a running etcd: all keys at one revision, then every later change. */
+import type { Source } from "./formats.ts";
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import type { Pair } from "./pair.ts";
-import type { Source } from "./source.ts";
 import {
   AuthenticateRequest,
   AuthenticateResponse,

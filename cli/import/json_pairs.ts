@@ -10,8 +10,7 @@ import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { base64Decode, utf8Text } from "../../src/client/keys/key_text.ts";
-
-export type JsonFormat = "proa" | "etcd" | "consul" | "json";
+import type { JsonFormat } from "./formats.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,9 +1,9 @@
 /** Streams the keys of JSON input: splits it into values, parses each value, and passes it to the reader. */
-import { JsonReader, type JsonFormat, type ParsedPiece } from "./json_pairs.ts";
+import type { JsonFormat, Source } from "./formats.ts";
+import { JsonReader, type ParsedPiece } from "./json_pairs.ts";
 import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { parseStrict, parseWithComments, type ParsedJson } from "./json_text.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
-import type { Source } from "./source.ts";
 import { nullNotes } from "./tree.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { isRecord } from "../../src/lib/json.ts";

@@ -1,7 +1,7 @@
 /** Opens the input of an import. The format comes from --from, the file name or the first lines, in that order. */
+import type { JsonFormat, DocumentFormat, ImportFormat, Source } from "./formats.ts";
 import { formatOfFileName, isIniOrToml, isJson } from "./detection.ts";
 import { EnvReader, isAssignment } from "./env_pairs.ts";
-import type { JsonFormat } from "./json_pairs.ts";
 import { JsonSource } from "./json_source.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
 import {
@@ -19,31 +19,12 @@ import { decodeChunks } from "../input/text_chunks.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
-import { readDocument, type DocumentFormat, type DocumentOptions } from "./documents.ts";
+import { readDocument, type DocumentOptions } from "./documents.ts";
 
-export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" | "directory";
 type Chunks = AsyncGenerator<Uint8Array, void, void>;
 
 /** How much input is examined to detect the format. Bytes. */
 const headBytes = 64 * 1024;
-
-/** An input whose format is known. */
-export interface Source {
-  /** The format, judging by the input read so far. */
-  readonly form: ImportFormat;
-  /** Lines above the header of a table, which hold no keys. */
-  readonly titleLines: number;
-  /** Notes for the user about the input. Complete once all pairs have been read. */
-  readonly notes?: readonly string[];
-  /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
-  readonly exportPrefix?: Uint8Array;
-  /** Whether a nested JSON object became a single value. */
-  readonly hasNested?: boolean;
-  /** Set if the input says that it is incomplete. Known once all pairs have been read. */
-  readonly partial?: Gap | null;
-  /** All keys, in their order. Throws USAGE. */
-  pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
-}
 
 export type SourceOptions = ColumnNames & DocumentOptions;
 

@@ -156,8 +156,7 @@ export class MachineAdapter implements Machine {
       const result = this.application.apply(this.codec.decode(new Uint8Array(bytes)), { sequence, time });
       if (typeof result === "object" && result !== null && "then" in result && typeof result.then === "function")
         throw new TypeError("apply must be synchronous");
-      const { onApplied } = this.options;
-      onApplied?.({
+      this.options.onApplied?.({
         command: this.codec.decode(new Uint8Array(bytes)),
         result: this.detach(result),
         sequence,

@@ -52,9 +52,9 @@ export interface AppliedCommand<Command = unknown, Result = unknown> extends App
 /** Callbacks for changes of a replica's state. They run between two commands, from before `startReplica` resolves. */
 export interface StateListeners<Command = unknown, Result = unknown> {
   /** Called in order after each command that `apply` did not reject. */
-  onApplied?(this: void, applied: AppliedCommand<Command, Result>): void;
+  onApplied?(applied: AppliedCommand<Command, Result>): void;
   /** Called after a snapshot has replaced the state. The commands up to `sequence` are not reported. */
-  onRestored?(this: void, restored: Pick<AppliedCommand, "sequence" | "isReplay">): void;
+  onRestored?(restored: Pick<AppliedCommand, "sequence" | "isReplay">): void;
 }
 
 /** Thrown by {@link StateMachine.apply} to reject a command. The proposer receives the message. */

@@ -1,6 +1,7 @@
 /** Dumps of other stores: a partial dump is recognized, and the order of fields does not matter. */
+import type { ImportFormat } from "../../cli/import/formats.ts";
 import { expect, test } from "bun:test";
-import { sourceOf, type ImportFormat } from "../../cli/import/source.ts";
+import { sourceOf } from "../../cli/import/source.ts";
 import { chunksOf, importedFrom } from "./imported.ts";
 
 const header = { cluster_id: 1, revision: 9 };

@@ -1,8 +1,9 @@
-/** The keys and values that each import format yields, and the errors for invalid input. */
+/** The keys and values that each import type { ImportFormat } from "../../cli/import/formats.ts";
+import format yields, and the errors for invalid input. */
 import { describe, expect, test } from "bun:test";
 import { sourceOf } from "../../cli/import/source.ts";
-import type { ImportFormat } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import type { ImportFormat } from "../../cli/import/formats.ts";
 
 const utf8 = new TextEncoder();
 

@@ -1,7 +1,8 @@
-/** Reads a text as an import does, without a cluster. */
-import { sourceOf } from "../../cli/import/source.ts";
-import type { ImportFormat, SourceOptions } from "../../cli/import/source.ts";
+/** Reads a text as an import type { ImportFormat } from "../../cli/import/formats.ts";
+import does, without a cluster. */
+import { sourceOf, type SourceOptions } from "../../cli/import/source.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import type { ImportFormat } from "../../cli/import/formats.ts";
 
 /** The form that was recognised and each `key=value`; the message and hint where the text is refused. */
 export async function importedFrom(

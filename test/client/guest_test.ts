@@ -14,7 +14,10 @@ test("every state of a followed map stays equal to a copy, while it grows and sh
   const states: [ReadonlyMap<string, number>, Map<string, number>][] = [];
   for (let step = 0; step < 9000; step++) {
     const key = `k${random.integer(0, 2000)}`;
-    for (const map of [versioned, plain]) step < 4000 || step > 7000 ? map.set(key, step) : map.delete(key);
+    for (const map of [versioned, plain]) {
+      if (step < 4000 || step > 7000) map.set(key, step);
+      else map.delete(key);
+    }
     if (step % 500 === 0) states.push([versioned.state(), new Map(plain)]);
   }
   expect(new Set(states.map(([state]) => state.constructor)).size).toBe(2);

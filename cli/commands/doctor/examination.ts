@@ -16,7 +16,7 @@ import { machineId } from "../../../src/runtime/host_statistics.ts";
 import type { BackupStatus } from "../../../src/service/backup/schedule.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { processSecurity } from "../../../src/client/security.ts";
-import { type ReplicaHash, isReplica, hashReplicas } from "./checks/replica_states.ts";
+import { type ReplicaHash, isReplica, hashReplicas } from "./replica_hashes.ts";
 
 export interface Examination {
   readonly endpoints: readonly string[];

@@ -1,4 +1,5 @@
 /** Implements `proa kv import` for files and directories. */
+import type { ImportFormat, Source } from "../../import/formats.ts";
 import { statSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
@@ -9,7 +10,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import { badLine, type Pair } from "../../import/pair.ts";
 import { splitAtDuplicates, RepeatedKeys } from "../../import/repeated_keys.ts";
-import { sourceOf, type ImportFormat, type Source, type SourceOptions } from "../../import/source.ts";
+import { sourceOf, type SourceOptions } from "../../import/source.ts";
 import { libraryClient } from "../../client/library.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";

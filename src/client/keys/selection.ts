@@ -49,12 +49,7 @@ export function rangeToDelete(selection: Selection): KeyRange {
 export function rangeToWatch(selection: Selection | { readonly key: Bytes }): KeyRange {
   checkFields(selection, watchShape, "selection");
   if (!("key" in selection)) return rangeOf(selection);
-  const {
-    key,
-    prefix,
-    start: first,
-    end,
-  }: { readonly [Field in keyof typeof watchShape]?: Bytes | undefined } = selection;
+  const { key, prefix, start: first, end } = selection as Partial<Record<keyof typeof watchShape, Bytes>>;
   if ([prefix, first, end].some((bound) => bound !== undefined)) {
     if (key === undefined) return rangeOf(selection as Selection);
     throw invalidCall("Invalid selection: key cannot be combined with prefix, start or end");

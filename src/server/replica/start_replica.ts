@@ -93,7 +93,6 @@ function attachMachine(
     at: (deadline, callback) => systemClock.at(deadline, guarded(callback, fail)),
     defer: (callback) => systemClock.defer(guarded(callback, fail)),
   };
-  const { onApplied, onRestored } = options;
   const random = seededRandom(randomBytes(4).readUInt32BE());
   const node = new MachineNode(config, {
     machine,
@@ -105,12 +104,13 @@ function attachMachine(
     timeOfDay,
     random,
     logger,
-    ...(onApplied && { onApplied: guarded(onApplied, throwUncaught) }),
-    ...(onRestored && { onRestored: guarded(onRestored, throwUncaught) }),
+    ...(options.onApplied && { onApplied: guarded(options.onApplied.bind(options), throwUncaught) }),
+    ...(options.onRestored && { onRestored: guarded(options.onRestored.bind(options), throwUncaught) }),
   });
   // The driver runs in callbacks of the clock, and in these two.
   storage.onError = fail;
-  transport.onPeerDown &&= guarded(transport.onPeerDown, fail);
+  const { onPeerDown } = transport;
+  transport.onPeerDown = guarded((peer) => onPeerDown?.(peer), fail);
   running.defer(() => node.stop());
   const state = new StateAccess(node);
   running.defer(() => state.stop());

@@ -1,0 +1,24 @@
+/** The formats of an import, and what the reader of each provides. */
+import type { Gap, Pair } from "./pair.ts";
+
+export type DocumentFormat = "yaml" | "toml" | "ini" | "properties" | "json";
+export type JsonFormat = "proa" | "etcd" | "consul" | "json";
+export type ImportFormat = JsonFormat | DocumentFormat | "csv" | "tsv" | "env" | "directory";
+
+/** An input whose format is known. */
+export interface Source {
+  /** The format, judging by the input read so far. */
+  readonly form: ImportFormat;
+  /** Lines above the header of a table, which hold no keys. */
+  readonly titleLines: number;
+  /** Notes for the user about the input. Complete once all pairs have been read. */
+  readonly notes?: readonly string[];
+  /** The prefix that a proa export was limited to. Known once the first pairs have been read. */
+  readonly exportPrefix?: Uint8Array;
+  /** Whether a nested JSON object became a single value. */
+  readonly hasNested?: boolean;
+  /** Set if the input says that it is incomplete. Known once all pairs have been read. */
+  readonly partial?: Gap | null;
+  /** All keys, in their order. Throws USAGE. */
+  pairs(): AsyncIterable<readonly Pair[]> | Iterable<readonly Pair[]>;
+}
