@@ -28,7 +28,7 @@ const noteTexts = {
 type Note = keyof typeof noteTexts;
 type Value = Pick<IniEntry, "value" | "isQuoted">;
 
-const sectionHeader = /^\[(?!\[)(.+?)\]\s*(?:[;#].*)?$/;
+const sectionHeader = /^\[(?!\[[^\]]*\]\])(.+?)\]\s*(?:[;#].*)?$/;
 const bareName = /^([\w.-]+)(?:\s+[;#].*)?$/;
 const includeDirective = /^(!include(?:dir)?)(\s.*)$/;
 const commentOrEnd = /^\s*(?:[;#]|$)/;

@@ -167,12 +167,13 @@ export class JsonReader {
   }
 }
 
-/** Whether `value` is the output of etcdctl or `proa kv ls --json` with its `kvs` removed. */
+/** Whether `value` is the output of etcdctl, `proa kv ls --json` or `GET /v1/kv` with its `kvs` removed. */
 function isResponseEnvelope(value: Fields): boolean {
-  const names = ["header", "revision", "kvs", "more", "count", "next"];
-  const { header, kvs } = value;
+  const names = ["header", "revision", "applied", "kvs", "more", "count", "next"];
+  const { header, kvs, revision, count } = value;
+  const isCount = typeof revision === "number" && typeof count === "number";
   return (
-    ((isRecord(header) && "revision" in header) || Array.isArray(kvs)) &&
+    ((isRecord(header) && "revision" in header) || Array.isArray(kvs) || (isCount && Object.keys(value).length <= 3)) &&
     Object.keys(value).every((name) => names.includes(name))
   );
 }

@@ -108,6 +108,8 @@ export function wrongType(what: string, expected: string, value: unknown): Error
   return invalidCall(`Invalid ${what}: expected ${expected}, got ${typeName(value)}`);
 }
 
+const optionNames: ReadonlySet<string> = new Set(Object.values(shapes).flatMap((shape) => Object.keys(shape)));
+
 /** The unknown names that are known to be no misspelling for a shape, because the test is too slow for every call. */
 const unrelatedNames = new WeakMap<Shape, Set<string>>();
 const unrelatedNamesMax = 256;
@@ -123,7 +125,8 @@ function checkUnknownField(
   const unrelated = unrelatedNames.get(shape) ?? new Set();
   if (!isRejected && unrelated.has(name)) return;
   const known = Object.keys(shape);
-  const intended = intendedOption(name, fields, known);
+  const isOfOtherCall = what.endsWith("options") && optionNames.has(name);
+  const intended = isOfOtherCall ? null : intendedOption(name, fields, known);
   if (intended !== null || isRejected) {
     const hint = intended === null ? `expected ${known.join(", ")}` : `did you mean ${intended}?`;
     throw invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);

@@ -7,6 +7,8 @@ import { nearest } from "./suggestion.ts";
 const abbreviations: Readonly<Record<string, string>> = {
   ifrev: "ifrevision",
   rev: "revision",
+  fromrevision: "from",
+  startrevision: "from",
   prev: "previous",
   creds: "credentials",
   ssl: "tls",

@@ -88,7 +88,10 @@ const keptPrototypes: ReadonlySet<unknown> = new Set(
 
 /** Throws if `apply` would not receive the command as its type says, or if a snapshot might not hold it. */
 export function checkCommand(value: unknown, depth = 1): void {
+  if (typeof value === "function" || typeof value === "symbol")
+    throw new TypeError(`The default codec does not support a ${typeof value}`);
   if (typeof value !== "object" || value === null) return;
+  if (!(value instanceof Map || value instanceof Set || value instanceof Date)) rejectLossy(value);
   rejectMethods(value);
   if (value instanceof Uint8Array) return;
   if (value instanceof Date && Number.isNaN(value.getTime())) throw new RangeError("The command has an invalid Date");

@@ -264,8 +264,8 @@ export class MachineNode {
     const requestId = id === undefined ? noRequestId : utf8.encode(id);
     if (id !== undefined && (typeof id !== "string" || !id.isWellFormed() || id === "" || requestId.length > 255))
       throw new RangeError("A request id must be a string of 1 to 255 bytes");
-    const bytes = codec.encode(command);
     if (codec === messagePack) checkCommand(command);
+    const bytes = codec.encode(command);
     if (!(bytes instanceof Uint8Array)) throw new TypeError("The codec must encode to a Uint8Array");
     if (bytes.length > commandBytesMax)
       throw new RangeError(`The command has ${bytes.length} bytes; the limit is ${commandBytesMax}`);

@@ -101,6 +101,8 @@ test("options may have the program's own fields and those of other calls, and a 
       timeoutMs: 30_000,
     };
     await client.put("a", "1", options);
+    await client.put("a", "1", { revision: 2 } as object);
+    expect(() => client.watch({}, { fromRevision: 2 } as object)).toThrow("did you mean from?");
     const conditional = { ...options, ifAbsent: true };
     expect((await client.get("a", conditional))?.text).toBe("1");
     expect((await client.get("a", new Request("http://localhost/")))?.text).toBe("1");

@@ -77,6 +77,11 @@ const mistakes: readonly (readonly [string, string, Parameters<typeof failureOf>
     }),
   ],
   ["mutation", "validating command 1", (state) => ({ validate: () => ++state.count })],
+  [
+    "mutation",
+    "snapshot changes the state",
+    (state) => ({ snapshot: () => Object.assign(state, { sum: state.sum % 5 }) }),
+  ],
   ["mutation", "setInterval", (state) => (setInterval(() => (state.sum = 0), 1000).unref(), {})],
   ["mutation", "setTimeout", (state) => ({ apply: () => void setTimeout(() => state.count++, 1000) })],
   ["mutation", "queueMicrotask", (state) => ({ apply: () => queueMicrotask(() => state.count++) })],

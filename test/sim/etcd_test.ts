@@ -2,10 +2,12 @@
 import { expect, test } from "bun:test";
 import { MemberRemoveRequest, MemberRemoveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { PutRequest, PutResponse, TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { healthyConditions } from "../../src/sim/world/network.ts";
 import { inVirtualTime } from "./virtual_cluster.ts";
 
 test("a nested transaction whose key keeps changing fails after the request timeout, without effect", () =>
-  inVirtualTime(async ({ follower, newSession }) => {
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    cluster.network.conditions = healthyConditions(40); // fewer writes fit into the timeout
     const { library } = newSession();
     let isDone = false;
     const writers = [1, 2, 3].map(async () => {

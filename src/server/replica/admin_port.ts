@@ -121,7 +121,8 @@ export class AdminPort {
     if (consistency !== "linearizable" && consistency !== "stale")
       throw new ProaError("INVALID_REQUEST", "The parameter consistency must be linearizable or stale");
     if (method === "HEAD") return this.respond(200, "", { "content-type": "application/octet-stream" });
-    const { backup } = await this.options.state.openBackup({ consistency, timeoutMs: timeoutOf(headers, limits) });
+    const timeoutMs = 0.8 * timeoutOf(headers, limits); // a refusal must arrive before the client gives up
+    const { backup } = await this.options.state.openBackup({ consistency, timeoutMs });
     return this.respond(200, backup.stream(), {
       "content-type": "application/octet-stream",
       "content-disposition": `attachment; filename="${backup.fileName}"`,

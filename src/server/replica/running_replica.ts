@@ -88,7 +88,12 @@ export class RunningReplica implements Replica {
       const done = (isStored: boolean): void => {
         const { index = 0, bytes = 0 } = group.raft.view.snapshot ?? {};
         if (isStored) resolve({ index, bytes });
-        else reject(new ProaError("STOPPING", "Cannot take a snapshot: the replica has stopped"));
+        else
+          reject(
+            new ProaError("STOPPING", "Cannot take a snapshot: the replica has stopped", {
+              hint: "if it has failed, replica.closed gives the cause",
+            }),
+          );
       };
       if (closeReason === "stopped") done(false);
       else captures.store(done);

@@ -35,7 +35,13 @@ export class StateAccess {
   /** The caller must close the backup or read it to its end. */
   async openBackup(options: ReadOptions): Promise<{ readonly backup: SnapshotStream; readonly sequence: number }> {
     const { node } = this;
-    await new Promise((resolve, reject) => node.read({ query: barrier, resolve, reject }, options));
+    await new Promise((resolve, reject) => node.read({ query: barrier, resolve, reject }, options)).catch(
+      (error: unknown) => {
+        if (!(error instanceof ProaError)) throw error;
+        const hint = node.closeReason === null ? "without a quorum, use the consistency stale" : undefined;
+        throw error.with({ message: error.message.replace("Cannot read", "Cannot save a backup"), hint });
+      },
+    );
     const capture = await this.capture(node.captures.nextIndex, "snapshot", Infinity);
     if (capture === null)
       throw new ProaError(
@@ -87,7 +93,10 @@ export class StateAccess {
       }
     } catch (error) {
       if (error instanceof ProaError || errorCode(error) === null) throw error;
-      throw new ProaError("LOCAL_RESOURCE", `Cannot write ${file}: ${errorCode(error)}`, { cause: error });
+      throw new ProaError("LOCAL_RESOURCE", `Cannot write ${file}: ${errorCode(error)}`, {
+        hint: "name a file in a directory that is writable and has free space",
+        cause: error,
+      });
     }
   }
 

@@ -43,6 +43,8 @@ export class Checker {
   /** What each instance has scheduled. Only the reference's callbacks are run. */
   private readonly scheduled = new WeakMap<StateMachine, Set<DeferredCallback>>();
   private references: readonly [StateMachine, StateMachine] | null = null;
+  /** An instance that never takes a snapshot. */
+  private unobserved: StateMachine | null = null;
   private lagging: StateMachine | null = null;
   /** The clocks and random sources that `apply` has called. */
   private readonly ambientCalls = new Set<string>();
@@ -96,6 +98,7 @@ export class Checker {
   close(): void {
     for (const machine of this.references ?? []) machine.close?.();
     this.lagging?.close?.();
+    this.unobserved?.close?.();
   }
 
   /** `onApplied` has reported `sequence` after `previous`. Only rejected commands may lie between them. */
@@ -183,7 +186,10 @@ export class Checker {
     this.expected.push(observed);
     finishSnapshot();
     if (!isDeepStrictEqual(observed.state, this.stateOf(reference)))
-      this.fail("mutation", `two snapshots differ although only the queries ${show(queries)} ran between them`);
+      this.fail(
+        "mutation",
+        `two snapshots differ although only the queries ${show(queries)} ran between them; snapshot and query must not change the state`,
+      );
     if ("rejected" in observed.outcome && !isDeepStrictEqual(before, observed.state))
       this.fail(
         "mutation",
@@ -191,8 +197,23 @@ export class Checker {
       );
     this.runScheduled(reference, observed.state);
     this.compare(twin, step, null);
+    this.compareUnobserved(step, observed);
     if (restored !== null) this.compare(restored, step, context.sequence - 1);
     return step;
+  }
+
+  /** All other instances take a snapshot after each command, so they would agree even if that changed their state. */
+  private compareUnobserved(step: Step, { outcome, responses }: Observation): void {
+    const machine = (this.unobserved ??= this.create());
+    const own = {
+      outcome: this.execute(machine, step, "mutation"),
+      responses: step.queries.map((query) => this.runQuery(machine, query)),
+    };
+    if (isDeepStrictEqual(own, { outcome, responses })) return;
+    const where = `after ${nameOf(step)} in ${difference("it", { outcome, responses }, own).replace("it.", "")}`;
+    if (this.ambientCalls.size > 0)
+      this.fail("nondeterministic", `two replicas differ ${where}; apply called ${[...this.ambientCalls].join(", ")}`);
+    this.fail("mutation", `snapshot changes the state: a replica that takes none differs ${where}`);
   }
 
   /** Restores a snapshot into an instance that holds older state. Faults alone cause this in only some seeds. */
@@ -232,7 +253,13 @@ export class Checker {
   }
 
   private observe(machine: StateMachine, step: Step, kind: FailureKind): Observation {
-    const outcome = this.guard(kind, step, () => {
+    const outcome = this.execute(machine, step, kind);
+    const state = this.stateOf(machine);
+    return { outcome, state, responses: step.queries.map((query) => this.runQuery(machine, query)) };
+  }
+
+  private execute(machine: StateMachine, step: Step, kind: FailureKind): Observation["outcome"] {
+    return this.guard(kind, step, () => {
       this.isInApply = true;
       try {
         return { result: this.copy(this.within(machine, () => machine.apply(this.copy(step.command), step.context))) };
@@ -243,8 +270,6 @@ export class Checker {
         this.isInApply = false;
       }
     });
-    const state = this.stateOf(machine);
-    return { outcome, state, responses: step.queries.map((query) => this.runQuery(machine, query)) };
   }
 
   /** A query may throw, but then it must throw on all replicas. */

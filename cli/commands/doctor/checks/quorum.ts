@@ -4,6 +4,7 @@ import type { NodeRow } from "../../../client/cluster_view.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { startCommand, unusedId } from "../fixes.ts";
+import { isReplica } from "../replica_hashes.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;
@@ -66,7 +67,7 @@ function growCommand({ reports, isManaged, isDemo }: Examination): string {
   const id = unusedId(reports);
   const address = reports[0]?.servers[0]?.replicate ?? "";
   // A node that was started without flags is node 1, has never had peers, and is unreachable from other hosts.
-  if (id === 2 && !isDemo && isLoopbackName(parseHost(address)?.name ?? ""))
+  if (id === 2 && !isDemo && !reports.some(isReplica) && isLoopbackName(parseHost(address)?.name ?? ""))
     return `stop the node, then: proa node start --init --advertise HOST; ${join}`;
   return `proa cluster add ${id} HOST:PORT`;
 }
