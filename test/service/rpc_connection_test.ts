@@ -141,6 +141,7 @@ test("the connection is closed if the node sends nothing before a request times 
       if (asked.body[0] !== 1) answerOk(socket, asked);
     },
     async (server, connection) => {
+      await ask(connection, request(5000, Uint8Array.of(2))); // opens the connection
       const other = ask(connection, request(60_000, Uint8Array.of(1)));
       expect(await ask(connection, request(50, Uint8Array.of(1)))).toEqual({
         kind: "lost",
