@@ -47,6 +47,8 @@ export const shapes = {
   },
   lock: { ...call, ttlMs: "number", holders: "number", value: "checked", onRenewed: "function" },
   campaign: { ...call, ttlMs: "number" },
+  follow: { signal: "signal", onInvalid: "function" },
+  observe: { signal: "signal" },
   grant: { ...call, ttlMs: "number", id: "number" },
   keepAlive: { ...call, onRenewed: "function" },
   timeToLive: { ...call, start: "checked", limit: "number" },
@@ -82,7 +84,6 @@ export function checkFields(value: unknown, shape: Shape, what: string, isRestri
       continue;
     }
     const field = fields[name];
-
     if (field === undefined || type === "checked") continue;
     if (typeof type !== "string") {
       if (!type.some((word) => word === field))
@@ -108,7 +109,7 @@ export function wrongType(what: string, expected: string, value: unknown): Error
   return invalidCall(`Invalid ${what}: expected ${expected}, got ${typeName(value)}`);
 }
 
-const optionNames: ReadonlySet<string> = new Set(Object.values(shapes).flatMap((shape) => Object.keys(shape)));
+const optionShapes: readonly Shape[] = Object.values(shapes);
 
 /** The unknown names that are known to be no misspelling for a shape, because the test is too slow for every call. */
 const unrelatedNames = new WeakMap<Shape, Set<string>>();
@@ -125,13 +126,13 @@ function checkUnknownField(
   const unrelated = unrelatedNames.get(shape) ?? new Set();
   if (!isRejected && unrelated.has(name)) return;
   const known = Object.keys(shape);
-  const isOfOtherCall = what.endsWith("options") && optionNames.has(name);
+  const isOfOtherCall = optionShapes.includes(shape) && optionShapes.some((other) => Object.hasOwn(other, name));
   const intended = isOfOtherCall ? null : intendedOption(name, fields, known);
   if (intended !== null || isRejected) {
     const hint = intended === null ? `expected ${known.join(", ")}` : `did you mean ${intended}?`;
     throw invalidCall(`Invalid ${what}: unknown field ${JSON.stringify(name)}; ${hint}`);
   }
-  if (unrelated.size < unrelatedNamesMax && intendedOption(name, {}, known) === null)
+  if (unrelated.size < unrelatedNamesMax && (isOfOtherCall || intendedOption(name, {}, known) === null))
     unrelatedNames.set(shape, unrelated.add(name));
 }
 

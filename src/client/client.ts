@@ -214,8 +214,8 @@ export class Client {
   /**
    * Yields the changes of a key or a range by revision, exactly once and in order. The watch starts at `from`, or else
    * after this call; with `initial`, the existing keys come first. It resumes after lost connections and leader
-   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted or the cluster was restored, or FUTURE_REVISION if the store
-   * never reached `from`. Leaving the loop cancels the watch.
+   * changes. Throws the reason of `signal`, COMPACTED if needed changes were compacted or the cluster was restored, or
+   * FUTURE_REVISION if the store never reached `from`. Leaving the loop cancels the watch.
    */
   watch(selection: WatchSelection, options: WatchOptions = {}): AsyncGenerator<WatchedRevision, void, void> {
     checkFields(options, shapes.watch, "watch options");

@@ -1,4 +1,5 @@
 /** Lets timers and I/O run during a long loop. Awaiting a resolved promise, as `for await` does, does not. */
+import { nextTurn } from "../lib/event_loop.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
 import type { ClientClock } from "./rpc/router.ts";
 
@@ -9,7 +10,7 @@ export class Pacer extends TimeBudget {
 
   /** Await it if the budget is spent. */
   async nextTurn(): Promise<void> {
-    await new Promise<void>((resolve) => this.clock.defer(resolve));
+    await nextTurn(this.clock);
     this.reset();
   }
 }

@@ -8,3 +8,8 @@ export const eventLoop = {
   /** Calls `callback` in the next turn. */
   defer: (callback: () => void): void => void setImmediate(callback),
 };
+
+/** Resolves after the timers and the I/O that are pending on `loop`. */
+export function nextTurn(loop: { defer(callback: () => void): void }): Promise<void> {
+  return new Promise((resolve) => loop.defer(resolve));
+}

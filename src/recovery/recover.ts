@@ -39,6 +39,8 @@ export interface Recovered {
   readonly kept: string;
   readonly clusterId: string;
   readonly self: Server;
+  /** The server list of the new cluster. */
+  readonly servers: string;
   readonly survivor: Survivor;
 }
 
@@ -79,7 +81,7 @@ export async function recoverDirectory(
     };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
-    return { directory, kept: old, clusterId, self, survivor };
+    return { directory, kept: old, clusterId, self, servers: `${self.id},${self.replicate},${self.service}`, survivor };
   } finally {
     lock?.release();
   }

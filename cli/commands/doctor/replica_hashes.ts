@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
+import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import type { StateHash } from "../../../src/server/replica/state_access.ts";
 
@@ -24,7 +25,7 @@ export async function hashReplicas(
   deadline: number,
 ): Promise<readonly ReplicaHash[]> {
   const ask = async (index: number): Promise<readonly ReplicaHash[]> => {
-    const timeoutMs = Math.min(60_000, Math.floor(deadline - performance.now()) - marginMs);
+    const timeoutMs = Math.min(nodeTimeoutMsMax, Math.floor(deadline - performance.now()) - marginMs);
     if (timeoutMs < 1) return [];
     const request = {
       method: "GET",

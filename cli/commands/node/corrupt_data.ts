@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError, wrongFormatIn } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
+import { formatVersion } from "../../../src/raft_app/mod.ts";
 import { openSnapshotFiles, snapshotsDirectory } from "../../../src/storage/mod.ts";
 
 /** DATA_FOREIGN for the directory of an application's replica, otherwise DATA_CORRUPT. */
@@ -33,7 +33,7 @@ export function recoveryHint(data: string): string {
 /** The snapshots and log entries of a replica begin with a version byte that the key-value store never uses. */
 function isReplicaData(error: CorruptError, data: string): boolean {
   const version = snapshotVersion(join(data, snapshotsDirectory)) ?? wrongFormatIn(error)?.version ?? 0;
-  return commandsOfPayload(Uint8Array.of(version)) !== null;
+  return version === formatVersion;
 }
 
 /** The first data byte of a snapshot in `directory`; undefined if there is no readable snapshot. */

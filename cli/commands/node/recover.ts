@@ -65,7 +65,7 @@ function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]):
 }
 
 function printResult(
-  { directory, kept, clusterId, self, survivor }: Recovered,
+  { directory, kept, clusterId, self, servers, survivor }: Recovered,
   {
     data,
     contents,
@@ -76,7 +76,6 @@ function printResult(
   const { store, replica, revision, last, identity } = survivor;
   const { cluster, nodeId } = identity;
   // The list replaces one in the node's configuration, which names the old members.
-  const servers = `${self.id},${self.replicate},${self.service}`;
   const flags = ["--servers", servers];
   const next =
     replica !== null

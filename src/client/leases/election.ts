@@ -43,7 +43,7 @@ export class Election {
 
   /** Yields the current leader, and then every change of leader. */
   async *observe(options: Pick<CallOptions, "signal"> = {}): AsyncGenerator<Leader | null, void, void> {
-    checkFields(options, { signal: "signal" }, "observe options");
+    checkFields(options, shapes.observe, "observe options");
     let token: number | undefined = 0;
     for await (const candidates of mirror(this.client, this.prefix, options.signal)) {
       const leader = leaderOf(candidates);

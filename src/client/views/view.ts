@@ -102,7 +102,7 @@ export class View<Output, Input = Output> {
 
   /** Yields all values now and after every change. Each map is the state at one revision. */
   async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
-    checkFields(options, { signal: "signal", onInvalid: "function" }, "follow options");
+    checkFields(options, shapes.follow, "follow options");
     const { store, clock } = this.client;
     let values = new VersionedMap<Output>();
     const errors = new Map<string, ValidationError>();

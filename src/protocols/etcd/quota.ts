@@ -19,7 +19,7 @@ export function fitsQuota(context: EtcdContext, bytes: number): boolean {
 }
 
 export function exceedsQuota(context: EtcdContext, request: PutRequest | TxnRequest): boolean {
-  return hasQuota(context) && !fitsQuota(context, bytesPutBy(request));
+  return !fitsQuota(context, bytesPutBy(request));
 }
 
 /** The quota error reveals the size of the store, so a client without permission gets a denial instead. */
@@ -56,11 +56,6 @@ async function raiseAlarm(context: ServiceContext): Promise<void> {
   await tryToCatchUp(call);
 }
 
-function hasQuota(context: EtcdContext): boolean {
-  const { quotaBytes, backendQuotaBytes } = context.settings;
-  return quotaBytes > 0 || backendQuotaBytes > 0 || hasAlarm(context);
-}
-
 /** While `NOSPACE` is raised, etcd also refuses a put that shrinks a value, because the history grows. */
 function hasAlarm({ service: { node } }: EtcdContext): boolean {
   const { records } = node;
@@ -72,9 +67,10 @@ function exceededQuota(context: EtcdContext, bytes: number): "alarm" | "backend"
     settings,
     service: { node, group },
   } = context;
-  if (!hasQuota(context) || bytes === 0 || !node.hosts(group)) return null;
+  if (bytes === 0 || !node.hosts(group)) return null;
   if (hasAlarm(context)) return "alarm";
   const { quotaBytes, backendQuotaBytes } = settings;
+  if (quotaBytes <= 0 && backendQuotaBytes <= 0) return null;
   const { bytes: dataBytes, historyBytes } = node.view(group);
   if (backendQuotaBytes > 0 && dataBytes + historyBytes + bytes > backendQuotaBytes) return "backend";
   return quotaBytes > 0 && dataBytes + bytes > quotaBytes ? "data" : null;

@@ -1,4 +1,5 @@
 /** One watch. It receives changes from the change feed while it is synced, and reads the history while it is behind. */
+import { nextTurn } from "../../lib/event_loop.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { type ChangeFeed, changesOrError, type Subscriber } from "../../service/watch/change_feed.ts";
 import {
@@ -128,7 +129,7 @@ export class RangeWatch implements Subscriber, Recipient {
       }
       position = page.next;
       if (position.revision > page.revision && position.skip === 0) return this.finish(batch.events, position.revision);
-      await new Promise<void>((resolve) => this.owner.context.service.clock.defer(resolve));
+      await nextTurn(this.owner.context.service.clock);
     }
   }
 

@@ -1,4 +1,5 @@
 /** The Watch service of etcd: any number of watches on one stream, each with every change once and in order. */
+import { nextTurn } from "../../lib/event_loop.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import { validateChangesQuery } from "../../wire/mod.ts";
@@ -182,7 +183,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
       this.unsynced.delete(watch);
       const compactRevision = await watch.catchUp();
       if (compactRevision !== null) this.cancel(watch.id, compactRevision);
-      await new Promise<void>((resolve) => this.context.service.clock.defer(resolve));
+      await nextTurn(this.context.service.clock);
     }
     this.isCatchingUp = false;
     this.respondToProgress();

@@ -2,6 +2,7 @@
  * Writes with more operations than one turn of the event loop can check. proa's own clients never send such a frame. It
  * is validated and authorized as a whole, a part in each turn, and then written as consecutive log entries.
  */
+import { nextTurn } from "../../lib/event_loop.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { anonymousCaller } from "../../service/access/caller.ts";
@@ -34,7 +35,7 @@ export async function writeInParts(context: ServiceContext, request: ServiceRequ
   const parts: ServiceRequest[] = [];
   let count = 0;
   for (let rest = request.body; rest.length > 0;) {
-    await new Promise<void>((resolve) => clock.defer(resolve));
+    await nextTurn(clock);
     const first = firstPart(rest);
     if (first instanceof ProaError) return failed(first);
     const part = { ...request, ...first, inFrame: false };

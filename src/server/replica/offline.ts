@@ -44,7 +44,12 @@ export async function recoverReplica(options: RecoverOptions): Promise<Recovered
   const { data, servers } = options;
   requireStrings({ data, servers: servers ?? data });
   const { recoverDirectory } = await import("../../recovery/recover.ts");
-  const { kept, self, survivor } = await recoverDirectory(await currentRuntime(), {
+  const {
+    kept,
+    self,
+    servers: newServers,
+    survivor,
+  } = await recoverDirectory(await currentRuntime(), {
     data,
     servers: servers === undefined ? undefined : parseServers(servers),
     confirm({ replica, leftOut }) {
@@ -59,7 +64,7 @@ export async function recoverReplica(options: RecoverOptions): Promise<Recovered
   });
   return {
     id: self.id,
-    servers: `${self.id},${self.replicate},${self.service}`,
+    servers: newServers,
     sequence: survivor.revision,
     committedSequence: survivor.certain.revision,
     oldDirectory: kept,

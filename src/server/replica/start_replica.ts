@@ -83,10 +83,11 @@ function attachMachine(
   const fail = (error: unknown): void => {
     logger.log("error", "replica failed", { reason: String(error) });
     failed.resolve(error);
-    guarded(
-      () => node.stop(),
-      () => undefined,
-    )(); // the disk may fail again, and the first error counts
+    try {
+      node.stop();
+    } catch {
+      // The disk may fail again, and the first error counts.
+    }
   };
   const clock: Clock = {
     now: systemClock.now,

@@ -1,4 +1,5 @@
 /** Reads the whole state of a running replica: for a backup, or for a hash that `proa doctor` compares. */
+import { nextTurn } from "../../lib/event_loop.ts";
 import { createHash, randomUUID } from "node:crypto";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
@@ -121,7 +122,7 @@ export class StateAccess {
         const slice = source.next(limits.snapshotSliceBytes);
         if (slice === null) return hash.digest("hex").slice(0, 16);
         hash.update(slice);
-        await new Promise<void>((resolve) => systemClock.defer(resolve));
+        await nextTurn(systemClock);
       }
       return null;
     } finally {

@@ -1,6 +1,7 @@
 /**
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
  */
+import { nextTurn } from "../../lib/event_loop.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
 import { SavedSnapshotEncoder, type SavedSnapshotMetadata } from "../../storage/saved_snapshot.ts";
@@ -177,8 +178,4 @@ export class SnapshotStream {
     const { clock, limits } = this.options;
     this.cancelTimeout = clock.at(clock.now() + limits.snapshotPauseMsMax, () => this.close());
   }
-}
-
-function nextTurn(clock: Clock): Promise<void> {
-  return new Promise((resolve) => clock.defer(resolve));
 }
