@@ -97,8 +97,12 @@ export class LeaderConnections {
 
   private send(endpoint: string, request: Omit<RpcRequest, "requestId">, done: (outcome: RpcOutcome) => void): void {
     const connection = this.connection(this.connections, endpoint, promptConnectMs);
-    if (connection.isOpen) return connection.request(request, done);
     const distant = this.slowConnections.get(endpoint);
+    if (connection.isOpen) {
+      // Nothing tests an unused connection, so it could still lead to the old address of a node that has moved.
+      if (distant?.isOpen === true && distant.inFlight === 0) distant.disconnect("it is not needed");
+      return connection.request(request, done);
+    }
     if (distant?.isOpen === true) return distant.request(request, done);
     const startedAt = this.clock.now();
     connection.request(request, (outcome) => {
