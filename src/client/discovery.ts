@@ -17,6 +17,8 @@ export interface EndpointFailure {
   readonly rejection?: ProaError | undefined;
   /** A retry would fail in the same way. */
   readonly isPermanent?: boolean;
+  /** The node that rejected the client knows a leader, and so the current users. */
+  readonly knowsLeader?: boolean;
 }
 
 export interface Search<T> {
@@ -69,12 +71,16 @@ export class Discovery {
     return this.allFailures(({ isDown, isPermanent, isTimeout }) => [isDown, isPermanent, isTimeout].includes(true));
   }
 
-  /** A node that is cut off may not know the current users. It counts as absent if more nodes reject this client. */
+  /**
+   * A node that is cut off may not know the current users. It counts as absent if more nodes reject this client, or one
+   * that knows a leader.
+   */
   private allFailures(holds: (failure: EndpointFailure) => boolean): boolean {
     const failures = this.endpoints.map((endpoint) => this.failures.get(endpoint) ?? { reason: "not tried" });
     const others = failures.filter((failure) => !holds(failure));
-    const rejections = failures.filter(({ isPermanent }) => isPermanent === true).length;
-    return others.length === 0 || (others.length < rejections && others.every(({ isLeaderless }) => isLeaderless));
+    const rejections = failures.filter(({ isPermanent }) => isPermanent === true);
+    const isOutweighed = others.length < rejections.length || rejections.some(({ knowsLeader }) => knowsLeader);
+    return others.every(({ isLeaderless }) => isLeaderless === true && isOutweighed);
   }
 
   /** The error of the last endpoint that gave one. */

@@ -70,6 +70,27 @@ test("a follower forwards to a leader that has returned at a new address", () =>
     for (const host of [follower, other]) expect(await outcomeOf(session.http(host, put, 500))).toBe("ok");
   }));
 
+test("a connection that was opened in the background is not used after the leader has moved", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const session = newSession();
+    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
+    await outcomeOf(session.http(follower, put, 1000)); // ends the open connection
+    const write = session.http(follower, put);
+    await cluster.sleep(1030);
+    unblock();
+    await write;
+    await cluster.sleep(5000);
+    await session.http(follower, put);
+    moveToNewAddress(cluster, leader, 0);
+    const lost = outcomeOf(session.http(follower, put));
+    await cluster.until(() => cluster.leader !== null && cluster.leader !== leader, 10_000);
+    await cluster.sleep(100);
+    transferLeader(cluster.leader, leader.id);
+    await lost;
+    expect(cluster.leader.id).toBe(leader.id);
+    expect(await outcomeOf(session.http(follower, put, 500))).toBe("ok");
+  }));
+
 test("a request with a short timeout does not fail the forwarded writes of other clients", () =>
   inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
     const session = newSession();
@@ -113,12 +134,15 @@ test("the library reports a denial although one host is switched off", () =>
   }));
 
 test("the library reports a denial although one node is cut off and knows no users", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
+  inVirtualTime(async ({ cluster, follower, other, newSession }) => {
     const { admin } = newSession().library;
     await admin.addUser({ name: "root", password: "root", roles: ["root"] });
     cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
     await cluster.until(() => follower.node?.view(0).leader === null, 5000);
     await newSession().http(cluster.leader, { method: "POST", path: "/v1/auth", body: '{"enabled":true}' });
+    expect(await outcomeOf(newSession().library.get("k"))).toBe("UNAUTHORIZED, applied: no");
+    const { process } = cluster.wholeNodeOf(other);
+    process.ports.clear();
     expect(await outcomeOf(newSession().library.get("k"))).toBe("UNAUTHORIZED, applied: no");
   }));
 

@@ -25,8 +25,9 @@ export async function diagnose(
     return { kind: "failed", sent: "no", reason: error.message, rejection: error } as const; // unreadable certificate files
   });
   if (result.kind === "failed") return endpointFailureOf(result);
-  const { status, body } = result.response;
+  const { status, headers, body } = result.response;
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;
   if (error === null) return status === 200 ? upgradeFailed : { reason: `HTTP ${status}` };
-  return { reason: error.message, rejection: withSpacesUpgradeError(error, { endpoint, path }), isPermanent: true };
+  const rejection = withSpacesUpgradeError(error, { endpoint, path });
+  return { reason: error.message, rejection, isPermanent: true, knowsLeader: Boolean(headers.get("x-proa-leader")) };
 }

@@ -281,6 +281,10 @@ export class Router {
 
   /** The status of a usable node, or the reason why the node is not usable. Learns the addresses in the status. */
   private parseProbe(endpoint: string, outcome: RpcOutcome): NodeReport | EndpointFailure {
+    if (outcome.kind === "refused" && outcome.error.code === "UNAUTHORIZED") {
+      const { error: rejection, response } = outcome;
+      return { reason: rejection.message, rejection, isPermanent: true, knowsLeader: response.leader !== null };
+    }
     if (outcome.kind !== "done") return { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason };
     const report = parseNodeReport(outcome.response.body);
     if (report === null) return { reason: "its status cannot be read" };

@@ -41,6 +41,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await cluster.sleep(plan.faultsMs);
 
   endFaults();
+  cluster.haveFaultsEnded = true;
   cluster.network.conditions = healthyConditions(plan.delayMs);
   cluster.trace.note(0, () => "the faults end");
   await workload.stopOperating();

@@ -66,10 +66,12 @@ export class Session {
   async onError(error: ProaError | null): Promise<void> {
     const { user, usesToken = false } = this.options;
     if (!usesToken || user === null || error?.code !== "UNAUTHORIZED") return;
-    if (this.token !== null && happens(this.random, 0.5)) return;
+    // During the faults, old tokens stay in use and nodes that are behind issue new ones.
+    const leader = this.cluster.haveFaultsEnded ? this.cluster.leader : null;
+    if (leader === null && this.token !== null && happens(this.random, 0.5)) return;
     const { policies } = this.cluster.ledger;
     const request = { method: "POST", path: "/v1/auth/token", body: JSON.stringify({ user, password: user }) } as const;
-    const response = await this.http(this.cluster.pickNode(this.random), request).catch(errorOfCall);
+    const response = await this.http(leader ?? this.cluster.pickNode(this.random), request).catch(errorOfCall);
     if (response instanceof ProaError) return;
     this.token = (parseJson(response.body) as { token: string }).token;
     this.identity = { user, signers: [...policies] };

@@ -39,6 +39,7 @@ export class WholeCluster extends Cluster {
   readonly targetFaults = new Set<TargetFault>();
   /** The first exception of asynchronous code, which ends the run. */
   failure: { readonly error: unknown } | null = null;
+  haveFaultsEnded = false;
   /** Called when a node has opened its ports. */
   onListening: (host: Host) => void = () => undefined;
   private readonly states = new Map<Host, MachineState>();
