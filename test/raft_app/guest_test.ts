@@ -55,5 +55,6 @@ test("a listener may use and stop its replica", () =>
     const replica = await start(1, { machine: () => journal, onApplied });
     await replica.propose("a", patient);
     await replica.closed;
-    expect([await reads[0], journal.lines]).toEqual([expect.arrayContaining(["a"]), ["a", "b"]]);
+    expect(await reads[0]).toContain("a");
+    expect(journal.lines).toEqual(["a", "b"]);
   }));

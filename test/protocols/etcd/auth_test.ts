@@ -242,7 +242,7 @@ test("a user signs in with a hashed password, and cannot with an empty one", () 
     expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(bcryptHash) })).toBe(done);
     expect(await ask(client, "UserAdd", { name: "bob", password: "" })).toBe(done);
     await enableUsers(client);
-    expect(await ask(client, "Authenticate", { name: "ada", password: "hashed" })).toHaveProperty("token");
+    expect(Object.keys(await ask(client, "Authenticate", { name: "ada", password: "hashed" }))).toContain("token");
     expect(await ask(client, "Authenticate", { name: "bob", password: "" })).toContain("authentication failed");
   }));
 
