@@ -19,6 +19,9 @@ const seconds = Math.ceil(60 * Number(values.minutes));
 const jobs = String(availableParallelism());
 const sim = ["dist/proa", "sim", "--seeds", `${seed}..${seed + 999_999}`, "--jobs", jobs, "--timeout", `${seconds}s`];
 const long = ["node", "scripts/run.mjs", "test:long"];
+const testsWithSlowVariants = ["node_states", "package", "real_etcd", "released_library", "upgrade"].map(
+  (name) => `test/long/${name}_test.ts`,
+);
 
 const steps = new Map<string, { readonly command: readonly string[]; readonly env?: NodeJS.ProcessEnv }>([
   ["core", { command: sim }],
@@ -35,7 +38,8 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
       },
     },
   ],
-  ["suites", { command: [...long, "test/nightly/", "test/long/released_library_test.ts"], env: { ALL_SETUPS: "1" } }],
+  ["suites", { command: [...long, "test/nightly/", ...testsWithSlowVariants], env: { ALL_SETUPS: "1" } }],
+  ["deno", { command: ["npm", "run", "test:deno"], env: { ALL_SETUPS: "1" } }],
   ["programs", { command: [process.execPath, "scripts/real_programs.ts"] }],
   ["mutants", { command: [process.execPath, "scripts/mutants.ts", "--seeds", "2000", "--jobs", jobs] }],
 ]);

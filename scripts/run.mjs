@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { longTests } from "./long_tests.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The npm package gives the executable this name on every platform. */
@@ -33,16 +34,6 @@ const testEnvironment = {
   TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
   AWS_EC2_METADATA_DISABLED: "true",
 };
-/** `npm test` leaves these to `npm run test:long`: the tests of the executable, and files that take many seconds. */
-const longTests = `
-  long/ e2e/ conformance/pairwise fuzz/ deploy/alerts readme examples raft_examples tidy sim/seeds sim/command cli/process
-  cli/formats raft/random raft_app/recovery raft_app/replica raft_app/simulate store/store_model store/range_cursor store/images/image
-  storage/sqlite transport/tcp transport/datagram transport/hostile_datagrams net/tls/members protocols/rest/openapi
-  protocols/etcd/whole_request protocols/etcd/session protocols/etcd/watch store/groups/process wire/frame_reader
-  client/exactly_once`
-  .trim()
-  .split(/\s+/)
-  .map((name) => (name.endsWith("/") ? `test/${name}` : `test/${name}_test.ts`));
 /** Long randomized and load tests, which only `npm run nightly` runs. */
 const nightlyTests = "test/nightly/";
 const [verb, ...rest] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-/** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/long/release_test.ts uses a real release. */
+/** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/nightly/release_test.ts uses a real release. */
 import { describe, expect, test } from "bun:test";
 import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";

@@ -3,6 +3,7 @@
  * then stores secrets. Every call is sent to that node by callers that the new policy forbids.
  */
 import { expect, test } from "bun:test";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { writeQuarantine } from "../../src/storage/quarantine.ts";
@@ -117,7 +118,7 @@ const states: Readonly<Record<string, NodeState>> = {
 };
 
 for (const [name, state] of Object.entries(states)) {
-  for (const oldPolicy of state.oldPolicies ?? [disabled]) {
+  for (const oldPolicy of (state.oldPolicies ?? [disabled]).slice(runsAllSetups ? 0 : -1)) {
     test(`a node that is ${name} grants nothing if ${oldPolicy} in its old policy`, async () => {
       const cluster = await ConformanceCluster.start("plain", state.teamVoters ?? [1, 2, 3]);
       const clients: AccessClient[] = [];

@@ -3,6 +3,7 @@
  * for other versions of Node.js. test/nightly/packaged_test.ts has the slower checks.
  */
 import { expect, test } from "bun:test";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { withoutPortWarning } from "../e2e/local_demo.ts";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -87,7 +88,7 @@ interface Scene {
 }
 
 test.skipIf(obstacle !== null)(
-  "the npm package runs on every runtime, in bundles and as CommonJS, and includes types and the CLI",
+  `the npm package runs as a command and as CommonJS${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
   () =>
     withPackedPackage(async (packed) => {
       const nodes = {
@@ -96,7 +97,7 @@ test.skipIf(obstacle !== null)(
         recent: await nodeBuild(nodeVersions.recent),
       };
       const check = async (scene: Scene): Promise<void> => {
-        const checks = [programsRun, commandRuns, bundlesRun, commonJsRuns];
+        const checks = [commandRuns, commonJsRuns, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
         const results = await Promise.allSettled(checks.map((check) => check(scene)));
         expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
       };
@@ -214,7 +215,7 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
   const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm"));
   writeFileSync(join(project, "all.js"), modules.map((path) => `import ${JSON.stringify(path)};\n`).join(""));
   expect(await run(nodes.oldestNode, ["all.js"], { cwd: project })).toEqual({ status: 0, stdout: "", stderr: "" });
-  for (const proa of [nodes.oldestNode, nodes.recent].map(proaOn)) {
+  for (const proa of [nodes.oldestNode, ...(runsAllSetups ? [nodes.recent] : [])].map(proaOn)) {
     try {
       expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
       expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({

@@ -1,5 +1,6 @@
 /** Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests. */
 import { spawn, spawnSync } from "node:child_process";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import process from "node:process";
 import { expect, test } from "bun:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
@@ -93,7 +94,7 @@ test.skipIf(!hasEtcd)(
             });
         const seed = Number(process.env["SEED"] ?? 1);
         const requests = new RandomRequests(seed, leases);
-        for (let count = 0; count < 5000; count++) {
+        for (let count = 0; count < (runsAllSetups ? 5000 : 1500); count++) {
           const call = requests.next();
           const [theirs, own] = [await answerTo(real, call), await answerTo(ours, call)];
           // Of several things that are wrong with a request either names the one that it sees first.

@@ -3,6 +3,7 @@
  * come from this clone's history. test/examples_test.ts runs the released programs of examples/ that use the client.
  */
 import { describe, expect, test } from "bun:test";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -27,7 +28,7 @@ const obstacle = obstacleToReleasedBuilds();
 const releases = [...releasedCommits, previousRelease] as const;
 
 /** The last build of each version. The nightly run adds the earlier builds of 0.1.0. */
-const comparedReleases = process.env["ALL_SETUPS"] === "1" ? releases : releases.slice(releases.indexOf("33df7d8"));
+const comparedReleases = runsAllSetups ? releases : releases.slice(releases.indexOf("33df7d8"));
 
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
 const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;

@@ -1,5 +1,6 @@
 /** A cluster serves while its nodes are upgraded from a released build one by one, and back. */
 import { expect, test } from "bun:test";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { join } from "node:path";
 import { writeFileSync } from "node:fs";
 import { RealCluster } from "../e2e/cluster.ts";
@@ -29,7 +30,8 @@ const transientFailure = /: (node \d+ (was elected|leads|did not take over in ti
 test.skipIf(obstacle !== null)(
   "a cluster of released builds keeps serving during a rolling upgrade and rollback, with any leader",
   async () => {
-    const released = releasedCommits.map(releasedBinary);
+    const commits = runsAllSetups ? releasedCommits : (["f3a0b72", "618c0cf", "33df7d8"] as const);
+    const released = commits.map(releasedBinary);
     const newest = released.at(-1) ?? "";
     const programs: Record<number, readonly string[]> = Object.fromEntries(released.map((old, at) => [at + 1, [old]]));
     // A transfer must finish within one election timeout, also while many nodes share a few busy cores.

@@ -3,8 +3,9 @@
  * `ALL_SETUPS=1` runs all of them.
  */
 import { allSetups } from "../conformance/matrix.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { conformanceSuite } from "../conformance/suite.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 
 const random = seededRandom(1);
-conformanceSuite(allSetups.filter(() => process.env["ALL_SETUPS"] === "1" || random.integer(0, 2) === 0));
+conformanceSuite(allSetups.filter(() => runsAllSetups || random.integer(0, 2) === 0));
