@@ -68,6 +68,15 @@ test("a backup from a follower is restored to a new cluster", () =>
     expect(await errorOf(restoreReplica(ofStore))).toContain("backup of the key-value store");
   }));
 
+test("the backup of a replica that has just restarted holds the commands that it missed", () =>
+  withReplicas(3, async (start, _, directory) => {
+    const [first, , third] = await Promise.all([1, 2, 3].map((id) => start(id)));
+    await third.stop();
+    await fill(first);
+    const restarted = await start(3);
+    expect((await restarted.backup(join(directory, "backup"), patient)).sequence).toBe(12);
+  }));
+
 test("the commands of the store save, describe, restore and recover a replica with TLS", () =>
   withReplicas(1, async (start, [servers], directory) => {
     const tls = await nodeCertificate(directory);
