@@ -35,7 +35,7 @@ export class InputBudget {
   /** Ordered by the last progress, oldest first. */
   private readonly shares = new Map<InputHolder, Share>();
   private totalBytes = 0;
-  private isSweepScheduled = false;
+  private sweepTimer: ReturnType<typeof setTimeout> | null = null;
 
   constructor(readonly bytesMax: number) {}
 
@@ -78,14 +78,21 @@ export class InputBudget {
     for (const holder of late) this.drop(holder, "late");
   }
 
+  /** Cancels the next sweep if no input is held. A server calls this when it has stopped. */
+  cancelIdleSweep(): void {
+    if (this.sweepTimer === null || this.shares.size > 0) return;
+    clearTimeout(this.sweepTimer);
+    this.sweepTimer = null;
+  }
+
   private scheduleSweep(): void {
-    if (this.isSweepScheduled || this.shares.size === 0) return;
-    this.isSweepScheduled = true;
-    setTimeout(() => {
-      this.isSweepScheduled = false;
+    if (this.sweepTimer !== null || this.shares.size === 0) return;
+    this.sweepTimer = setTimeout(() => {
+      this.sweepTimer = null;
       this.sweep();
       this.scheduleSweep();
-    }, sweepMs).unref();
+    }, sweepMs);
+    this.sweepTimer.unref();
   }
 
   /** An address that holds no more than an equal part of the budget loses nothing. */

@@ -70,6 +70,7 @@ export function serveHttp(options: ServeOptions, listenPlain: Listen): HttpServe
       connection.finish(null);
       connection.destroy();
     }
+    input.cancelIdleSweep();
   }
 }
 

@@ -52,13 +52,15 @@ test("only incomplete input that makes no progress times out", () => {
   const [budget, dropped] = [new InputBudget(80_000), [] as string[]];
   const holder = holders(dropped);
   const [slow, trickling] = [holder("slow"), holder("trickling")];
-  budget.hold(holder("queued"), 1, "queued");
+  const queued = holder("queued");
+  budget.hold(queued, 1, "queued");
   for (let i = 1; i <= 7; i++) {
     budget.hold(slow, i * 1000, "incomplete");
     budget.hold(trickling, i, "incomplete");
     budget.sweep();
   }
   expect(dropped).toEqual(["trickling late"]);
+  budget.release(queued); // otherwise the sweeps would go on during other tests
 });
 
 interface Served {
