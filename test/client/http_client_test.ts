@@ -3,12 +3,28 @@ import { describe, expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
 import type { ClientRequest } from "../../src/client/http/client.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 import { enoughTime } from "../helpers/enough_time.ts";
 import { desertedEndpoint, foreignNode, ok, readyNode, refusal, silentServer, withServers } from "./foreign_server.ts";
 import type { ForeignServer, Reaction, Received } from "./foreign_server.ts";
 
 function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
   return new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
+}
+
+/** A client whose clock jumps to `leftMs` before its deadline once `node` has received three requests. */
+function clientEndingAfter(node, { endpoints, leftMs }): HttpClient {
+  const deadline = performance.now() + 60_000;
+  let skippedMs = 0;
+  const now = () => {
+    if (node.requests.length >= 3) skippedMs ||= deadline - leftMs - performance.now();
+    return performance.now() + skippedMs;
+  };
+  return new HttpClient({
+    endpoints,
+    deadline,
+    platform: { ...systemPlatform, clock: { ...systemPlatform.clock, now } },
+  });
 }
 
 const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", operationName: "get a" };
@@ -79,8 +95,7 @@ describe("a read", () => {
     const nobody = await desertedEndpoint();
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(() => leaderless)], async (node) => {
-      const ms = await enoughTime(300, () => fetch(`http://${node.endpoint}`));
-      const error = await failure(client([node.endpoint, nobody], ms).read(get));
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint, nobody], leftMs: 0 }).read(get));
       expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
       expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`, `${nobody}: connection refused`]);
       expect(node.requests.length).toBeGreaterThan(2);
@@ -89,9 +104,8 @@ describe("a read", () => {
 
   test("keeps the rejection reason when the last attempts get no response", async () => {
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
-    await withServers([foreignNode(inTurn(leaderless, leaderless, "hang"))], async (node) => {
-      const ms = await enoughTime(300, () => fetch(`http://${node.endpoint}/readyz`));
-      const error = await failure(client([node.endpoint], ms).read(get));
+    await withServers([foreignNode(inTurn(leaderless, leaderless, leaderless, "hang"))], async (node) => {
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 300 }).read(get));
       expect(error.code).toBe("NO_LEADER");
       expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`]);
     });
