@@ -11,7 +11,7 @@ const keys = 10_000;
 const megabyte = 1e6;
 
 test.skipIf(process.platform !== "linux")(
-  "with --memory small and a short history, nodes with 10,000 keys use under 100 MB under load",
+  "with --memory small and a short history, nodes with 10,000 keys allocate under 64 MB under load",
   async () => {
     const use = async (cluster: RealCluster): Promise<void> => {
       const settings = { method: "PATCH", body: JSON.stringify({ history_revisions: 10_000 }) };
@@ -26,14 +26,15 @@ test.skipIf(process.platform !== "linux")(
         }
       }
       await kv.close();
-      for (const id of cluster.ids) expect(residentBytes(await cluster.pidOf(id))).toBeLessThan(100 * megabyte);
+      for (const id of cluster.ids) expect(anonymousBytes(await cluster.pidOf(id))).toBeLessThan(64 * megabyte);
     };
     await withCluster(use, 3, ["--memory", "small"]);
   },
   120_000,
 );
 
-function residentBytes(pid: number): number {
-  const [, kilobytes] = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+/** Without the pages of the executable, which processes share and the kernel can reclaim. */
+function anonymousBytes(pid: number): number {
+  const [, kilobytes] = /RssAnon:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
   return Number(kilobytes) * 1024;
 }
