@@ -20,11 +20,9 @@ function clientEndingAfter(node, { endpoints, leftMs }): HttpClient {
     if (node.requests.length >= 3) skippedMs ||= deadline - leftMs - performance.now();
     return performance.now() + skippedMs;
   };
-  return new HttpClient({
-    endpoints,
-    deadline,
-    platform: { ...systemPlatform, clock: { ...systemPlatform.clock, now } },
-  });
+  const { clock } = systemPlatform;
+  const at = (time: number, callback: () => void) => clock.at(time - skippedMs, callback);
+  return new HttpClient({ endpoints, deadline, platform: { ...systemPlatform, clock: { ...clock, now, at } } });
 }
 
 const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", operationName: "get a" };
