@@ -134,7 +134,7 @@ function checkSnapshots(directory: string, issues: string[]): number {
       store.verify(name);
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      issues.push(error.message);
+      if (existsSync(join(path, name))) issues.push(error.message); // a running node may have removed it
     }
   }
   return names.length;

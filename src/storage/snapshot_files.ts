@@ -2,18 +2,7 @@
  * Stores snapshots as files in one directory. A snapshot is written under a temporary name and renamed when it is
  * complete and durable. So an invalid file under a snapshot's name is corrupt, never unfinished (rule P10).
  */
-import {
-  close,
-  closeSync,
-  existsSync,
-  fdatasyncSync,
-  fsyncSync,
-  openSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, renameSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
@@ -26,6 +15,7 @@ import {
   openRandomAccessFile,
   syncDirectory,
 } from "./files.ts";
+import { unlinkLargeFile } from "./large_file_removal.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { SnapshotEncoder } from "./snapshot_encoder.ts";
 import {
@@ -41,9 +31,6 @@ import {
 
 /** Sync after this many bytes. A single sync at the end would block the event loop and every log commit. */
 const unsyncedBytesMax = 1024 * 1024;
-
-/** The blocks of a larger file are freed in the background. Bytes. */
-const inlineUnlinkBytesMax = 32 * 1024 * 1024;
 
 /** Opens the snapshots in `directory`, creating it if necessary. The store must be the only writer. */
 export function openSnapshotFiles(directory: string): SnapshotStore {
@@ -61,6 +48,8 @@ class SnapshotFiles implements SnapshotStore {
    * Null before the first query.
    */
   private filesByGroup: Map<GroupId, Set<string>> | null = null;
+  /** The open files by name. The blocks of a removed file are freed when its last reader closes it. */
+  private readonly openFiles = new Map<string, { readers: number; free: (() => void) | null }>();
 
   constructor(private readonly directory: string) {}
 
@@ -127,12 +116,30 @@ class SnapshotFiles implements SnapshotStore {
 
   /** Need not be durable: a file that reappears after a power failure is removed again. */
   private removeFile(name: string): void {
-    wrapFileErrors(`remove ${join(this.directory, name)}`, () => unlink(join(this.directory, name)));
+    const path = join(this.directory, name);
+    const free = wrapFileErrors(`remove ${path}`, () => unlinkLargeFile(path));
+    const open = this.openFiles.get(name);
+    this.openFiles.delete(name);
+    if (open === undefined) free?.();
+    else open.free = free;
   }
 
   private decoder(name: string): SnapshotDecoder {
     assert(parseSnapshotName(name) !== null, "a snapshot has a snapshot's name");
-    return new SnapshotDecoder(name, openSnapshotFile(name, join(this.directory, name)));
+    const file = openSnapshotFile(name, join(this.directory, name));
+    const open = this.openFiles.get(name) ?? { readers: 0, free: null };
+    this.openFiles.set(name, open);
+    open.readers++;
+    let isClosed = false;
+    const close = (): void => {
+      if (isClosed) return;
+      isClosed = true;
+      file.close();
+      if (--open.readers > 0) return;
+      if (this.openFiles.get(name) === open) this.openFiles.delete(name);
+      open.free?.();
+    };
+    return new SnapshotDecoder(name, { ...file, close });
   }
 }
 
@@ -191,7 +198,7 @@ class FileWriter implements SnapshotWriter {
     this.file = null;
     wrapFileErrors(`remove ${this.path}`, () => {
       closeSync(file);
-      unlink(this.path);
+      unlinkLargeFile(this.path)?.();
     });
     this.onDone();
   }
@@ -206,20 +213,6 @@ class FileWriter implements SnapshotWriter {
       fdatasyncSync(file);
       this.unsyncedBytes = 0;
     });
-  }
-}
-
-/**
- * Freeing the blocks and cached pages of a large file can take longer than an election timeout. The kernel does that
- * when the last descriptor closes, so a descriptor stays open across the unlink and is closed on another thread.
- */
-function unlink(path: string): void {
-  const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  const file = bytes > inlineUnlinkBytesMax ? openSync(path, "r") : null;
-  try {
-    rmSync(path, { force: true });
-  } finally {
-    if (file !== null) close(file, () => undefined);
   }
 }
 

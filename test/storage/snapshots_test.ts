@@ -1,13 +1,18 @@
 /** Snapshot stores on disk and in memory, including crashes and I/O errors. */
 import { describe, expect, test } from "bun:test";
 import {
+  closeSync,
   cpSync,
   existsSync,
+  fstatSync,
+  linkSync,
   mkdtempSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -16,6 +21,7 @@ import { join } from "node:path";
 import { ProaError } from "../../src/lib/errors.ts";
 import { MemorySnapshots, openSnapshotFiles, type SnapshotStore } from "../../src/storage/mod.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
 import {
   chunkBytes,
   damageIn,
@@ -158,6 +164,27 @@ describe("snapshot files", () => {
       expect(readdirSync(directory).length).toBe(1);
       writer.abort();
       expect(readdirSync(directory)).toEqual([]);
+    }));
+
+  test("a large file is freed in steps, but not while it is read or has another name", () =>
+    inTempDirectory(async (directory) => {
+      const store = openSnapshotFiles(directory);
+      const image = imageOf(40 * 1024 * 1024);
+      const [linked, opened, unused] = [1, 2, 3].map((index) => write(store, metaAt(index), image, image.length));
+      linkSync(join(directory, linked), join(directory, "copy"));
+      const reader = store.open(opened);
+      const observers = [opened, unused].map((name) => openSync(join(directory, name), "r"));
+      const isShrunk = (file: number) => Promise.resolve(fstatSync(file).size < image.length / 4);
+      store.removeAllBut(0, []);
+      await until("the unused file shrinks", () => isShrunk(observers[1]));
+      expect([statSync(join(directory, "copy")).size > image.length, await isShrunk(observers[0])]).toEqual([
+        true,
+        false,
+      ]);
+      reader.readAll(() => undefined);
+      reader.close();
+      await until("the file shrinks after its reader has closed it", () => isShrunk(observers[0]));
+      for (const file of observers) closeSync(file);
     }));
 
   test("unrelated files are neither listed nor removed", () =>
