@@ -1,34 +1,17 @@
 /** Observes the event loop of this process. */
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { run } from "./run.ts";
+import { runFile } from "./runtime.ts";
 
-/** Runs `body`, and returns where the timers were set that are still pending after it. */
-export async function timersLeftBy(body: () => Promise<void>): Promise<string[]> {
-  const original = { setTimeout, clearTimeout, setInterval, clearInterval };
-  const pending = new Map<unknown, string>();
-  const set = (name: "setTimeout" | "setInterval") => (callback: () => void, ms?: number) => {
-    const timer: unknown = original[name](() => {
-      if (name === "setTimeout") pending.delete(timer);
-      callback();
-    }, ms);
-    pending.set(timer, String(new Error(`${ms} ms`).stack));
-    return timer;
-  };
-  const clear = (timer: never): void => {
-    pending.delete(timer);
-    original.clearTimeout(timer);
-  };
-  Object.assign(globalThis, {
-    setTimeout: set("setTimeout"),
-    setInterval: set("setInterval"),
-    clearTimeout: clear,
-    clearInterval: clear,
+/** Returns the output of a scenario of `leftover_timers.ts`. */
+export async function timersLeftBy(scenario: "client" | "replicas"): Promise<string> {
+  const [program, ...flags] = runFile;
+  const file = fileURLToPath(new URL("leftover_timers.ts", import.meta.url));
+  const { status, stdout, stderr } = await run(program, [...flags, file], {
+    env: { ...process.env, SCENARIO: scenario },
   });
-  try {
-    await body();
-    await new Promise((resolve) => setImmediate(resolve));
-    return [...pending.values()];
-  } finally {
-    Object.assign(globalThis, original);
-  }
+  return status === 0 ? stdout : stderr;
 }
 
 /** Counts steps that each take a millisecond, and the most that ran without a turn of the event loop between them. */
