@@ -112,7 +112,13 @@ export class ConformanceCluster {
   /** Adds a running node as a learner. */
   async add(id: number): Promise<void> {
     const [replicate, service] = [0, 1].map((which) => `127.0.0.1:${this.port(id, which)}`);
-    await this.asRoot(1, "POST /v1/members", { add: { id, replicate, service } });
+    await until(`node ${id} is a learner`, async () => {
+      if (this.node(1).servers.some((server) => server.id === id)) return true;
+      await this.asRoot(1, "POST /v1/members", { add: { id, replicate, service } }).catch((error: Error) => {
+        if (!error.message.startsWith("OUTCOME_UNKNOWN:")) throw error;
+      });
+      return false;
+    });
   }
 
   /** Waits until the nodes have applied the same entries. */
@@ -166,8 +172,23 @@ export class ConformanceCluster {
     return { ...target, token: ((await response.json()) as { token: string }).token };
   }
 
+  /**
+   * Repeats the call during an election, as a client would. The nodes share their event loop with the test, and a burst
+   * of calls can block it for longer than the election timeout.
+   */
   async asRoot(id: number, call: string, body?: unknown): Promise<Response> {
-    return rest(await this.target(id, "default", "password", "root"), call, body);
+    const target = await this.target(id, "default", "password", "root");
+    let response = Response.error();
+    await until(`a leader accepts ${call}`, async () => {
+      try {
+        response = await rest(target, call, body);
+        return true;
+      } catch (error) {
+        if (error instanceof Error && /^(NO|NOT)_LEADER:/.test(error.message)) return false;
+        throw error;
+      }
+    });
+    return response;
   }
 
   /** The lines about requests of known clients, from a byte offset on. Also returns the offset after them. */
