@@ -6,6 +6,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { descriptorsMax } from "../net/http/descriptors.ts";
 import type { Runtime } from "./runtime.ts";
+import { fileSystemSize } from "../lib/file_system_size.ts";
 
 export interface ProcessStats {
   /** The name and version of the runtime, such as `bun 1.4.5`. */
@@ -82,10 +83,10 @@ export function machineOf(
 }
 
 async function readDataStats(data: { readonly directory: string; readonly snapshots: string }): Promise<DataStats> {
-  const { bavail, blocks, bsize, type } = await statfs(data.directory);
+  const stats = await statfs(data.directory);
   const log = await directoryBytes(data.directory);
   const snapshots = await directoryBytes(join(data.directory, data.snapshots));
-  return { log, snapshots, available: bavail * bsize, size: blocks * bsize, fileSystem: fileSystemName(type) };
+  return { log, snapshots, ...fileSystemSize(stats), fileSystem: fileSystemName(stats.type) };
 }
 
 /** A prefix of the boot id, which is not secret. The prefix is enough for comparison. */

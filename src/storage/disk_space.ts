@@ -4,6 +4,7 @@ import { rmSync, statfsSync, statSync, truncateSync, writeFileSync } from "node:
 import { join } from "node:path";
 import { isFileError, namesIn } from "./files.ts";
 import { databaseFile } from "./sqlite_database.ts";
+import { type FileSystemSize, fileSystemSize } from "../lib/file_system_size.ts";
 
 /** Room for a full write-ahead log and its checkpoint, plus the share that is kept for the next start. */
 const reserveBytesMax = 10 * 1024 * 1024;
@@ -17,10 +18,10 @@ export class DiskSpace {
   }
 
   /** Bytes of the file system; null if it does not report them. */
-  measure(): { readonly available: number; readonly size: number } | null {
+  measure(): FileSystemSize | null {
     try {
-      const { bavail, blocks, bsize } = statfsSync(this.directory);
-      return blocks === 0 ? null : { available: bavail * bsize, size: blocks * bsize };
+      const space = fileSystemSize(statfsSync(this.directory));
+      return space.size === 0 ? null : space;
     } catch (error) {
       if (!isFileError(error)) throw error;
       return null;

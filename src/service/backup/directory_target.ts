@@ -5,6 +5,7 @@ import { join, sep } from "node:path";
 import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
 import { hasCode, isError } from "../../lib/system_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
+import { fileSystemSize } from "../../lib/file_system_size.ts";
 
 const temporarySuffix = ".tmp";
 /** The free space is measured again after this much was written. */
@@ -79,10 +80,10 @@ export class DirectoryTarget implements BackupTarget {
     let allowedBytes = 0;
     for await (const chunk of chunks) {
       if (isShared && chunk.length > allowedBytes) {
-        const { bavail, bsize } = await statfs(this.directory);
+        const { available } = fileSystemSize(await statfs(this.directory));
         const reserveBytes = dataDisk.reserveBytes();
         allowedBytes = Math.max(chunk.length, measureBytes);
-        if (bavail * bsize - allowedBytes < reserveBytes) {
+        if (available - allowedBytes < reserveBytes) {
           const reason = `it is on the disk of the data, where the node needs ${Math.ceil(reserveBytes / 2 ** 20)} MiB free`;
           throw new ProaError(
             "DISK_FAILED",
@@ -105,6 +106,6 @@ export class DirectoryTarget implements BackupTarget {
 
 /** Subvolumes and overlays share the space of one disk under different device numbers, but report its size. */
 async function isSameDisk(first: string, second: string): Promise<boolean> {
-  const sizeOf = (path: string): Promise<number> => statfs(path).then(({ blocks, bsize }) => blocks * bsize);
+  const sizeOf = (path: string): Promise<number> => statfs(path).then((stats) => fileSystemSize(stats).size);
   return (await stat(first)).dev === (await stat(second)).dev || (await sizeOf(first)) === (await sizeOf(second));
 }

@@ -1,0 +1,18 @@
+/** The size of a file system, as `df` reports it. */
+import type { StatsFs } from "node:fs";
+
+export interface FileSystemSize {
+  readonly available: number;
+  readonly size: number;
+}
+
+/** Bytes. Blocks are counted in `frsize`, which differs from `bsize` on virtiofs, and which Node.js 22 does not report. */
+export function fileSystemSize({
+  bavail,
+  blocks,
+  bsize,
+  frsize,
+}: StatsFs & { readonly frsize?: number }): FileSystemSize {
+  const unit = frsize === undefined || frsize === 0 ? bsize : frsize;
+  return { available: bavail * unit, size: blocks * unit };
+}
