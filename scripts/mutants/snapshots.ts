@@ -21,6 +21,11 @@ export const snapshotsMutants: readonly Mutant[] = [
     find: "this.recording.push({ seq, name });",
     replace: "this.ports.store.removeAllBut(this.group, [name]);",
   }),
+  mutant("a released store serves reads", {
+    file: "src/store/store.ts",
+    find: 'if (this.released !== null) return "unsettled";',
+    replace: "",
+  }),
   mutant("start keeps the snapshots that a power cut brought back", {
     file: "src/driver/snapshotter.ts",
     find: "store.removeAllBut(this.group, index === 0 ? [] : [name]);",

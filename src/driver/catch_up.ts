@@ -3,14 +3,14 @@ import { type Index, membersOf, type Message, type RaftState } from "../raft/mod
 
 /**
  * - `founding`: a founding member that no leader has contacted. The group may not have formed yet.
- * - `behind`: the replica is replaying its log, or is new and is still receiving the log.
+ * - `behind`: the replica is replaying its log or loading a snapshot, or is new and is still receiving the log.
  * - `current`: the replica has caught up once. It may lag again later.
  */
 export type CatchUpState = "founding" | "behind" | "current";
 
 export class CatchUp {
   /** Whether the log at startup did not prove that this replica is a member. Only a leader can then tell how far it is. */
-  private readonly isNew: boolean;
+  private isNew: boolean;
   /**
    * The commit index at startup, or for a new replica the first commit index that a leader reports. The only voter waits
    * for its whole log: it needs nobody to commit it, and a crash may have lost the note of what it has acknowledged.
@@ -35,7 +35,14 @@ export class CatchUp {
     if (this.target === null && message.kind === "AppendEntries") this.target = message.commitIndex;
   }
 
-  /** Returns true once: when `appliedIndex` makes the replica current. */
+  /** The replica has released its state, and is behind until it has applied `index`. */
+  waitFor(index: Index): void {
+    if (this.isDone) this.isNew = false;
+    this.isDone = false;
+    this.target = Math.max(this.target ?? 0, index);
+  }
+
+  /** Returns true when `appliedIndex` makes the replica current. */
   onApplied(appliedIndex: Index): boolean {
     if (this.isDone || appliedIndex < (this.target ?? 1)) return false;
     const { log, term, id } = this.raft;

@@ -18,6 +18,7 @@ import {
   type Ready,
   type Restored,
   type SoftState,
+  type Index,
 } from "../raft/mod.ts";
 import type { SnapshotMeta, SnapshotStore } from "../storage/mod.ts";
 import { membershipCodec } from "../wire/membership_codec.ts";
@@ -160,7 +161,8 @@ export class Group<M extends Machine = Machine> {
   private rejection(): Rejection | null {
     const { view } = this.raft;
     if (this.stopping) return reject(view, "stopping");
-    return view.role.kind === "leader" ? null : rejectAsNonLeader(view);
+    if (view.role.kind !== "leader") return rejectAsNonLeader(view);
+    return this.snapshotter.isLoading ? reject(view, "overloaded") : null; // writes are checked against the state
   }
 
   read(request: ReadRequest, consistency: Consistency): void {
@@ -246,12 +248,12 @@ export class Group<M extends Machine = Machine> {
 
   /** Takes the core's pending work. Takes no committed entries while an expensive entry is being applied. */
   takeReady(): Ready | null {
-    return this.raft.ready({ takesCommitted: !this.applier.isBehind });
+    return this.raft.ready({ takesCommitted: !this.isApplying });
   }
 
-  /** Whether an entry is partly applied, so that {@link resumeApply} must be called in the next loop iteration. */
+  /** Whether an entry is partly applied or a snapshot partly loaded, so that {@link resumeApply} must be called next. */
   get isApplying(): boolean {
-    return this.applier.isBehind;
+    return this.applier.isBehind || this.snapshotter.isLoading;
   }
 
   /** Whether writes wait for their check, which continues in the next loop iteration. */
@@ -260,7 +262,8 @@ export class Group<M extends Machine = Machine> {
   }
 
   resumeApply(): void {
-    this.apply();
+    if (!this.snapshotter.isLoading) this.apply();
+    else if (this.snapshotter.loadSlice()) this.machine.onSnapshotInstalled?.();
     this.reads.onApplied();
     if (this.catchUp.onApplied(this.machine.appliedIndex)) this.onChange();
   }
@@ -293,11 +296,7 @@ export class Group<M extends Machine = Machine> {
       this.apply();
     }
     for (const chunk of ready.chunks) {
-      if (!this.snapshotter.storeChunk(this.raft, chunk)) continue;
-      this.applier.clear();
-      this.machine.onSnapshotInstalled?.();
-      this.writes.onSkipped(this.machine.appliedIndex);
-      this.changes.fail("leadershipLost");
+      if (this.snapshotter.storeChunk(this.raft, chunk)) this.onSnapshotInstalled(chunk.snapshot.index);
     }
     for (const read of ready.reads) this.reads.onDecided(read);
     this.reads.onApplied();
@@ -307,6 +306,15 @@ export class Group<M extends Machine = Machine> {
       this.wasReady = this.ready;
       this.onChange();
     }
+  }
+
+  private onSnapshotInstalled(index: Index): void {
+    this.applier.clear();
+    if (this.snapshotter.isLoading) this.catchUp.waitFor(index);
+    else this.machine.onSnapshotInstalled?.();
+    this.writes.onSkipped(index);
+    this.changes.fail("leadershipLost");
+    this.onChange();
   }
 
   private onSoftState(softState: SoftState, now: Millis): void {

@@ -22,6 +22,7 @@ import { snapshotName, type SnapshotMeta, type SnapshotStore, type SnapshotWrite
 import type { ReplicaLimits } from "./limits.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
 import { type LogSpan, LogSampler } from "./log_sampler.ts";
+import type { SnapshotReader } from "../storage/mod.ts";
 
 export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;
@@ -46,6 +47,14 @@ interface IncomingSnapshot {
   readonly progress: Progress;
 }
 
+/** A snapshot that has replaced the log, and that the state machine is reading from disk. */
+interface LoadingSnapshot {
+  readonly reader: SnapshotReader;
+  readonly sink: ImageSink;
+  readonly progress: Progress;
+  offset: number;
+}
+
 /** For responsive followers that lag, at least this multiple of the usual trailing log is retained. */
 const trailingFactorMax = 4;
 /** What an entry costs in a message and on disk, besides its payload. Bytes. */
@@ -68,6 +77,7 @@ export class Snapshotter {
   private readonly readers: SnapshotReaders;
   private taking: SnapshotInProgress | null = null;
   private receiving: IncomingSnapshot | null = null;
+  private loading: LoadingSnapshot | null = null;
   private logSampler: LogSampler;
   /** What was applied since the newest snapshot. */
   private sinceSnapshot: LogSpan = { entries: 0, bytes: 0 };
@@ -144,6 +154,11 @@ export class Snapshotter {
     return this.taking !== null;
   }
 
+  /** Whether the state machine has no state yet for the snapshot that was installed. See {@link loadSlice}. */
+  get isLoading(): boolean {
+    return this.loading !== null;
+  }
+
   /** Requests a snapshot that replaces the applied log. Returns false if the latest snapshot is current. */
   compactLog(): boolean {
     this.isUrgent = this.sinceSnapshot.entries > 0;
@@ -171,7 +186,7 @@ export class Snapshotter {
     const { snapshotEntries, snapshotSizeBytes, largeSnapshotBytes } = this.limits;
     const { entries, bytes } = this.sinceSnapshot;
     if (this.isUrgent && entries > 0) return true;
-    const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes / 2);
+    const bytesMax = Math.max(snapshotSizeBytes, this.imageBytes);
     const entriesMax = snapshotEntries * Math.max(1, this.imageBytes / largeSnapshotBytes);
     return entries >= entriesMax * this.jitterFactor || bytes >= bytesMax * this.jitterFactor;
   }
@@ -262,7 +277,7 @@ export class Snapshotter {
     }
   }
 
-  /** Stores a chunk. Returns whether it completed a snapshot that replaced the state machine's state. */
+  /** Stores a chunk. Returns whether it completed a snapshot that replaced the log. */
   storeChunk(raft: Raft, { snapshot, membership, bytes, offset, chunk }: InstallSnapshot): boolean {
     if (offset === 0) this.startReceiving({ group: this.group, ...snapshot, membership });
     const { receiving } = this;
@@ -277,7 +292,7 @@ export class Snapshotter {
     }
     try {
       receiving.sink.push(chunk);
-      if (isLast) this.install(raft, receiving, bytes);
+      if (isLast) receiving.sink.finish();
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
       this.ports.logger.log("warn", "snapshot refused", { index: snapshot.index, reason: error.message });
@@ -285,6 +300,7 @@ export class Snapshotter {
       raft.rejectInstall(snapshot);
       return false;
     }
+    if (isLast) this.install(raft, receiving, bytes);
     return isLast;
   }
 
@@ -292,20 +308,49 @@ export class Snapshotter {
     this.abortReceiving();
     const { store, machine } = this.ports;
     const progress = progressLog(this.ports, "receiving snapshot", "bytes", { index: meta.index });
-    this.receiving = { meta, writer: store.create(meta), sink: machine.restore(meta.index), progress };
+    const sink = machine.inPlace?.verify(meta.index) ?? machine.restore(meta.index);
+    this.receiving = { meta, writer: store.create(meta), sink, progress };
   }
 
   /** Commits the file first. The core then records the snapshot and the new log start in one write (rule S3). */
-  private install(raft: Raft, { meta, writer, sink }: IncomingSnapshot, bytes: number): void {
+  private install(raft: Raft, { meta, writer }: IncomingSnapshot, bytes: number): void {
     const { index, term, membership } = meta;
-    sink.finish();
     writer.commit();
     this.unrecorded = [...this.unrecorded, writer.name];
     this.receiving = null;
     this.abortTaking();
     this.resetTo({ index, bytes });
+    this.startLoading(writer.name, index);
     raft.install({ index, term, membership, bytes });
     this.ports.logger.log("info", "snapshot installed", { index, term, bytes });
+  }
+
+  /** The snapshot must be verified and committed (rule S8). */
+  private startLoading(name: string, index: Index): void {
+    const { store, machine } = this.ports;
+    if (machine.inPlace === undefined) return;
+    this.abortLoading();
+    machine.inPlace.release();
+    const progress = progressLog(this.ports, "loading snapshot", "bytes", { index });
+    this.loading = { reader: store.open(name), sink: machine.restore(index), progress, offset: 0 };
+  }
+
+  /**
+   * Returns whether the state is complete. Throws {@link CorruptError} if the disk has damaged the snapshot since it was
+   * verified, as the next start would.
+   */
+  loadSlice(): boolean {
+    const { loading } = this;
+    assert(loading !== null, "no snapshot is being loaded");
+    const { reader, sink, progress, offset } = loading;
+    const slice = reader.read({ offset, bytesMax: slicesAtOnceMax * this.limits.snapshotSliceBytes });
+    sink.push(slice);
+    loading.offset += slice.length;
+    progress(loading.offset, reader.bytes);
+    if (loading.offset < reader.bytes) return false;
+    sink.finish();
+    this.abortLoading();
+    return true;
   }
 
   /** A write was handed to storage. */
@@ -337,7 +382,13 @@ export class Snapshotter {
   close(): void {
     this.abortTaking();
     this.abortReceiving();
+    this.abortLoading();
     this.readers.close();
+  }
+
+  private abortLoading(): void {
+    this.loading?.reader.close();
+    this.loading = null;
   }
 
   private abortTaking(): void {

@@ -26,6 +26,16 @@ export interface Machine extends MachineHooks {
   snapshot(): ImageSource;
   /** Starts to replace the state with a snapshot taken at `index`. Nothing changes until {@link ImageSink.finish}. */
   restore(index: Index): ImageSink;
+  /** Without it, the old state and the new one are both in memory while the leader's snapshot arrives. */
+  readonly inPlace?: InPlaceRestore;
+}
+
+/** Lets the driver verify a snapshot as it arrives, release the old state, and only then load the snapshot from disk. */
+export interface InPlaceRestore {
+  /** Rejects corrupt or unsupported data, and changes nothing. If the restore fails nevertheless, the process stops. */
+  verify(index: Index): ImageSink;
+  /** Drops the state. Until a restore finishes, the machine is applying and its queries are `unsettled`. */
+  release(): void;
 }
 
 /** Optional callbacks for a machine that has timers or proposes commands itself. */

@@ -15,6 +15,7 @@ export const denoRuntime: Runtime = {
   name: "deno",
   version: Deno.version.deno,
   self: [Deno.execPath(), "run", "--allow-all", fileURLToPath(Deno.mainModule)],
+  collectGarbage: () => undefined,
   prepareToServe: () => undefined,
   nodeEnvironment: {},
   openSqlite: openNodeSqlite,

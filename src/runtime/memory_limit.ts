@@ -7,11 +7,24 @@ import { join } from "node:path";
 export function memoryLimit(root = "/"): number {
   const groups = read(join(root, "proc/self/cgroup")).matchAll(/^\d+:(|[^:\n]*\bmemory\b[^:\n]*):(.*)$/gm);
   const limits = [...groups].flatMap(([, controllers, path = ""]) => {
-    const [mount, file] = controllers === "" ? ["", "memory.max"] : ["memory", "memory.limit_in_bytes"];
     const parts = path.split("/");
-    return parts.map((_, at) => Number(read(join(root, "sys/fs/cgroup", mount, ...parts.slice(0, at + 1), file))));
+    return parts.flatMap((_, at) => {
+      const directory = join(root, "sys/fs/cgroup", controllers === "" ? "" : "memory", ...parts.slice(0, at + 1));
+      return (controllers === "" ? limitsOfVersion2 : limitsOfVersion1)(directory).map(Number);
+    });
   });
   return Math.min(totalmem(), ...limits.filter((limit) => limit > 0));
+}
+
+/** Above `memory.high`, the kernel slows the process down so much that the node cannot serve. */
+function limitsOfVersion2(directory: string): readonly string[] {
+  return ["memory.max", "memory.high"].map((name) => read(join(directory, name)));
+}
+
+/** A container sees the limits of its hidden ancestors only in `memory.stat`. */
+function limitsOfVersion1(directory: string): readonly string[] {
+  const [, inherited = ""] = /^hierarchical_memory_limit (\d+)$/m.exec(read(join(directory, "memory.stat"))) ?? [];
+  return [read(join(directory, "memory.limit_in_bytes")), inherited];
 }
 
 function read(path: string): string {

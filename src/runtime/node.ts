@@ -11,6 +11,7 @@ export const nodeRuntime: Runtime = {
   name: "node",
   version: process.versions.node,
   self: [process.execPath, main],
+  collectGarbage: () => undefined,
   prepareToServe: () => undefined,
   nodeEnvironment: {},
   openSqlite: openNodeSqlite,

@@ -18,6 +18,8 @@ export interface Runtime {
    * opening or writing anything.
    */
   prepareToServe(memory?: MemoryMode, mayReexecute?: boolean): void;
+  /** Frees unreachable memory now, if the runtime would not do so before much more is allocated. */
+  collectGarbage(): void;
   /** Environment variables for a node that this process starts, so that the node need not re-execute itself. */
   readonly nodeEnvironment: Readonly<Record<string, string>>;
   /** Opens (and creates) a SQLite database. Throws {@link SqliteError}. */

@@ -44,6 +44,7 @@ export async function startOptionsOf(options: NodeOptions): Promise<StartOptions
     listenService: listenService === undefined ? listenService : parseListenAddress(listenService),
     data: resolve(data),
     memoryLimitBytes: memoryLimit(),
+    isMemoryLimitDetected: true,
     version: packageFile.version,
   };
 }

@@ -63,6 +63,8 @@ export interface StartOptions extends SecurityOptions {
   readonly limits: NodeLimits;
   /** The memory that the process must stay under. */
   readonly memoryLimitBytes: number;
+  /** Whether that limit is the host's, which may change while the node runs. */
+  readonly isMemoryLimitDetected?: boolean;
   /** The largest datagram, in bytes. By default it is chosen for each peer. */
   readonly mtu?: number | undefined;
   /** The port of the etcd API. Default: none. */

@@ -79,7 +79,7 @@ async function attachStore(
     newMachine: () => new Store(randomBytes(4).readInt32BE()),
   });
   running.defer(() => node.stop());
-  running.defer(monitorHealth(node, settings, { storage, transport, logger }));
+  running.defer(monitorHealth(node, settings, { runtime, storage, transport, logger }));
   const peers = Promise.withResolvers<PeerApi>();
   running.defer(foundAtCurrentLevel(node, peers.promise));
   if (logger.wantsDebug === true) logEvents(node, logger);

@@ -27,7 +27,7 @@ import {
   Versions,
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
-import { recordHash, StateHash } from "./state_hash.ts";
+import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
 import { inSteps, type WorkBudget, type Work } from "./work.ts";
 
 /** The extra cost of deleting a key that must be detached from its lease, in plain key deletions. */
@@ -367,6 +367,11 @@ export class KeySpace {
     rows.setPrevious(change, replaced);
     this.hash.add(this.versions.lastHash);
     return replaced;
+  }
+
+  /** Counts a version of an image that is only verified. */
+  restoreHash(version: RecordHash): void {
+    this.hash.add(version);
   }
 
   /** Covers all readable versions, the current revision and the compacted revision. */

@@ -12,6 +12,8 @@ import { WorkBudget } from "./work.ts";
 /** After this many attempts were overtaken by compactions or snapshots, the read runs to its end in one call. */
 const restartsMax = 3;
 
+type CurrentState = ReadSource & { readonly appliedIndex: Index };
+
 interface Attempt {
   readonly index: Index;
   readonly state: StoreState;
@@ -26,21 +28,24 @@ export class LongRead {
 
   constructor(
     private readonly queries: Uint8Array,
-    private readonly current: () => ReadSource & { readonly appliedIndex: Index },
+    /** Null while the store has no state. */
+    private readonly current: () => CurrentState | null,
   ) {}
 
   /** The index of the last entry that the responses reflect. */
   get index(): Index {
-    return this.attempt?.index ?? this.current().appliedIndex;
+    return this.attempt?.index ?? this.current()?.appliedIndex ?? 0;
   }
 
   /** Runs one slice. Call it again while it returns `unfinished`. Only the last call appends to `responses`. */
   step(responses: ByteWriter, options: ReadOptions): ReadStatus {
     if (options.budget?.isSpent === true) return "unfinished";
-    const { state, isApplying } = this.current();
+    const current = this.current();
+    if (current === null) return "unsettled";
+    const { state, isApplying } = current;
     if (this.attempt !== null && this.attempt.state !== state) return this.restart();
     const isFirst = this.attempt === null;
-    const attempt = (this.attempt ??= this.begin());
+    const attempt = (this.attempt ??= this.begin(current));
     const { before, executor } = attempt;
     const isUnlimited = this.restarts >= restartsMax;
     const outcome = executor.run(
@@ -54,8 +59,7 @@ export class LongRead {
     return outcome;
   }
 
-  private begin(): Attempt {
-    const { state, before, appliedIndex: index } = this.current();
+  private begin({ state, before, appliedIndex: index }: CurrentState): Attempt {
     const responses = new ByteWriter();
     const reading = new QueryExecutor(this.queries, responses);
     return {

@@ -80,6 +80,8 @@ export interface StateMachine {
    * until the history reaches four times its configured memory limit.
    */
   compactionDueBefore(heldRevision: number): number | null;
+  /** The revision to compact to if the history is larger than `bytesMax`; otherwise null. */
+  compactionToFit(bytesMax: number): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */
@@ -99,4 +101,11 @@ export interface StateMachine {
    * index. Nothing changes until {@link ImageSink.finish}, and an attempt can be abandoned without cleanup.
    */
   restore(appliedIndex: Index): ImageSink;
+  /** Like {@link restore}, but only checks the image. It retains neither keys nor values, and changes nothing. */
+  verify(appliedIndex: Index): ImageSink;
+  /**
+   * Drops the keys and leases. Until {@link restore} finishes, {@link isApplying} is true and no query is served. The
+   * revision, the policy and the other summary values stay those of {@link appliedIndex}.
+   */
+  release(): void;
 }

@@ -10,13 +10,13 @@ import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
 import { type CommandCursor, areSingleKeyCommands, payloadCursor, payloadStamp } from "../wire/mod.ts";
 import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
-import { ImageRestorer, StoreImage } from "./images/mod.ts";
+import { ImageRestorer, StoreImage, HashedVersions } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
 import type { ImageSink, ImageSource, ReadStatus, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
-import { PriorStore, summarizeStore } from "./prior_store.ts";
+import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
@@ -43,6 +43,8 @@ export class Store implements StateMachine {
   private leaseListener: LeaseListener | null = null;
   /** The partly applied entry and the state that is visible until it finishes; null between entries. */
   private inFlight: { readonly applier: EntryApplier; readonly before: PriorStore } | null = null;
+  /** What remains of the state after {@link release}. */
+  private released: StoreSummary | null = null;
 
   /** `hashSeed` affects only the placement of keys in the hash table. A secret seed prevents hash flooding. */
   constructor(private readonly hashSeed = 0) {
@@ -61,37 +63,42 @@ export class Store implements StateMachine {
     return this.lastApplied;
   }
 
+  /** The visible state, while it differs from {@link state}. */
+  private get summary(): StoreSummary | null {
+    return this.inFlight?.before.summary ?? this.released;
+  }
+
   /** 1 for the empty store; increases by one with each command that changes a key. */
   get revision(): number {
-    return this.inFlight === null ? this.state.keys.revision : this.inFlight.before.summary.revision;
+    return (this.summary ?? this.state.keys).revision;
   }
 
   get keyCount(): number {
-    return this.inFlight === null ? this.state.keys.size : this.inFlight.before.summary.keyCount;
+    return this.summary?.keyCount ?? this.state.keys.size;
   }
 
   get level(): number {
-    return (this.inFlight?.before.summary ?? this.state).level;
+    return (this.summary ?? this.state).level;
   }
 
   get settings(): StoreState["settings"] {
-    return (this.inFlight?.before.summary ?? this.state).settings;
+    return (this.summary ?? this.state).settings;
   }
 
   get rules(): Rules {
-    return this.inFlight === null ? this.state.rules : this.inFlight.before.summary.rules;
+    return (this.summary ?? this.state).rules;
   }
 
   get spaces(): Spaces {
-    return this.inFlight === null ? this.state.spaces : this.inFlight.before.summary.spaces;
+    return (this.summary ?? this.state).spaces;
   }
 
   get records(): Records {
-    return this.inFlight === null ? this.state.records : this.inFlight.before.summary.records;
+    return (this.summary ?? this.state).records;
   }
 
   get isApplying(): boolean {
-    return this.inFlight !== null;
+    return this.summary !== null;
   }
 
   get applyCost(): number {
@@ -114,6 +121,7 @@ export class Store implements StateMachine {
 
   applySlice(entry: Entry, results: ByteWriter | null, keysMax: number): boolean {
     assert(entry.index === this.lastApplied + 1, "entry applied out of order");
+    assert(this.released === null, "entry applied to a released state");
     switch (entry.kind) {
       case "commands":
         if (!this.applyCommands(entry, results, keysMax)) return false;
@@ -151,11 +159,12 @@ export class Store implements StateMachine {
   }
 
   read(queries: Uint8Array, responses: ByteWriter, options: ReadOptions): ReadStatus {
+    if (this.released !== null) return "unsettled";
     return new QueryExecutor(queries, responses).run(this.readSource(), options);
   }
 
   longRead(queries: Uint8Array): LongRead {
-    return new LongRead(queries, () => this.readSource());
+    return new LongRead(queries, () => (this.released === null ? this.readSource() : null));
   }
 
   /** If an entry is partly applied, reads see the state before that entry. */
@@ -165,7 +174,8 @@ export class Store implements StateMachine {
   }
 
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null {
-    return range.revision > this.revision ? null : new RangeCursor(this.state.keys, range, onPage);
+    if (this.released !== null || range.revision > this.revision) return null;
+    return new RangeCursor(this.state.keys, range, onPage);
   }
 
   addsData(commands: Uint8Array): boolean {
@@ -178,7 +188,7 @@ export class Store implements StateMachine {
 
   /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */
   get compactionDue(): number | null {
-    if (this.inFlight !== null) return null;
+    if (this.isApplying) return null;
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
     const retained = settings.history_revisions;
@@ -199,6 +209,12 @@ export class Store implements StateMachine {
     return due === null || !isHeld ? due : Math.min(due, heldRevision);
   }
 
+  compactionToFit(bytesMax: number): number | null {
+    const { history } = this.state.keys;
+    if (this.isApplying || history.bytes <= bytesMax) return null;
+    return history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax));
+  }
+
   get leaseIndex(): LeaseIndex {
     return this.state.keys.leases;
   }
@@ -213,7 +229,7 @@ export class Store implements StateMachine {
   }
 
   stateHash(): string {
-    return this.inFlight === null ? this.state.hash() : this.inFlight.before.summary.stateHash();
+    return this.summary?.stateHash() ?? this.state.hash();
   }
 
   /** Recomputes {@link stateHash} from all keys and values. Slow; for verification. */
@@ -232,8 +248,6 @@ export class Store implements StateMachine {
     this.state.spaces = spaces;
   }
 
-  /** Replaces the cluster records. Only for a store that is being restored and has no log yet. */
-
   /** Skips revisions. Only for a store that is being restored and has no log yet. */
   bumpRevision(by: number): void {
     this.state.keys.revision += by;
@@ -245,8 +259,20 @@ export class Store implements StateMachine {
   }
 
   image(): ImageSource {
-    assert(this.inFlight === null, "image opened while an entry is applied in part");
+    assert(!this.isApplying, "image opened while an entry is applied in part");
     return new StoreImage(this.state, this.lastApplied);
+  }
+
+  verify(appliedIndex: Index): ImageSink {
+    const state = new StoreState(this.hashSeed);
+    return new ImageRestorer(appliedIndex, state, new HashedVersions(state.keys));
+  }
+
+  release(): void {
+    this.released = this.summary ?? summarizeStore(this.state);
+    this.inFlight = null;
+    this.state = new StoreState(this.hashSeed);
+    this.leaseListener?.onReplaced();
   }
 
   restore(appliedIndex: Index): ImageSink {
@@ -258,6 +284,7 @@ export class Store implements StateMachine {
         assert(appliedIndex >= this.lastApplied, "image older than the store");
         this.state = state; // atomically with its index (rule P14)
         this.inFlight = null; // the image includes the partly applied entry
+        this.released = null;
         state.keys.leases.listener = this.leaseListener;
         this.lastApplied = appliedIndex;
         this.leaseListener?.onReplaced();

@@ -15,13 +15,13 @@ test("budgets shrink with the memory limit, and never exceed their defaults", ()
 
 test("without free memory, small reads continue and one large read starts each second", () => {
   let now = 0;
-  const throttle = new ReadThrottle({ ...systemServicePlatform, clock: { ...systemClock, now: () => now } }, 1);
+  const throttle = new ReadThrottle({ ...systemServicePlatform, clock: { ...systemClock, now: () => now } }, () => 1);
   for (; now < 3000; now += 1000)
     expect([8e6, 8e6, 1e6].map((bytes) => throttle.admits(bytes))).toEqual([true, false, true]);
 });
 
 test("large reads in one event loop turn share the free memory", async () => {
-  const throttle = new ReadThrottle({ ...systemServicePlatform, clock: { ...systemClock, now: () => 0 } }, 50e12);
+  const throttle = new ReadThrottle({ ...systemServicePlatform, clock: { ...systemClock, now: () => 0 } }, () => 50e12);
   expect([1e12, 1e12, 1e12].map((bytes) => throttle.admits(bytes))).toEqual([true, true, false]);
   await new Promise<void>((resolve) => systemClock.defer(resolve));
   expect(throttle.admits(1e12)).toBe(true);

@@ -308,8 +308,9 @@ describe("the store and a reference model", () => {
 function reopened(store: Store): Store {
   const image = store.image();
   const next = new Store();
-  const sink = next.restore(store.appliedIndex);
-  for (let slice = image.next(1000); slice !== null; slice = image.next(1000)) sink.push(slice);
-  sink.finish();
+  const sinks = [next.verify(store.appliedIndex), next.restore(store.appliedIndex)];
+  for (let slice = image.next(1000); slice !== null; slice = image.next(1000))
+    for (const sink of sinks) sink.push(slice);
+  for (const sink of sinks) sink.finish();
   return next;
 }

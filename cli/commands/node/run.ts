@@ -27,7 +27,7 @@ import type { EtcdOptions } from "../../../src/protocols/etcd/mod.ts";
 /** How long a node may take to close its connections and its log. Milliseconds. */
 const closeTimeoutMs = 10_000;
 
-type ResolvedValues = NodeValues & { readonly memoryLimit: number };
+type ResolvedValues = NodeValues & { readonly memoryLimit: number; readonly isMemoryLimitDetected: boolean };
 
 /** Options that exist only as flags. */
 export interface FlagOnlyOptions extends ManagedFlags {

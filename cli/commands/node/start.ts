@@ -34,7 +34,7 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));
   return runNode(
-    { ...values, memory, memoryLimit: limit },
+    { ...values, memory, memoryLimit: limit, isMemoryLimitDetected: values.memoryLimit === undefined },
     { ...options, usesPipes, configuration: { atStart, read } },
     context,
   );

@@ -41,7 +41,7 @@ export const tuningSettings = {
     option: option(
       "size",
       byteSize,
-      "take a snapshot after this many bytes of log, or half the size of the last snapshot if that is larger",
+      "take a snapshot after this many bytes of log, or the size of the last snapshot if that is larger",
       { defaultText: "128MiB" },
     ),
     toml: (bytes) => String(bytes),

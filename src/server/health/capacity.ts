@@ -8,7 +8,8 @@ export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
   /** Returns the space of compacted log entries to the file system, copying at most the given bytes. */
   readonly shrinkLog: (copyBytesMax: number) => void;
-  readonly memoryLimitBytes: number;
+  readonly readMemoryLimit: () => number;
+  readonly collectGarbage: () => void;
   readonly residentBytes: () => number;
 }
 
@@ -17,6 +18,10 @@ const mebibyte = 1024 * 1024;
 const marginBytesMax = 128 * mebibyte;
 /** Memory for the runtime, connections and buffers under load. */
 const overheadBytesMax = 256 * mebibyte;
+/** Resident memory for each byte of the store, with allocation sizes and uncollected garbage. */
+const residentFactor = 1.35;
+/** The history is shortened when the store reaches the first share of its budget, but not below the second. */
+const historyShares = { pressure: 0.9, kept: 0.05 };
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
@@ -26,6 +31,7 @@ const namesBytesMax = 1792 * mebibyte;
 const copyBytesMax = 16 * mebibyte;
 
 export class Capacity {
+  memoryLimitBytes: number;
   private diskAlarm: Alarm | null = null;
   private memoryAlarm: Alarm | null = null;
   /** Free bytes beyond the threshold of the disk alarm. */
@@ -36,7 +42,9 @@ export class Capacity {
   constructor(
     private readonly node: Node,
     private readonly resources: Resources,
-  ) {}
+  ) {
+    this.memoryLimitBytes = resources.readMemoryLimit();
+  }
 
   get alarms(): readonly Alarm[] {
     return [this.diskAlarm, this.memoryAlarm].filter((alarm) => alarm !== null);
@@ -48,6 +56,19 @@ export class Capacity {
     this.diskAlarm = this.checkDisk();
     this.memoryAlarm = this.checkMemory();
     return this.alarms.length !== before;
+  }
+
+  /** The most history that any one group may hold. Groups with a small history leave their share to the others. */
+  historyBytesMax(): number {
+    const { node, memoryBudget: budget } = this;
+    const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.history).sort((a, b) => a - b);
+    const liveBytes = sizes.reduce((rest, size) => rest - size, this.bytesOf(node.hostedGroups, keyMemoryBytes));
+    let room = Math.max(historyShares.pressure * budget - liveBytes, historyShares.kept * budget);
+    for (const [at, size] of sizes.slice(0, -1).entries()) {
+      if (size * (sizes.length - at) > room) return Math.floor(room / (sizes.length - at));
+      room -= size;
+    }
+    return Math.floor(room);
   }
 
   hasRoomForSnapshot(group: GroupId): boolean {
@@ -88,18 +109,22 @@ export class Capacity {
     return this.alarm("NOSPACE", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
   }
 
-  /** The store gets half of the usable memory, because a replica holds two copies while it installs a snapshot. */
+  /** For the keys and the history of all groups. Bytes. */
+  private get memoryBudget(): number {
+    const limit = this.memoryLimitBytes;
+    return (limit - Math.min(overheadBytesMax, 0.6 * limit)) / residentFactor;
+  }
+
   private checkMemory(): Alarm | null {
-    const { memoryLimitBytes: limit, residentBytes } = this.resources;
+    const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : 0.95;
-    const budget = (limit - Math.min(overheadBytesMax, limit / 2)) / 2;
     const used = this.bytesOf(this.node.hostedGroups, keyMemoryBytes);
     const low = `is low on memory (limit ${mib(limit)})`;
     if (used > hysteresis * budget)
       return this.alarm("NOMEMORY", `${low}: keys and history take ${mib(used)} of the ${mib(budget)} allowed`);
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
-    const resident = residentBytes();
+    const resident = this.resources.residentBytes();
     if (resident <= hysteresis * 0.85 * limit) return null;
     return this.alarm("NOMEMORY", `${low}: the process uses ${mib(resident)}`);
   }

@@ -42,6 +42,8 @@ const probeIntervalMs = 300_000;
 const sampleEveryEntries = 128;
 /** A report holds the current hash of this many groups, in rotation, and as many periodic samples. */
 const hashesPerReport = 64;
+/** Reading the memory limit takes several system calls for each level of the cgroup. */
+const memoryLimitIntervalMs = 5000;
 /** Between reports, disk and memory are measured whenever this much has been applied. */
 const measureEveryBytes = 512 * 1024;
 
@@ -64,6 +66,9 @@ export class HealthMonitor implements NodeHealth {
   private readonly startedAt: Millis;
   /** The end of each log at startup. */
   private readonly startIndexes: ReadonlyMap<GroupId, number>;
+  private memoryLimitReadAt: Millis;
+  /** By group, for the groups that this node leads. */
+  private readonly historyLimits = new Map<GroupId, number>();
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
 
@@ -73,7 +78,7 @@ export class HealthMonitor implements NodeHealth {
   ) {
     this.capacity = new Capacity(node, options);
     this.compactor = new EmergencyCompactor(node);
-    this.startedAt = options.clock.now();
+    this.startedAt = this.memoryLimitReadAt = options.clock.now();
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
     this.quarantine = options.quarantine;
     options.transport.onReport = (message) => this.receive(message);
@@ -88,6 +93,10 @@ export class HealthMonitor implements NodeHealth {
     this.cancelTimer();
     this.dueAt = -Infinity;
     this.options.transport.onReport = () => undefined;
+  }
+
+  get memoryLimitBytes(): number {
+    return this.capacity.memoryLimitBytes;
   }
 
   blocking(group: GroupId, commands: Uint8Array): Alarm | null {
@@ -115,7 +124,24 @@ export class HealthMonitor implements NodeHealth {
     this.unmeasuredBytes += payload.length;
     if (this.unmeasuredBytes < measureEveryBytes) return;
     this.unmeasuredBytes = 0;
+    this.historyLimits.clear();
     if (this.capacity.measure()) this.update();
+  }
+
+  onReleased(): void {
+    this.options.clock.defer(this.options.collectGarbage);
+  }
+
+  historyBytesMax(group: GroupId): number {
+    const known = this.historyLimits.get(group);
+    if (known !== undefined) return known;
+    const members = membersOf(this.node.inspect(group).membership);
+    const reported = this.livePeers.flatMap(([id, { report }]) =>
+      members.includes(id) ? (report.historyBytesMax ?? []) : [],
+    );
+    const bytes = Math.min(this.capacity.historyBytesMax(), ...reported);
+    this.historyLimits.set(group, bytes);
+    return bytes;
   }
 
   diskReserveBytes(): number {
@@ -135,6 +161,12 @@ export class HealthMonitor implements NodeHealth {
   }
 
   private tick(): void {
+    const now = this.options.clock.now();
+    if (now - this.memoryLimitReadAt >= memoryLimitIntervalMs) {
+      this.memoryLimitReadAt = now;
+      this.capacity.memoryLimitBytes = this.options.readMemoryLimit();
+    }
+    this.historyLimits.clear();
     this.capacity.measure();
     this.update();
     this.send();
@@ -166,6 +198,7 @@ export class HealthMonitor implements NodeHealth {
       hashes: this.quarantine === null ? [...this.unsent.slice(-hashesPerReport), ...current] : [],
       leads: node.ledGroups.filter((group) => node.view(group).ready),
       ...(node.catchUpOf(0) === "current" && this.outOfService === null && { policy: node.rules(0).stamp }),
+      ...(this.memoryLimitBytes < Infinity && { historyBytesMax: this.capacity.historyBytesMax() }),
       rolledBack: this.livePeers.flatMap(([, { report, incarnations }]) => {
         const boot = incarnations.repeatedBoot;
         return boot === null ? [] : [[report.process, boot] as const];

@@ -29,6 +29,8 @@ export interface Report extends Incarnation {
    * sender that serves no requests, and by older builds.
    */
   readonly policy?: number;
+  /** The most history of one group that fits into the sender's memory. Bytes. Omitted by older builds. */
+  readonly historyBytesMax?: number;
   /** Processes that run on an old copy of their directory, with the highest boot count seen for that directory. */
   readonly rolledBack: readonly (readonly [process: number, boot: number])[];
 }
@@ -49,7 +51,7 @@ function isReport(value: unknown): value is Report {
     Array.isArray(value[name]) && value[name].every(check);
   return (
     ["process", "boot", "uptimeMs"].every((name) => typeof value[name] === "number") &&
-    ["number", "undefined"].includes(typeof value["policy"]) &&
+    ["policy", "historyBytesMax"].every((name) => ["number", "undefined"].includes(typeof value[name])) &&
     every("logs", (extent) => hasTypes(extent, ["number", "number", "number"])) &&
     every("alarms", (alarm) => isRecord(alarm) && hasTypes([alarm["node"], alarm["message"]], ["number", "string"])) &&
     every("hashes", (sample) => hasTypes(sample, ["number", "number", "string"])) &&

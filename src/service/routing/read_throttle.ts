@@ -19,7 +19,7 @@ export class ReadThrottle {
 
   constructor(
     private readonly platform: ServicePlatform,
-    private readonly memoryLimitBytes: number,
+    private readonly memoryLimitBytes: () => number,
   ) {}
 
   admits(resultBytes: number): boolean {
@@ -27,7 +27,7 @@ export class ReadThrottle {
     const { clock } = this.platform;
     const now = clock.now();
     const neededBytes = this.reservedBytes + copiesMax * resultBytes;
-    const fits = this.platform.residentBytes() + neededBytes + marginBytes <= this.memoryLimitBytes;
+    const fits = this.platform.residentBytes() + neededBytes + marginBytes <= this.memoryLimitBytes();
     if (!fits && now - this.admittedAt < intervalMs) return false;
     if (this.reservedBytes === 0) clock.defer(() => (this.reservedBytes = 0));
     this.reservedBytes += escapedCopiesMax * resultBytes;

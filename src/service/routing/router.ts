@@ -124,7 +124,10 @@ export class Router {
     this.monitor = new ForwardMonitor(options, this.connections);
     this.proposer = new Proposer(options);
     this.pages = new PageReports(options, this.connections);
-    this.throttle = new ReadThrottle(options.platform, options.limits.memoryLimitBytes);
+    this.throttle = new ReadThrottle(
+      options.platform,
+      () => options.node.health.memoryLimitBytes ?? options.limits.memoryLimitBytes,
+    );
     this.deadlines = new Deadlines(options.clock, (pending) => this.onExpired(pending));
     this.stopListening = options.node.onChange((group) => {
       this.monitor.onChange(group);

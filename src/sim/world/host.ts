@@ -39,6 +39,9 @@ class PowerCutError extends Error {
   override readonly name = "PowerCutError";
 }
 
+/** Loading a snapshot is rare and short, so a power cut is this much more likely there than at a write. */
+const loadingFactor = 30;
+
 export class Host {
   readonly disks: MachineDisks;
   /** How fast the clock of this machine runs. */
@@ -162,6 +165,7 @@ export class Host {
         timeoutFactor: this.timeoutFactor,
         owner: this,
         clock: { offsetMs: between(this.random, 0, 1e6), rate: this.clockRate },
+        onLoading: () => this.maybeCutPower(loadingFactor),
         onSend: () => this.maybeCutPower(),
       },
       this.environment,
@@ -315,8 +319,8 @@ export class Host {
     this.environment.onDown(this);
   }
 
-  private maybeCutPower(): void {
-    if (happens(this.random, this.powerCutProbability)) throw new PowerCutError("the power failed");
+  private maybeCutPower(factor = 1): void {
+    if (happens(this.random, factor * this.powerCutProbability)) throw new PowerCutError("the power failed");
   }
 }
 

@@ -43,6 +43,8 @@ export interface IncarnationOptions {
   readonly clock: { readonly offsetMs: number; readonly rate: number };
   /** Called before each message is sent; may throw to end the incarnation at that point. */
   readonly onSend: () => void;
+  /** Called before each slice of a snapshot that replaces a released state. */
+  readonly onLoading: () => void;
 }
 
 export class Incarnation {
@@ -150,6 +152,7 @@ export class Incarnation {
         this.environment.onApplied(watched, entry, store);
         watched.safety.applied.onApplied(entry, store.stateHash());
       },
+      onLoading: () => this.options.onLoading(),
       onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),
     });
     return store;

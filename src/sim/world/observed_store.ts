@@ -10,6 +10,8 @@ export interface StoreObserver {
   readonly checksSlices: boolean;
   readonly onApplying: (entry: Entry) => void;
   readonly onApplied: (entry: Entry) => void;
+  /** Called for each slice of an image that is loaded after the state was released. */
+  readonly onLoading: () => void;
   readonly onRestored: (index: Index, stateHash: string) => void;
 }
 
@@ -57,7 +59,10 @@ export class ObservedStore extends Store {
   override restore(appliedIndex: Index): ImageSink {
     const sink = super.restore(appliedIndex);
     return {
-      push: (slice) => sink.push(slice),
+      push: (slice) => {
+        if (this.isApplying) this.observer.onLoading();
+        sink.push(slice);
+      },
       finish: () => {
         sink.finish();
         this.observer.onRestored(appliedIndex, this.recomputeStateHash());

@@ -5,6 +5,8 @@ import type { Entry, GroupId } from "../../raft/mod.ts";
 export interface NodeHealth {
   /** The alarm that has taken this node out of service. */
   readonly outOfService: Alarm | null;
+  /** The current memory limit; null if it is not monitored. */
+  readonly memoryLimitBytes: number | null;
   /** The alarm that forbids proposing `commands` on this node now. */
   blocking(group: GroupId, commands: Uint8Array): Alarm | null;
   status(): HealthStatus;
@@ -12,6 +14,10 @@ export interface NodeHealth {
   reportedPolicyRevision(): number;
   /** Called after each entry has been applied completely. */
   onApplied(group: GroupId, entry: Entry): void;
+  /** Called after a group has released its state, to load a snapshot. */
+  onReleased(): void;
+  /** The most history that fits into the memory of every member of the group. Bytes. */
+  historyBytesMax(group: GroupId): number;
   /** Whether the disk has room for another snapshot of the group. */
   hasRoomForSnapshot(group: GroupId): boolean;
   /** The free space that other files must leave on the data disk, so that the node stays clear of its alarm. */
@@ -21,10 +27,13 @@ export interface NodeHealth {
 /** For a node that runs without a monitor, as in the simulator. */
 export const noopHealth: NodeHealth = {
   outOfService: null,
+  memoryLimitBytes: null,
   blocking: () => null,
   status: () => ({ alarms: [], unavailable_spaces: [] }),
   reportedPolicyRevision: () => 0,
   onApplied: () => undefined,
+  onReleased: () => undefined,
+  historyBytesMax: () => Infinity,
   hasRoomForSnapshot: () => true,
   diskReserveBytes: () => 0,
 };

@@ -258,7 +258,8 @@ export class Node implements NodeService {
   isEstablishedLeader(group: GroupId): boolean {
     const { raft, machine } = this.groupOf(group);
     const { role, log, term } = raft.view;
-    return role.kind === "leader" && log.termAt(machine.appliedIndex) === term;
+    const isLoaded = machine.appliedIndex >= log.compacted.index;
+    return role.kind === "leader" && isLoaded && log.termAt(machine.appliedIndex) === term;
   }
 
   status(group: GroupId): NodeStatus {
@@ -421,6 +422,8 @@ export class Node implements NodeService {
 
   private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
+    machine.onReleased = () => this.health.onReleased();
+    machine.historyBytesMax = () => this.health.historyBytesMax(id);
     snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);
   }
 

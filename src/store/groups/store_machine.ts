@@ -18,6 +18,7 @@ import type {
   PayloadFormat,
   Propose,
   QueryResult,
+  InPlaceRestore,
 } from "../../driver/mod.ts";
 import {
   compactionIn,
@@ -61,6 +62,9 @@ export class StoreMachine implements Machine {
   readonly compactionListeners = new Set<(revision: number) => void>();
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
+  onReleased: () => void = () => undefined;
+  /** The history is compacted beyond this size, whatever the settings and the open listings are. */
+  historyBytesMax: () => number = () => Infinity;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly compactor: AutoCompactor;
   private readonly onPage: (revision: number) => void;
@@ -155,6 +159,14 @@ export class StoreMachine implements Machine {
     return this.store.restore(index);
   }
 
+  readonly inPlace: InPlaceRestore = {
+    verify: (index) => this.store.verify(index),
+    release: () => {
+      this.store.release();
+      this.onReleased();
+    },
+  };
+
   onSnapshotInstalled(): void {
     this.policyFloor = { revision: null };
   }
@@ -173,7 +185,7 @@ export class StoreMachine implements Machine {
   }
 
   onAppliedAsLeader(now: Millis): void {
-    if (this.limits.autoCompaction !== false) this.compactor.run(now);
+    if (this.limits.autoCompaction !== false) this.compactor.run(now, this.historyBytesMax());
   }
 
   onTurnEnd(): void {
@@ -206,10 +218,10 @@ export class AutoCompactor {
   }
 
   /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
-  run(now: Millis): void {
+  run(now: Millis, historyBytesMax = Infinity): void {
     if (this.compacting) return;
     const heldRevision = now < this.postponedUntil ? 0 : this.holds.oldest(now);
-    const revision = this.machine.compactionDueBefore(heldRevision);
+    const revision = this.machine.compactionToFit(historyBytesMax) ?? this.machine.compactionDueBefore(heldRevision);
     if (revision === null) return;
     this.compacting = true;
     const command = new ByteWriter(16);

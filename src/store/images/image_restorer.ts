@@ -9,8 +9,9 @@ import { crc32 } from "../../lib/checksum.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import type { Index } from "../../raft/mod.ts";
 import { decodeSettings, keyText, supportedLevel, settingNames } from "../../wire/mod.ts";
-import type { ResponseHead, ChangeHead } from "./image_codec.ts";
 import {
+  type ResponseHead,
+  type ChangeHead,
   responseHeadBytes,
   responsesSection,
   changeHeadBytes,
@@ -44,8 +45,7 @@ import {
   leaseAliasBytes,
   readLeaseAlias,
 } from "./image_codec.ts";
-import type { KeyNumber } from "../memory/mod.ts";
-import { RestoredHistory } from "./restored_history.ts";
+import { RestoredVersions, type VersionSink } from "./restored_versions.ts";
 import { Records } from "../records.ts";
 import { Spaces } from "../spaces.ts";
 import type { StoreState } from "../store_state.ts";
@@ -70,7 +70,6 @@ interface ItemDecoder {
 }
 
 export class ImageRestorer {
-  private readonly history: RestoredHistory;
   /** Buffered input. Between slices it is shorter than the next part. */
   private readonly pending = new ByteWriter();
   private next: DecodeStep | null = { bytes: imageHeaderBytes, decode: (reader) => this.decodeHeader(reader) };
@@ -88,9 +87,8 @@ export class ImageRestorer {
   constructor(
     private readonly appliedIndex: Index,
     private readonly state: StoreState,
-  ) {
-    this.history = new RestoredHistory(state.keys);
-  }
+    private readonly versions: VersionSink = new RestoredVersions(state.keys),
+  ) {}
 
   /** Throws {@link CorruptError} if the image is corrupt; the restoration cannot continue after that. */
   push(slice: Uint8Array): void {
@@ -204,25 +202,22 @@ export class ImageRestorer {
   private keys(): ItemDecoder {
     const { keys } = this.state;
     const metadata = newVersionMetadata();
-    const sorted: KeyNumber[] = [];
     return {
       headBytes: versionMetadataBytes,
       decodeHead: (reader) => readVersionMetadata(reader, metadata),
       decodeBody: (reader) => {
         const bytes = reader.bytes(metadata.keyLength);
-        const last = sorted.at(-1);
-        if (last !== undefined && !keys.isAfter(bytes, last))
-          throw new CorruptError("the keys of the snapshot are not in order");
+
         if (metadata.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
         if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
-        sorted.push(keys.restoreKey(bytes, metadata, reader.bytes(metadata.valueLength)));
+        this.versions.addKey(bytes, metadata, reader.bytes(metadata.valueLength));
       },
-      end: () => keys.restoreOrder(sorted),
+      end: () => this.versions.endKeys(this.compactedRevision),
     };
   }
 
   private changes(): ItemDecoder {
-    const { history, compactedRevision } = this;
+    const { versions, compactedRevision } = this;
     const metadata = newVersionMetadata();
     let change: ChangeHead = { isDelete: false, replacedNothing: true, revision: 0 };
     return {
@@ -235,9 +230,9 @@ export class ImageRestorer {
         if (change.revision <= compactedRevision) throw new CorruptError("the snapshot holds a compacted change");
         const key = reader.bytes(metadata.keyLength);
         const value = reader.bytes(metadata.valueLength);
-        history.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
+        versions.addOlder(key, change, change.replacedNothing ? null : { metadata, value });
       },
-      end: () => history.finish(compactedRevision),
+      end: () => versions.finish(compactedRevision),
     };
   }
 

@@ -1,4 +1,4 @@
-/** Relinks the versions of an image, from the newest change to the oldest. Throws if the history is inconsistent. */
+/** Stores the keys of an image and relinks their versions, from the newest change to the oldest. */
 import { CorruptError } from "../../lib/errors.ts";
 import type { KeySpace } from "../key_space.ts";
 import { type KeyNumber, noRow, type Row, type VersionMetadata } from "../memory/mod.ts";
@@ -9,7 +9,22 @@ export interface ReplacedVersion {
   readonly value: Uint8Array;
 }
 
-export class RestoredHistory {
+/** Receives the keys of an image in order, and then its changes. Throws {@link CorruptError} if they are inconsistent. */
+export interface VersionSink {
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void;
+  endKeys(compactedRevision: number): void;
+  /** Adds a change that is older than those added so far. */
+  addOlder(key: Uint8Array, change: RestoredChange, replaced: ReplacedVersion | null): void;
+  finish(compactedRevision: number): void;
+}
+
+export interface RestoredChange {
+  readonly revision: number;
+  readonly isDelete: boolean;
+}
+
+export class RestoredVersions implements VersionSink {
+  private sorted: KeyNumber[] = [];
   /** The newest first. */
   private readonly changes: Row[] = [];
   /**
@@ -21,15 +36,21 @@ export class RestoredHistory {
   /** The tombstones that are the newest versions of their keys. */
   private readonly tombstones: Row[] = [];
 
-  /** `keys` holds every key that exists. */
   constructor(private readonly keys: KeySpace) {}
 
-  /** Adds a change that is older than those added so far. Throws {@link CorruptError}. */
-  addOlder(
-    key: Uint8Array,
-    change: { readonly revision: number; readonly isDelete: boolean },
-    replaced: ReplacedVersion | null,
-  ): void {
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void {
+    const last = this.sorted.at(-1);
+    if (last !== undefined && !this.keys.isAfter(key, last))
+      throw new CorruptError("the keys of the snapshot are not in order");
+    this.sorted.push(this.keys.restoreKey(key, metadata, value));
+  }
+
+  endKeys(): void {
+    this.keys.restoreOrder(this.sorted);
+    this.sorted = [];
+  }
+
+  addOlder(key: Uint8Array, change: RestoredChange, replaced: ReplacedVersion | null): void {
     const { revision, isDelete } = change;
     const { versions } = this.keys;
     const written = this.versionWrittenBy(key, change);
@@ -73,10 +94,7 @@ export class RestoredHistory {
   }
 
   /** The version that `change` wrote. For a key's newest change, this is the live version or a new tombstone. */
-  private versionWrittenBy(
-    key: Uint8Array,
-    { revision, isDelete }: { readonly revision: number; readonly isDelete: boolean },
-  ): Row {
+  private versionWrittenBy(key: Uint8Array, { revision, isDelete }: RestoredChange): Row {
     const { table } = this.keys;
     const number = table.find(key);
     const known = this.oldest[number] ?? 0;

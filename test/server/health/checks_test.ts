@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { HashCheck } from "../../../src/server/health/hash_check.ts";
 import { Incarnations } from "../../../src/server/health/incarnations.ts";
 import { decodeReport, encodeReport, type Incarnation } from "../../../src/server/health/report.ts";
+import { fileSystemSize } from "../../../src/lib/file_system_size.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { readQuarantine } from "../../../src/storage/mod.ts";
@@ -112,10 +113,20 @@ test("the memory limit is the lowest limit on the cgroup path", () =>
     write("sys/fs/cgroup/system.slice/proa.service/memory.max", "max");
     write("sys/fs/cgroup/system.slice/memory.max", "5000");
     expect(memoryLimit(root)).toBe(5000);
+    write("sys/fs/cgroup/system.slice/proa.service/memory.high", "4000");
+    expect(memoryLimit(root)).toBe(4000);
     write("proc/self/cgroup", "5:cpu:/other\n4:memory:/docker/abc");
     write("sys/fs/cgroup/memory/memory.limit_in_bytes", "7000");
     expect(memoryLimit(root)).toBe(7000);
+    write("sys/fs/cgroup/memory/memory.stat", "cache 1\nhierarchical_memory_limit 6000\nhierarchical_memsw_limit 2");
+    expect(memoryLimit(root)).toBe(6000);
   }));
+
+test("a file system's blocks are counted in its fragment size", () => {
+  const stats = { bavail: 1, blocks: 3, bsize: 1 << 20 };
+  expect(fileSystemSize({ ...stats, frsize: 4096 })).toEqual({ available: 4096, size: 3 * 4096 });
+  expect(fileSystemSize(stats).available).toBe(1 << 20);
+});
 
 test("quarantine.json of version 0.2.0 is read, and a corrupt file still quarantines the node", () =>
   inTempDirectory((directory) => {

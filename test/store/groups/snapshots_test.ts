@@ -44,7 +44,7 @@ describe("snapshots", () => {
     expect(cluster.snapshots(1).list().length).toBe(1);
   });
 
-  test("the size threshold grows to half of the last snapshot's size, plus up to 50% jitter", () => {
+  test("the size threshold grows to the last snapshot's size, plus up to 50% jitter", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { snapshotEntries: 1_000_000, snapshotSizeBytes: 100 } });
     const leader = cluster.leader();
     for (let i = 0; i < 200; i++) cluster.put(leader, `key ${i}`, "".padEnd(100, "."));
@@ -58,8 +58,8 @@ describe("snapshots", () => {
         cluster.settle();
       }
       const grown = (taken() - last) * commandBytes;
-      expect(grown).toBeGreaterThanOrEqual(image / 2 - commandBytes);
-      expect(grown).toBeLessThanOrEqual((image / 2) * 1.5 + 2 * commandBytes);
+      expect(grown).toBeGreaterThanOrEqual(image - commandBytes);
+      expect(grown).toBeLessThanOrEqual(image * 1.5 + 2 * commandBytes);
     }
   });
 
@@ -106,6 +106,32 @@ describe("snapshots", () => {
     expect(cluster.node(away).status(0).snapshot_index).toBeGreaterThan(40);
     expect(new Set(hashes(cluster)).size).toBe(1);
   });
+
+  for (const turns of [0, 1, 5, Infinity])
+    test(`S8 a follower serves no read while it loads a snapshot, and survives a power cut after ${turns} steps`, () => {
+      const cluster = new TestCluster({ nodes: 3, limits });
+      const [{ id }, leader] = [cluster.follower(), cluster.leader()];
+      fill(cluster, leader, { from: 0, count: 7 });
+      cluster.isolate(id);
+      cluster.advance(5000);
+      fill(cluster, leader, { from: 7, count: 60 });
+      const [follower, before] = [cluster.node(id), cluster.node(id).view(0).revision];
+      cluster.network.heal();
+      const step = () => cluster.clock.runDeferred() || cluster.network.deliverOne();
+      const isLoading = () => follower.catchUpOf(0) === "behind";
+      while (!isLoading()) if (!step()) cluster.clock.advance(10, () => undefined);
+      expect([follower.storeOf(0).memory.data, follower.view(0).revision]).toEqual([0, before]);
+      const read = cluster.get(follower, "key 3", "stale");
+      for (let count = 0; count < turns && isLoading(); count++) {
+        expect(read.end).toBe(null);
+        step();
+      }
+      if (turns === Infinity) expect(Number(/\d+/.exec(textOf(read))[0])).toBeGreaterThan(40);
+      cluster.crash(id);
+      cluster.start(id);
+      cluster.until(() => cluster.node(id).status(0).applied_index === leader.status(0).applied_index);
+      expect(new Set(hashes(cluster)).size).toBe(1);
+    });
 
   test("P14 startup restores the snapshot and replays the log after it", () => {
     const cluster = new TestCluster({ nodes: 1, limits });

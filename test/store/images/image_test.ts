@@ -42,7 +42,14 @@ function restored(image: Uint8Array, appliedIndex: number, sliceBytes = 1000): S
     slice.fill(0xee); // the sink keeps nothing of it
   }
   sink.finish();
+  verify(image, appliedIndex);
   return store;
+}
+
+function verify(image: Uint8Array, appliedIndex: number): void {
+  const sink = new Store().verify(appliedIndex);
+  sink.push(image);
+  sink.finish();
 }
 
 /** All that can be asked of a store. */
@@ -201,7 +208,7 @@ describe("restoring an image", () => {
         const sink = store.restore(3);
         sink.push(candidate);
         sink.finish();
-      });
+      }) || accepts(() => verify(candidate, 3));
     for (let length = 0; length < image.length; length++) expect(isAccepted(image.subarray(0, length))).toBe(false);
     expect(isAccepted(joined([image, new Uint8Array(1)]))).toBe(false);
     for (let bit = 0; bit < image.length * 8; bit++) {
@@ -219,6 +226,17 @@ describe("restoring an image", () => {
     new DataView(image.buffer).setUint32(image.length - 4, crc32(image.subarray(0, -4)));
     return image;
   }
+
+  test("verification finds a changed value that has a valid checksum", () => {
+    const image = forged((image) => image.fill(0x33, 56 + 9 + 4 * 9 + 9 + 38 + 1, 56 + 9 + 4 * 9 + 9 + 38 + 2));
+    expect(() => verify(image, 3)).toThrow("state hash");
+  });
+
+  test("verification counts a tombstone whose delete is compacted", () => {
+    const store = smallStore();
+    apply(store, put("gone", "again"), compact(store.revision));
+    expect(() => verify(drain(store.image()), store.appliedIndex)).not.toThrow();
+  });
 
   function refusal(image: Uint8Array): string {
     try {

@@ -33,6 +33,8 @@ export interface MachineState {
   wallOffsetMs: number;
   isDiskFull: boolean;
   isMemoryFull: boolean;
+  /** Default: 1 GiB. */
+  memoryLimitBytes?: number;
   /** The members at the time at which this node joined; null for a founder. */
   joined: readonly Server[] | null;
   /** What had been acknowledged before it was added, which the node must apply before it serves anything. */
@@ -93,7 +95,8 @@ export class WholeNode {
         shrinkReserveIfFull: () => undefined,
       },
       shrinkLog: () => undefined,
-      memoryLimitBytes: gibibyte,
+      readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
+      collectGarbage: () => undefined,
       residentBytes: () => platform.residentBytes(),
       quarantine: null,
       saveQuarantine: ({ alarm }) =>

@@ -1,0 +1,39 @@
+/** Adds the versions of an image to the state hash without storing them, so that a large image is verified in little memory. */
+import { crc32 } from "../../lib/checksum.ts";
+import type { KeySpace } from "../key_space.ts";
+import { recordHash } from "../state_hash.ts";
+import type { ReplacedVersion, VersionSink, RestoredChange } from "./restored_versions.ts";
+import type { VersionMetadata } from "./image_codec.ts";
+import { keyText } from "../../wire/mod.ts";
+
+const noValue = new Uint8Array(0);
+
+export class HashedVersions implements VersionSink {
+  constructor(private readonly keys: KeySpace) {}
+
+  addKey(key: Uint8Array, metadata: VersionMetadata, value: Uint8Array): void {
+    if (metadata.lease !== 0) this.keys.leases.restoreKey(metadata.lease, keyText(key));
+    this.add(key, { metadata, value });
+  }
+
+  endKeys(compactedRevision: number): void {
+    this.keys.history.restore({ compactedRevision, changes: [], tombstones: [] });
+  }
+
+  /** A tombstone is counted with the delete that wrote it, unless that delete is compacted. */
+  addOlder(key: Uint8Array, { revision, isDelete }: RestoredChange, replaced: ReplacedVersion | null): void {
+    const { compactedRevision } = this.keys.history;
+    if (replaced !== null && (replaced.metadata.version !== 0 || replaced.metadata.modRevision <= compactedRevision))
+      this.add(key, replaced);
+    if (!isDelete) return;
+    this.keys.restoreHash(
+      recordHash(crc32(key), { createRevision: 0, modRevision: revision, version: 0, lease: 0, value: noValue }),
+    );
+  }
+
+  finish(): void {}
+
+  private add(key: Uint8Array, { metadata, value }: ReplacedVersion): void {
+    this.keys.restoreHash(recordHash(crc32(key), { ...metadata, value }));
+  }
+}

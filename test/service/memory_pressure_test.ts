@@ -1,0 +1,38 @@
+/** What a cluster does when the memory of a member runs short. All times are virtual. */
+import { expect, test } from "bun:test";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
+
+const value = "v".repeat(10_000);
+/** Leaves about 300 kB for keys and history. */
+const smallLimitBytes = 1_000_000;
+
+test("overwrites shorten the history to what a follower's memory allows, and a watcher misses none", () =>
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    cluster.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await cluster.sleep(7000);
+    const { library } = newSession();
+    const { revision } = await library.put("k", value);
+    const watched = (async () => {
+      let count = 0;
+      for await (const { events } of newSession().library.watch({ key: "k" }, { from: revision + 1 }))
+        if ((count += events.length) >= 100) break;
+      return count;
+    })();
+    for (let count = 0; count < 100; count++) await library.put("k", value);
+    expect(await watched).toBe(100);
+    const { history } = follower.node.storeOf(0).memory;
+    expect(history).toBeGreaterThan(200_000);
+    expect(history).toBeLessThan(300_000);
+  }));
+
+test("the memory alarm clears when the host raises the limit", () =>
+  inVirtualTime(async ({ cluster, follower, newSession }) => {
+    const { library } = newSession();
+    await library.put("large", value.repeat(40));
+    cluster.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await cluster.sleep(7000);
+    expect(await library.put("k", value).catch(String)).toContain("low on memory");
+    cluster.stateOf(follower).memoryLimitBytes = 10 * smallLimitBytes;
+    await cluster.sleep(7000);
+    expect((await library.put("k", value)).revision).toBe(3);
+  }));
