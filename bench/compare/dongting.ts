@@ -1,4 +1,4 @@
-/** Three nodes of Dongting under its own benchmark client, which reports the mean latency instead of the median. */
+/** Three nodes of Dongting under its own benchmark client, whose reads use the lease of the leader. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../test/helpers/free_port.ts";
@@ -33,15 +33,16 @@ export async function startDongting(classes: string): Promise<Pick<Cluster, "run
     nodes.start(["java", ...java("Bootstrap"), "-c", config, "-s", servers]);
   }
   const client = write("client", [`servers = ${listOf(3)}`]);
-  const load = async ([op, callers]: Workload, seconds: number): Promise<Result> => {
-    if (op !== "put" && op !== "get") return {};
+  const load = async ([name, callers]: Workload, seconds: number): Promise<Result> => {
+    if (name !== "put" && name !== "get-lease") return {};
+    const op = name === "put" ? name : "get";
     // Many callers would need as many threads; its benchmark keeps their requests in flight instead.
     const way = callers === 1 ? ["--sync", "--thread-count", "1"] : ["--async", "--max-pending", `${callers}`];
     const args = [...java("DtBenchmark"), "-s", client, "-g", "0", "--op", op, ...way, "--duration", `${seconds}`];
     const { stdout, stderr } = await run("java", [...args, "--use-nanos"]);
     const [, perSecond, micros] = /\[Final\] TPS: ([\d,]+),.* Avg: ([\d,]+) us/.exec(stdout) ?? [];
     if (perSecond === undefined || micros === undefined) throw new Error(`Dongting did not serve: ${stdout}${stderr}`);
-    return { perSecond: numberIn(perSecond), p50Ms: numberIn(micros) / 1000 };
+    return { perSecond: numberIn(perSecond), meanMs: numberIn(micros) / 1000 };
   };
   await until("Dongting serves", () => load(["put", 1], 1).then(Boolean, () => false));
   return { run: load, stop };

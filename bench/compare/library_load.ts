@@ -26,10 +26,9 @@ export async function libraryLoad([name, ...numbers]: Workload, options: LoadOpt
 
 const workloads: Readonly<Record<string, (run: Run, ...numbers: number[]) => Promise<void>>> = {
   put: (run, callers) => run.closedLoop(callers, () => run.put(`/small/${below(10_000)}`)),
-  async get(run, callers) {
-    await each(1000, 64, (i) => run.put(`/small/${i}`));
-    await run.closedLoop(callers, () => run.client.get(`/small/${below(1000)}`));
-  },
+  get: (run, callers) => getAll(run, callers, "linearizable"),
+  "get-lease": (run, callers) => getAll(run, callers, "lease"),
+
   update(run, bytes, callers) {
     const prefix = `/registry/nodes/${randomUUID()}-`;
     const revisions: number[] = [];
@@ -181,7 +180,15 @@ class Run {
     const ms = performance.now() - this.startedAt;
     const sorted = Float64Array.from(this.latencies).sort();
     const at = (share: number): number => sorted[Math.floor(sorted.length * share)] ?? NaN;
-    return { ms, operations: this.operations, slowestPutMs: this.slowestPutMs, p50Ms: at(0.5), p99Ms: at(0.99) };
+    const meanMs = sorted.reduce((sum, latency) => sum + latency, 0) / sorted.length;
+    return {
+      ms,
+      operations: this.operations,
+      slowestPutMs: this.slowestPutMs,
+      meanMs,
+      p50Ms: at(0.5),
+      p99Ms: at(0.99),
+    };
   }
 
   close(): void {
@@ -195,6 +202,11 @@ class Run {
     this.operations++;
     return now;
   }
+}
+
+async function getAll(run: Run, callers: number, consistency: "linearizable" | "lease"): Promise<void> {
+  await each(1000, 64, (i) => run.put(`/small/${i}`));
+  await run.closedLoop(callers, () => run.client.get(`/small/${below(1000)}`, { consistency }));
 }
 
 function connectTo({ endpoints, ca }: LoadOptions): Client {

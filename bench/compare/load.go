@@ -194,6 +194,9 @@ func main() {
 	result["ms"], result["operations"] = millisSince(startedAt), float64(atomic.LoadInt64(&operations))
 	if sort.Float64s(latencies); len(latencies) > 0 {
 		result["p50Ms"], result["p99Ms"] = latencies[len(latencies)/2], latencies[len(latencies)*99/100]
+		for _, latency := range latencies {
+			result["meanMs"] += latency / float64(len(latencies))
+		}
 	}
 	check(json.NewEncoder(os.Stdout).Encode(result))
 }

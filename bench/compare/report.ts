@@ -10,13 +10,20 @@ export interface Measured {
 
 type Field = keyof typeof units;
 
+/** Columns with the same kind of client. */
+const comparedColumns = [
+  ["proa", "etcd"],
+  ["proa", "before"],
+  ["proa, library", "Dongting"],
+] as const;
+
 /** The medians of all figures, and then the CPU time per operation of the throughput rows. */
 export function report(columns: readonly string[], measured: readonly Measured[]): string {
-  const references = columns.includes("proa") ? columns.filter((name) => name === "etcd" || name === "before") : [];
-  const head = [...columns, ...references.map((name) => `proa ÷ ${name}`)];
+  const pairs = comparedColumns.filter((pair) => pair.every((name) => columns.includes(name)));
+  const head = [...columns, ...pairs.map((pair) => pair.join(" ÷ "))];
   const line = ({ rounds }: Measured, field: Field, title: string): readonly string[] => {
     const of = (column: string): number => median((rounds.get(column) ?? []).flatMap((result) => result[field] ?? []));
-    const ratios = references.map((name) => format(of("proa") / of(name), ""));
+    const ratios = pairs.map(([ours, theirs]) => format(of(ours) / of(theirs), ""));
     return [title, ...columns.map((column) => format(of(column), units[field])), ...ratios];
   };
   const figures = measured.flatMap((one) =>
