@@ -177,7 +177,7 @@ export class GroupCommitStorage implements Storage {
   }
 
   private onDurable(writes: readonly Persist[], changed: boolean): void {
-    this.checkpointIsDue = this.isBusy = changed && this.store.checkpointIsDue();
+    this.checkpointIsDue = this.isBusy = changed && this.store.checkpointIsDue({ wasSmall: isSmallAppend(writes) });
     this.store.confirm(writes);
     // Deferred until the node has processed the confirmations, so that no client waits for the checkpoint.
     if (this.checkpointIsDue) setImmediate(() => this.inBackground(() => this.checkpoint()));
@@ -214,6 +214,12 @@ export class GroupCommitStorage implements Storage {
     this.syncMs += smoothingFactor * (elapsedMs - this.syncMs);
     this.onSynced(elapsedMs);
   }
+}
+
+function isSmallAppend([write, ...others]: readonly Persist[]): boolean {
+  if (write === undefined || others.length > 0 || write.compaction !== null || write.truncateFrom !== null)
+    return false;
+  return bytesOf(write) <= inlineSyncBytesMax;
 }
 
 function bytesOf({ entries }: Persist): number {

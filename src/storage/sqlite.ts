@@ -235,9 +235,9 @@ export class SqliteStorage implements Storage {
    * log's checksums, so each group's `lastIndexMin` must cover them first. The next write updates the row of each group
    * that it touches, and the checkpoint then updates the rows of idle groups.
    */
-  checkpointIsDue(): boolean {
+  checkpointIsDue(write = { wasSmall: false }): boolean {
     return this.use("read", () => {
-      if (!this.walGauge.isFull()) return false;
+      if (!this.walGauge.isFull(write)) return false;
       const stale = this.staleGroups();
       const allScheduled = stale.every(({ needsRowUpdate }) => needsRowUpdate);
       for (const loaded of stale) loaded.needsRowUpdate = true;

@@ -12,7 +12,11 @@ const saltsBytes = 8;
 const headerSaltsOffset = 16;
 const frameSaltsOffset = 8;
 
+/** A measurement takes two system calls, so up to this many small writes share one. Each adds a few frames at most. */
+const smallWritesMax = 8;
+
 export class WalGauge {
+  private unmeasuredWrites = 0;
   private file: number | null = null;
   private readonly current = new Uint8Array(saltsBytes);
   private readonly found = new Uint8Array(saltsBytes);
@@ -26,7 +30,14 @@ export class WalGauge {
   }
 
   /** Whether the log has reached the frame limit. Call it after a write, when the file exists. */
-  isFull(): boolean {
+  isFull({ wasSmall }: { readonly wasSmall: boolean }): boolean {
+    if (wasSmall && ++this.unmeasuredWrites < smallWritesMax) return false;
+    const isFull = this.measure();
+    this.unmeasuredWrites = isFull ? smallWritesMax : 0;
+    return isFull;
+  }
+
+  private measure(): boolean {
     this.file ??= openSync(this.path, "r");
     if (readSync(this.file, this.found, 0, saltsBytes, this.saltsOffset) < saltsBytes) return false;
     readSync(this.file, this.current, 0, saltsBytes, headerSaltsOffset);
