@@ -129,21 +129,25 @@ export class Client {
   ): Promise<WriteResult | ConditionFailed> {
     checkFields(options, shapes.put, "put options", isCondition);
     const ifRevision = revisionOf(options);
-    const command = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision, ...leaseFieldsOf(options) };
+    const plain = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision };
+    const hasLease = options.lease !== undefined || options.ttlMs !== undefined;
+    const command = hasLease ? { ...plain, ...leaseFieldsOf(options) } : plain;
     const result = await this.run(putOperation(command), options);
     const missing = leaseError("put", result);
     if (missing !== null) throw outcomeError(missing);
     const failed = conditionFailureOf(result);
     if (failed !== null) return failed;
-    const granted = options.ttlMs === undefined ? {} : { lease: readGrantedLease(result).id };
-    return { ok: true, revision: result.revision, ...granted };
+    const { revision } = result;
+    return options.ttlMs === undefined
+      ? { ok: true, revision }
+      : { ok: true, revision, lease: readGrantedLease(result).id };
   }
 
   /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
     checkFields(options, shapes.get, "get options");
     const { consistency = "linearizable", revision } = options;
-    return this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
+    return await this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
 
   /** Deletes a key. If the key does not exist, nothing changes and `deleted` is 0. */

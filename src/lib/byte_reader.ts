@@ -7,15 +7,18 @@ import { CorruptError } from "./errors.ts";
  */
 export class ByteReader {
   private offset = 0;
+  private end: number;
 
-  constructor(private readonly source: Uint8Array) {}
+  constructor(private readonly source: Uint8Array) {
+    this.end = source.length;
+  }
 
   get position(): number {
     return this.offset;
   }
 
   get remaining(): number {
-    return this.source.length - this.offset;
+    return this.end - this.offset;
   }
 
   u8(): number {
@@ -46,6 +49,14 @@ export class ByteReader {
     return this.source.subarray(this.advance(length), this.offset);
   }
 
+  /** A reader of the next `length` bytes, whose positions continue those of this one. Cheaper than a view. */
+  section(length: number): ByteReader {
+    const section = new ByteReader(this.source);
+    section.offset = this.advance(length);
+    section.end = this.offset;
+    return section;
+  }
+
   /** Whether the next bytes equal `expected`. Skips that many bytes either way. */
   skipIf(expected: Uint8Array): boolean {
     const { length } = expected;
@@ -68,7 +79,7 @@ export class ByteReader {
   private advance(bytes: number): number {
     const start = this.offset;
     const end = start + bytes;
-    if (end > this.source.length) throw new CorruptError("truncated");
+    if (end > this.end) throw new CorruptError("truncated");
     this.offset = end >>> 0; // keeps the offset an integer for the JIT, even if `bytes` is a float
     return start;
   }

@@ -9,7 +9,7 @@
  *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision
  *     key state              u53 createRevision, u53 modRevision, u53 version, u53 lease
  */
-import { ByteReader } from "../lib/byte_reader.ts";
+import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import { type Settings, decodeSettings, defaultSettings, writeSettings } from "./settings_codec.ts";
@@ -193,7 +193,7 @@ function writeKeyState(writer: ByteWriter, state: Omit<KeyState, "value">): void
 /** Reads a get response; the value is a view. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
 export function readGetResponse(reader: ByteReader): GetResponse {
   const { status, revision, body } = readResponseEnvelope(reader);
-  const state = status === statusNotFound ? null : { ...readKeyMetadata(body), value: body.bytes(body.remaining) };
+  const state = status === statusNotFound ? null : readKeyState(body, { isLast: true });
   expectEnd(body);
   return { revision, state };
 }
@@ -207,7 +207,7 @@ export function readRangeResponse(reader: ByteReader): RangeResponse {
   const items: RangeItem[] = [];
   for (let i = 0; i < count; i++) {
     const key = body.bytes(body.u16());
-    items.push({ key, state: { ...readKeyMetadata(body), value: body.bytes(body.u32()) } });
+    items.push({ key, state: readKeyState(body) });
   }
   expectEnd(body);
   return { revision, more, items };
@@ -221,7 +221,7 @@ export function readHistoryResponse(reader: ByteReader): HistoryResponse {
   const more = readFlag(body);
   const count = body.u32();
   const versions: KeyState[] = [];
-  for (let i = 0; i < count; i++) versions.push({ ...readKeyMetadata(body), value: body.bytes(body.u32()) });
+  for (let i = 0; i < count; i++) versions.push(readKeyState(body));
   expectEnd(body);
   return { revision, compactedRevision, more, versions };
 }
@@ -234,7 +234,7 @@ export function readSettingsResponse(reader: ByteReader): Settings {
 
 /** Splits a response into its common header and its body. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
 export function readResponseEnvelope(reader: ByteReader): { status: number; revision: number; body: ByteReader } {
-  const body = new ByteReader(reader.bytes(reader.u32()));
+  const body = reader.section(reader.u32());
   const status = body.u8();
   const revision = body.u53();
   if (status === statusCompacted || status === statusFuture)
@@ -270,8 +270,15 @@ function readFlag(reader: ByteReader): boolean {
   return flag === 1;
 }
 
-function readKeyMetadata(reader: ByteReader): Omit<KeyState, "value"> {
-  return { createRevision: reader.u53(), modRevision: reader.u53(), version: reader.u53(), lease: reader.u53() };
+/** A value that ends its response has no length. */
+function readKeyState(reader: ByteReader, { isLast } = { isLast: false }): KeyState {
+  return {
+    createRevision: reader.u53(),
+    modRevision: reader.u53(),
+    version: reader.u53(),
+    lease: reader.u53(),
+    value: reader.bytes(isLast ? reader.remaining : reader.u32()),
+  };
 }
 
 function expectEnd(reader: ByteReader): void {

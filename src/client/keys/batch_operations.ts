@@ -160,5 +160,14 @@ function conditionalResult(
 }
 
 function mapResult<T>(operation: Operation<T>, resultOf: (value: T) => BatchResult): Operation<BatchResult> {
-  return { ...operation, decode: (reader) => resultOf(operation.decode(reader)) };
+  return {
+    kind: operation.kind,
+    consistency: operation.consistency,
+    bytes: operation.bytes,
+    get operationName() {
+      return operation.operationName;
+    },
+    encode: (writer) => operation.encode(writer),
+    decode: (reader) => resultOf(operation.decode(reader)),
+  };
 }

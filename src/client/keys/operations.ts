@@ -17,20 +17,19 @@ import {
   writeHistory,
   writePut,
   writeRange,
-} from "../../wire/mod.ts";
-import type {
-  CommandResult,
-  DeleteCommand,
-  HistoryQuery,
-  KeyRange,
-  PutCommand,
-  RangeRequest,
-  ValidationFailure,
+  type CommandResult,
+  type DeleteCommand,
+  type HistoryQuery,
+  type KeyRange,
+  type PutCommand,
+  type RangeRequest,
+  type ValidationFailure,
 } from "../../wire/mod.ts";
 import type { Consistency, Operation } from "../operation.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { displayKey } from "./key_text.ts";
 import { KeyValue } from "./key_value.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
 
 /** Bytes of a command or query besides keys and values, roughly. */
 const overheadBytes = 32;
@@ -40,10 +39,32 @@ const rangeBytes = 64 * 1024;
 
 export function putOperation(command: PutCommand): Operation<CommandResult> {
   const { key, value } = command;
-  const operationName = `put ${displayKey(key)}`;
   check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, defaultCommandLimits));
   if (command.ttlMs !== undefined) check(validateTtl("put", command.ttlMs));
-  return write(operationName, key.length + value.length, (writer) => writePut(writer, command));
+  return new Put(command);
+}
+
+/** Puts and gets are classes, because closures and a formatted name would cost more than the rest of a call. */
+class Put implements Operation<CommandResult> {
+  readonly kind = "write";
+  readonly consistency = "linearizable";
+  readonly bytes: number;
+
+  constructor(private readonly command: PutCommand) {
+    this.bytes = overheadBytes + command.key.length + command.value.length;
+  }
+
+  get operationName(): string {
+    return `put ${displayKey(this.command.key)}`;
+  }
+
+  encode(writer: ByteWriter): void {
+    writePut(writer, this.command);
+  }
+
+  decode(reader: ByteReader): CommandResult {
+    return readResult(reader);
+  }
 }
 
 export function deleteOperation(command: DeleteCommand): Operation<CommandResult> {
@@ -65,17 +86,33 @@ export function getOperation(
   { consistency, revision }: { readonly consistency: Consistency; readonly revision: number | null },
 ): Operation<KeyValue | null> {
   check(validateKeyLength("get", key.length));
-  return {
-    kind: "read",
-    consistency,
-    operationName: `get ${displayKey(key)}`,
-    bytes: getBytes + key.length,
-    encode: (writer) => writeGetAt(writer, { key, revision }),
-    decode: (reader) => {
-      const { state } = readGetResponse(reader);
-      return state === null ? null : new KeyValue(key, state.value.slice(), state);
-    },
-  };
+  return new Get(key, revision, consistency);
+}
+
+class Get implements Operation<KeyValue | null> {
+  readonly kind = "read";
+  readonly bytes: number;
+
+  constructor(
+    readonly key: Uint8Array,
+    readonly revision: number | null,
+    readonly consistency: Consistency,
+  ) {
+    this.bytes = getBytes + key.length;
+  }
+
+  get operationName(): string {
+    return `get ${displayKey(this.key)}`;
+  }
+
+  encode(writer: ByteWriter): void {
+    writeGetAt(writer, this);
+  }
+
+  decode(reader: ByteReader): KeyValue | null {
+    const { state } = readGetResponse(reader);
+    return state === null ? null : new KeyValue(this.key, state.value.slice(), state);
+  }
 }
 
 /** One page of a range, in the order of the keys. */

@@ -10,7 +10,7 @@ import { Attempts, type RequestKind } from "../retry.ts";
 /** An operation, and the call that waits for its result. */
 export interface Call {
   readonly operation: Operation<unknown>;
-  readonly deadline: number;
+  readonly expiry: Expiry;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Stops listening to the signal; null without one. */
@@ -25,6 +25,14 @@ export interface Call {
   tries: number;
   /** Why the latest try failed. */
   rejection: ProaError | null;
+}
+
+/** Consecutive calls whose deadlines fall into the same millisecond. They share one entry among the deadlines. */
+export interface Expiry {
+  readonly deadline: number;
+  readonly calls: Call[];
+  /** How many of the calls have not ended. */
+  openCount: number;
 }
 
 /** The maximum size of a frame in bytes. Larger frames are no faster. */
@@ -63,7 +71,10 @@ export class Frame implements RouteWaiter {
 
   /** The latest deadline of its waiting calls. */
   get deadline(): number {
-    return this.calls.reduce((latest, call) => (call.phase === "ended" ? latest : Math.max(latest, call.deadline)), 0);
+    return this.calls.reduce(
+      (latest, call) => (call.phase === "ended" ? latest : Math.max(latest, call.expiry.deadline)),
+      0,
+    );
   }
 
   /** Whether any of its calls still waits. */

@@ -12,10 +12,10 @@ import {
   unknownOutcome,
   unreachable,
 } from "../call_errors.ts";
-import type { Operation } from "../operation.ts";
+import type { Operation, Consistency } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
 import { failureOf, type RpcOutcome } from "./connection.ts";
-import { Frame, frameBytesMax, type Call } from "./frame.ts";
+import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
 
@@ -43,7 +43,8 @@ const splitPartsMax = 16;
 export class Pipeline {
   private readonly options: PipelineOptions;
   private readonly queue = new RingQueue<Call>();
-  private readonly deadlines: Deadlines<Call>;
+  private readonly deadlines: Deadlines<Expiry>;
+  private latestExpiry: Expiry | null = null;
   private readonly writer = new ByteWriter(frameBytesMax);
   private readonly ids: RequestIds | null;
   private flushDeferred = false;
@@ -55,7 +56,9 @@ export class Pipeline {
   constructor(options: PipelineOptions) {
     this.options = options;
     this.ids = options.session === null ? null : new RequestIds(options.session);
-    this.deadlines = new Deadlines(options.clock, (call) => this.expire(call));
+    this.deadlines = new Deadlines(options.clock, ({ calls }) => {
+      for (const call of calls) if (call.phase !== "ended") this.expire(call);
+    });
   }
 
   /**
@@ -69,10 +72,9 @@ export class Pipeline {
       if (this.closed) return reject(outcomeError(closedError(operation.operationName)));
       const call: Call = {
         operation,
-        deadline: this.options.clock.now() + limits.timeoutMs,
-        resolve: (value) => {
-          resolve(value as T); // the operation decoded this value
-        },
+        expiry: this.expiryAt(Math.ceil(this.options.clock.now() + limits.timeoutMs)),
+        resolve: resolve as Call["resolve"], // the operation decodes the value
+
         reject,
         release: signal === null ? null : onAbort(signal, () => this.abort(call, signal)),
         phase: "waiting",
@@ -81,16 +83,24 @@ export class Pipeline {
         tries: 0,
         rejection: null,
       };
-      this.deadlines.add(call);
+      call.expiry.calls.push(call);
+      call.expiry.openCount++;
       this.queue.push(call);
       this.deferFlush();
     });
   }
 
+  private expiryAt(deadline: number): Expiry {
+    if (this.latestExpiry?.deadline === deadline) return this.latestExpiry;
+    this.latestExpiry = { deadline, calls: [], openCount: 0 };
+    this.deadlines.add(this.latestExpiry);
+    return this.latestExpiry;
+  }
+
   /** Fails all calls: sent writes with an unknown outcome, the others as not applied. */
   close(): void {
     this.closed = true;
-    for (const call of this.deadlines.clear()) {
+    for (const call of this.deadlines.clear().flatMap(({ calls }) => calls)) {
       const { operationName, kind } = call.operation;
       const mayHaveBeenSent = call.phase === "sent" && kind === "write";
       this.fail(
@@ -114,14 +124,14 @@ export class Pipeline {
 
   /** Batches queued calls into frames by kind, up to the in-flight limit. */
   private flush(): void {
-    const open = new Map<string, Frame>();
+    const open = new Map<"write" | Consistency, Frame>();
     while (this.inFlightBytes < inFlightBytesMax) {
       const call = this.queue.shift();
       if (call === undefined) break;
       if (call.phase === "ended") continue;
       const { kind, consistency } = call.operation;
       const bytes = kind === "read" ? Math.max(call.operation.bytes, this.responseBytes) : call.operation.bytes;
-      const frameKey = `${kind} ${consistency}`;
+      const frameKey = kind === "write" ? kind : consistency;
       let frame = open.get(frameKey);
       if (frame?.hasRoomFor(bytes) !== true) {
         if (frame !== undefined) this.launch(frame);
@@ -309,7 +319,10 @@ export class Pipeline {
     if (call.phase === "ended") return false;
     call.phase = "ended";
     call.release?.();
-    this.deadlines.delete(call);
+    if (--call.expiry.openCount === 0) {
+      this.deadlines.delete(call.expiry);
+      if (call.expiry === this.latestExpiry) this.latestExpiry = null;
+    }
     this.releaseInFlight(call);
     return true;
   }
