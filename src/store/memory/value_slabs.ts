@@ -110,9 +110,7 @@ export class ValueSlabs {
   }
 
   private putLarge(value: Uint8Array, location: ValueLocation): void {
-    const slab = this.newSlab(value.length, new Uint8Array(value.length));
-    slab.bytes.set(value);
-    location.slab = slab.number;
+    location.slab = this.newSlab(value.length, new Uint8Array(value)).number;
   }
 
   /** The slab into which the next value of `size` goes. */
