@@ -12,8 +12,8 @@ const normal: Readonly<Record<string, string>> = {
   // would let garbage grow to a multiple of the data.
   BUN_JSC_heapGrowthMaxIncrease: "0.2",
   BUN_JSC_heapGrowthFunctionThresholdInMB: "0",
-  // Let a small heap reach 64 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
-  BUN_JSC_largeHeapSize: `${64 * 2 ** 20}`,
+  // Let a small heap reach 40 MiB first. A fifth of it fills so fast that full collections add to the tail latency.
+  BUN_JSC_largeHeapSize: `${40 * 2 ** 20}`,
   // Allocation triggers enough collections, so the timer runs every 30 s instead of every second.
   BUN_GC_TIMER_INTERVAL: "30000",
   // Reserve the last compiler tier for the hottest code, which includes loops over batches. This halves compile time.
