@@ -40,9 +40,10 @@ export class StoreState {
     return this.digest(this.keys.recomputeStateHash(), this.keys.leases.recomputeHashNumbers())();
   }
 
+  /** The result outlives a released state, so no closure in this method may use `this`: they share one scope. */
   private digest(keys: StateHash, leases: readonly number[]): () => string {
-    const { level, rules, spaces, records } = this;
-    const first = [...settingNames.map((name) => this.settings[name]), ...this.sessions.hashNumbers(), ...leases];
+    const { level, settings, rules, spaces, records } = this;
+    const first = [...settingNames.map((name) => settings[name]), ...this.sessions.hashNumbers(), ...leases];
     const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
     return () => {
       // State unknown to older builds is omitted while it is empty, so that they compute the same hash.

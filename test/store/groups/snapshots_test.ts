@@ -3,6 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../../src/lib/random.ts";
 import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
 import { snapshotName } from "../../../src/storage/snapshots.ts";
+import { collectGarbage, onBun } from "../../helpers/runtime.ts";
+import { until } from "../../helpers/until.ts";
 import { TestCluster, textOf } from "./cluster.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { writeDelete } from "../../../src/wire/mod.ts";
@@ -105,6 +107,24 @@ describe("snapshots", () => {
     cluster.until(() => cluster.node(away).status(0).applied_index === leader.status(0).applied_index);
     expect(cluster.node(away).status(0).snapshot_index).toBeGreaterThan(40);
     expect(new Set(hashes(cluster)).size).toBe(1);
+  });
+
+  test.skipIf(!onBun)("S8 nothing refers to the old state of a follower that loads a snapshot", async () => {
+    const cluster = new TestCluster({ nodes: 3, limits });
+    const [follower, leader] = [cluster.follower(), cluster.leader()];
+    fill(cluster, leader, { from: 0, count: 7 });
+    cluster.isolate(follower.id);
+    cluster.advance(5000);
+    fill(cluster, leader, { from: 7, count: 60 });
+    const oldKeys = new WeakRef(follower.storeOf(0).state.keys);
+    cluster.network.heal();
+    while (follower.catchUpOf(0) !== "behind")
+      if (!cluster.clock.runDeferred() && !cluster.network.deliverOne()) cluster.clock.advance(10, () => undefined);
+    await until("the old keys are collected", () => {
+      collectGarbage();
+      return oldKeys.deref() === undefined;
+    });
+    expect(follower.catchUpOf(0)).toBe("behind");
   });
 
   for (const turns of [0, 1, 5, Infinity])
