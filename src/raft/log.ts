@@ -264,11 +264,15 @@ export class Log {
     return entries;
   }
 
-  /** Evicts the oldest entries that are durable and handed out to apply, until the tail is at half its limit. */
+  /**
+   * Evicts the oldest entries that are durable and handed out to apply, until the tail is at half its limit. A long
+   * backlog of committed entries is evicted too, and read from disk when the state machine takes it.
+   */
   private trimTail(): void {
     const { tailBytesMax } = this.options;
     if (this.tailBytes <= tailBytesMax && this.tail.length <= tailEntriesMax) return;
-    const evictable = Math.min(this.stableIndex, this.handedOutIndex) + 1 - this.tailStart;
+    const unneeded = this.tailBytes > backlogFactor * tailBytesMax ? this.commitIndex : this.handedOutIndex;
+    const evictable = Math.min(this.stableIndex, unneeded) + 1 - this.tailStart;
     let count = 0;
     while (count < evictable && (this.tailBytes > tailBytesMax / 2 || this.tail.length - count > tailEntriesMax / 2)) {
       this.tailBytes -= this.tail[count]?.payload.length ?? 0;
@@ -295,3 +299,6 @@ const entriesAtOnceMax = 8192;
 
 /** Small entries cost memory beyond their payload: this bounds their number in the tail. */
 const tailEntriesMax = 65_536;
+
+/** Entries that wait to be applied may take this multiple of the tail's limit. Ordinary load stays below it. */
+const backlogFactor = 64;

@@ -194,6 +194,18 @@ test("L10 only the newest entries stay in memory", () => {
   expect(solo.diskReads).toBe(1); // node 3 lags far
 });
 
+test("L10 a backlog of committed entries leaves memory while the state machine takes none", () => {
+  const solo = new Solo({ voters: 1, limits: { tailBytesMax: 10 } });
+  solo.lead();
+  solo.takesCommitted = false;
+  const before = solo.committed.length;
+  for (let count = 0; count < 200; count++) solo.input((raft) => raft.propose(payloadOf("0123456789")));
+  expect(solo.raft.view.log.memoryBytes).toBeLessThan(700);
+  solo.takesCommitted = true;
+  for (let count = 0; count < 200; count++) solo.input(() => undefined);
+  expect(solo.committed.slice(before).map(({ payload }) => payload.length)).toEqual(Array(200).fill(10));
+});
+
 test("L10 entries stay in memory until they are on the local disk, even if already applied", () => {
   const cluster = new Cluster({ voters: 4, learners: 1, limits: { tailBytesMax: 20 } });
   cluster.isolate(5);

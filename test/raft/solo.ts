@@ -56,6 +56,7 @@ export class Solo {
   readonly writes: Persist[] = [];
   /** How often the core asked for entries from disk. */
   diskReads = 0;
+  takesCommitted = true;
   private readonly stored: Entry[];
   private compacted: EntryId;
   private readonly autoDisk: boolean;
@@ -117,7 +118,7 @@ export class Solo {
     checkState(this.raft.view);
     checkStep(this.before, this.raft.view);
     this.before = summarizeState(this.raft.view);
-    const ready = this.raft.ready();
+    const ready = this.raft.ready({ takesCommitted: this.takesCommitted });
     if (ready === null) return result;
     this.sent.push(...ready.messages);
     this.committed.push(...ready.committed);
