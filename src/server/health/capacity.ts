@@ -20,6 +20,8 @@ const marginBytesMax = 128 * mebibyte;
 const overheadBytesMax = 256 * mebibyte;
 /** Resident memory for each byte of the store, with allocation sizes and uncollected garbage. */
 const residentFactor = 1.35;
+/** Shares of the limit: garbage is collected above the first, after each growth by the second. The third is the alarm. */
+const residentShares = { collect: 0.75, step: 0.03, alarm: 0.85 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
@@ -38,6 +40,8 @@ export class Capacity {
   private spareBytes = Infinity;
   private marginBytes = 0;
   private needsShrink = true;
+  /** The least resident memory since the last forced collection. Bytes. */
+  private residentBytesMin = 0;
 
   constructor(
     private readonly node: Node,
@@ -124,9 +128,23 @@ export class Capacity {
       return this.alarm("NOMEMORY", `${low}: keys and history take ${mib(used)} of the ${mib(budget)} allowed`);
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
-    const resident = this.resources.residentBytes();
-    if (resident <= hysteresis * 0.85 * limit) return null;
+    const resident = this.measureResident();
+    if (resident <= hysteresis * residentShares.alarm * limit) return null;
     return this.alarm("NOMEMORY", `${low}: the process uses ${mib(resident)}`);
+  }
+
+  /** The runtime lets garbage grow to a fifth of the data, which must not raise the alarm. */
+  private measureResident(): number {
+    const { resources, memoryLimitBytes: limit } = this;
+    const resident = resources.residentBytes();
+    this.residentBytesMin = Math.min(this.residentBytesMin, resident);
+    const stepBytes = this.residentBytesMin + residentShares.step * limit;
+    const isDue = resident > Math.max(residentShares.collect * limit, stepBytes);
+    const wouldAlarm = this.memoryAlarm === null && resident > residentShares.alarm * limit;
+    if (!isDue && !wouldAlarm) return resident;
+
+    resources.collectGarbage();
+    return (this.residentBytesMin = resources.residentBytes());
   }
 
   private bytesOf(groups: readonly GroupId[], bytesPerKey: number): number {
