@@ -9,8 +9,8 @@ export const slicesMutants: readonly Mutant[] = [
   }),
   mutant("a long read reports the index at which it ended", {
     file: "src/store/long_read.ts",
-    find: "return this.attempt?.index ?? this.current().appliedIndex;",
-    replace: "return this.current().appliedIndex;",
+    find: "return this.attempt?.index ?? this.current()?.appliedIndex ?? 0;",
+    replace: "return this.current()?.appliedIndex ?? 0;",
   }),
   mutant("an entry ends with its first slice", {
     file: "src/store/entry_applier.ts",

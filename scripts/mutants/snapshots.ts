@@ -84,7 +84,7 @@ export const snapshotsMutants: readonly Mutant[] = [
   }),
   mutant("request for an entry in a snapshot waits for ever", {
     file: "src/driver/group.ts",
-    find: "this.writes.onSkipped(this.machine.appliedIndex);",
+    find: "this.writes.onSkipped(index);",
     replace: "this.raft.view.log.hasPendingWrites;",
   }),
 ];
