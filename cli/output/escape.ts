@@ -4,10 +4,17 @@ import { utf8Text } from "../../src/client/keys/key_text.ts";
 /** Escapes `bytes` reversibly; `printf '%b'` restores them. */
 export function escapeBytes(bytes: Uint8Array): string {
   const text = utf8Text(bytes);
-  if (text === null)
-    return [...bytes].map((byte) => (byte < 0x80 ? escapeText(String.fromCharCode(byte)) : hex(byte))).join("");
-  return escapeText(text);
+  if (text !== null) return escapeText(text);
+  const escaped = Buffer.allocUnsafe(4 * bytes.length);
+  let length = 0;
+  for (const byte of bytes) {
+    const piece = (escapedBytes[byte] ??= byte < 0x80 ? escapeText(String.fromCharCode(byte)) : hex(byte));
+    for (let at = 0; at < piece.length; at++) escaped[length++] = piece.charCodeAt(at);
+  }
+  return escaped.toString("latin1", 0, length);
 }
+
+const escapedBytes = Array.from<string | undefined>({ length: 256 });
 
 const byteOfEscape: Readonly<Record<string, number>> = { "\\": 0x5c, t: 0x09, n: 0x0a, r: 0x0d };
 
