@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { clockFindings } from "../../cli/commands/doctor/checks/clocks.ts";
+import { followerFindings } from "../../cli/commands/doctor/checks/followers.ts";
 import { quorumFindings } from "../../cli/commands/doctor/checks/quorum.ts";
 import type { Examination } from "../../cli/commands/doctor/examination.ts";
 
@@ -28,4 +29,10 @@ function growCommand(replicate: string): string | undefined {
 test("a single node on loopback is advised to grow with --init", () => {
   expect(growCommand("127.0.0.1:4001")).toContain("--init --advertise HOST");
   expect(growCommand("db1:4001")).toBe("proa cluster add 2 HOST:PORT");
+});
+
+test("a node that is loading a snapshot is mentioned, although the leader sees no lag", () => {
+  const reports = [{ node_id: 1 }, { node_id: 3, catching_up: true }];
+  const findings = followerFindings({ leader: null, lagging: [], reports, view: { alarms: [] } });
+  expect(findings.map(({ message }) => message)).toEqual(["node 3 is catching up, and serves no requests yet"]);
 });

@@ -10,8 +10,21 @@ export function followerFindings({ leader, lagging, reports, view }: Examination
     .flatMap(({ id, state }) => stuckFinding({ id, state, reports }));
   const stuckIds = new Set(stuck.flatMap(({ nodes }) => nodes));
   const behind = lagging.filter(({ id }) => !stuckIds.has(id));
+  const known = new Set([...stuckIds, ...behind.map(({ id }) => id)]);
+  const loading = reports.filter(({ node_id: id, catching_up }) => catching_up === true && !known.has(id));
   return [
     ...stuck,
+    ...loading.map(({ node_id: id }): Finding => {
+      const message = `node ${id} is catching up, and serves no requests yet`;
+      return {
+        severity: "advice",
+        check: "lag",
+        nodes: [id],
+        here: false,
+        message,
+        command: "proa cluster status --watch",
+      };
+    }),
     ...behind.map(({ id, lag, state }): Finding => {
       const stateText = state === "snapshot" ? "is receiving a snapshot" : "is lagging";
       const message = `node ${id} ${stateText}: it is ${lag} ${lag === 1 ? "entry" : "entries"} behind the leader`;
