@@ -282,8 +282,19 @@ export class Group<M extends Machine = Machine> {
     this.raft.applied(this.machine.appliedIndex);
     const { appliedIndex: last, revision } = this.machine;
     this.emit({ kind: "applied", facts: { first: appliedIndex + 1, last, revision } });
+    this.maintain();
+  }
+
+  /** Lets the state machine of a leader propose its own commands. */
+  maintain(): void {
     if (!this.stopping && this.raft.view.role.kind === "leader" && this.ready)
       this.machine.onAppliedAsLeader?.(this.now());
+  }
+
+  /** Whether a snapshot is being received or loaded. */
+  get isInstalling(): boolean {
+    const { role } = this.raft.view;
+    return this.snapshotter.isLoading || (role.kind === "follower" && role.receiving !== null);
   }
 
   /** Processes the group-local part of `ready`, after its messages and its write were submitted. */

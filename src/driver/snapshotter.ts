@@ -350,6 +350,7 @@ export class Snapshotter {
     if (loading.offset < reader.bytes) return false;
     sink.finish();
     this.abortLoading();
+    this.ports.logger.log("info", "snapshot loaded", { index: reader.meta.index });
     return true;
   }
 

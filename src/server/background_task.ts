@@ -33,6 +33,7 @@ export function startTask(
       [succeededAt, reported] = [context.clock.now(), ""];
     } catch (error) {
       if (!(error instanceof ProaError)) reportInternalError("request", error);
+      else if (context.node.isInstallingSnapshot(0)) succeededAt = context.clock.now();
       else if (context.clock.now() - succeededAt > failureGraceMs && reported !== error.code) {
         logger.log("warn", failure, { reason: error.message });
         reported = error.code;

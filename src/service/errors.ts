@@ -143,6 +143,17 @@ export function reusedError(): ProaError {
   });
 }
 
+/** The error for a read that waited for this node to install a snapshot. */
+export function installingError(node: NodeId, timeoutMs: number): ProaError {
+  return new ProaError(
+    "READ_TIMEOUT",
+    `Cannot read: node ${node} is still installing a snapshot after ${timeoutMs} ms`,
+    {
+      hint: "try another node, or wait for this one: proa wait ready",
+    },
+  );
+}
+
 /** The error for a read that no leader confirmed in time. */
 export function readTimeoutError(
   leader: { readonly id: NodeId | null; readonly isSelf: boolean },

@@ -25,7 +25,7 @@ test("S1 to S5: a killed follower catches up from a snapshot under writes, and a
         const status = await cluster.status(away);
         return status !== null && status.first_index > 90;
       });
-      await until("it says so", () => Promise.resolve(cluster.log(away).includes("snapshot installed")));
+      await until("it says so", () => Promise.resolve(cluster.log(away).includes("snapshot loaded")));
       const { acknowledged } = await load.stop();
       await cluster.caughtUp();
       await Promise.all(cluster.ids.map((id) => cluster.kill(id)));

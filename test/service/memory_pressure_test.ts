@@ -36,3 +36,18 @@ test("the memory alarm clears when the host raises the limit", () =>
     await cluster.sleep(7000);
     expect((await library.put("k", value)).revision).toBe(3);
   }));
+
+test("the history of an idle space yields to new keys in another space", () =>
+  inVirtualTime(async ({ cluster, leader, newSession }) => {
+    const { library } = newSession();
+    await library.admin.createSpace({ name: "s" });
+    for (const host of cluster.hosts) cluster.stateOf(host).memoryLimitBytes = smallLimitBytes;
+    for (let count = 0; count < 22; count++) await library.put("k", value);
+    await cluster.sleep(7000);
+    const other = newSession({ space: "s" }).library;
+    for (let count = 0; count < 20; count++) {
+      await other.put(`k${count}`, value);
+      await cluster.sleep(1000);
+    }
+    expect(leader.node.storeOf(0).memory.history).toBeLessThan(100_000);
+  }));

@@ -227,3 +227,17 @@ test("a partitioned holder loses the lock before the next client acquires it", (
       "Cannot hold the lock job any longer: no renewal of its lease was confirmed for",
     );
   }));
+
+test("a read that waits for a snapshot names the follower as the cause", () =>
+  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+    const session = newSession();
+    const heal = cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+    await cluster.sleep(5000);
+    for (let count = 0; count < 20; count++) await session.library.put(`k${count}`, "v".repeat(500_000));
+    leader.node.compactLog(0);
+    await cluster.sleep(1000);
+    heal();
+    await cluster.until(() => follower.node?.isInstallingSnapshot(0) === true, 10_000);
+    const read = session.http(follower, { method: "GET", path: "/v1/kv/k0", headers: { "x-proa-timeout-ms": "20" } });
+    expect(await read.catch(String)).toContain(`node ${follower.id} is still installing a snapshot`);
+  }));

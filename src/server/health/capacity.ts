@@ -20,10 +20,12 @@ const marginBytesMax = 128 * mebibyte;
 const overheadBytesMax = 256 * mebibyte;
 /** Resident memory for each byte of the store, with allocation sizes and uncollected garbage. */
 const residentFactor = 1.35;
-/** Shares of the limit: garbage is collected above the first, after each growth by the second. The third is the alarm. */
-const residentShares = { collect: 0.75, step: 0.03, alarm: 0.85 };
+/** Shares of the limit. Above `collect`, garbage is collected after each `step` of growth. Above `pressure`, the history yields. */
+const residentShares = { collect: 0.75, step: 0.03, pressure: 0.78, alarm: 0.85 };
 /** The history is shortened when the store reaches the first share of its budget, but not below the second. */
 const historyShares = { pressure: 0.9, kept: 0.05 };
+/** The memory alarm clears at this share of the threshold that raised it. */
+const clearingShare = 0.95;
 /** What a key costs beyond its name and value: in memory, and in a snapshot. */
 const keyMemoryBytes = 160;
 const keySnapshotBytes = 48;
@@ -66,8 +68,13 @@ export class Capacity {
   historyBytesMax(): number {
     const { node, memoryBudget: budget } = this;
     const sizes = node.hostedGroups.map((group) => node.storeOf(group).memory.history).sort((a, b) => a - b);
-    const liveBytes = sizes.reduce((rest, size) => rest - size, this.bytesOf(node.hostedGroups, keyMemoryBytes));
-    let room = Math.max(historyShares.pressure * budget - liveBytes, historyShares.kept * budget);
+    const historyBytes = sizes.reduce((sum, size) => sum + size, 0);
+    const spareBytes = Math.min(
+      historyShares.pressure * budget - this.bytesOf(node.hostedGroups, keyMemoryBytes),
+      residentShares.pressure * this.memoryLimitBytes - this.residentBytesMin,
+    );
+    let room = Math.max(historyBytes + spareBytes, historyShares.kept * budget);
+
     for (const [at, size] of sizes.slice(0, -1).entries()) {
       if (size * (sizes.length - at) > room) return Math.floor(room / (sizes.length - at));
       room -= size;
@@ -121,11 +128,13 @@ export class Capacity {
 
   private checkMemory(): Alarm | null {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
-    const hysteresis = this.memoryAlarm === null ? 1 : 0.95;
+    const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
     const used = this.bytesOf(this.node.hostedGroups, keyMemoryBytes);
     const low = `is low on memory (limit ${mib(limit)})`;
-    if (used > hysteresis * budget)
-      return this.alarm("NOMEMORY", `${low}: keys and history take ${mib(used)} of the ${mib(budget)} allowed`);
+    if (used > hysteresis * budget) {
+      const usage = `keys and history take ${mib(used)} of the ${mib(budget)} allowed`;
+      return this.alarm("NOMEMORY", `${low}: ${usage}, and must fall to ${mib(clearingShare * budget)}`);
+    }
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
     const resident = this.measureResident();

@@ -126,6 +126,7 @@ export class HealthMonitor implements NodeHealth {
     this.unmeasuredBytes = 0;
     this.historyLimits.clear();
     if (this.capacity.measure()) this.update();
+    if (this.node.hostedGroups.length > 1) this.options.clock.defer(() => this.shortenHistories());
   }
 
   onReleased(): void {
@@ -142,6 +143,15 @@ export class HealthMonitor implements NodeHealth {
     const bytes = Math.min(this.capacity.historyBytesMax(), ...reported);
     this.historyLimits.set(group, bytes);
     return bytes;
+  }
+
+  /** An idle space does not check its own history, which other spaces may have left no room for. */
+  private shortenHistories(): void {
+    const { node } = this;
+    if (!this.options.autoCompaction || this.dueAt === -Infinity || this.quarantine !== null) return;
+    const reported = this.livePeers.flatMap(([, { report }]) => report.historyBytesMax ?? []);
+    const least = Math.min(this.capacity.historyBytesMax(), ...reported);
+    for (const group of node.ledGroups) if (node.storeOf(group).memory.history > least) node.compactIfDue(group);
   }
 
   diskReserveBytes(): number {
@@ -176,6 +186,7 @@ export class HealthMonitor implements NodeHealth {
     transferSpacesIfStale(this.node, this.policies);
     this.capacity.reclaimDisk();
     if (!this.options.autoCompaction) return;
+    this.shortenHistories();
     this.compactor.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
   }
 

@@ -26,6 +26,7 @@ import { OutOfServiceError } from "../alarms.ts";
 import {
   notCaughtUpError,
   heldError,
+  installingError,
   type HeldReason,
   readTimeoutError,
   rejectionError,
@@ -442,6 +443,7 @@ export class Router {
     if (pending.phase === "held") this.fail(pending, heldError(kind, pending.heldReason, timeoutMs));
     else if (pending.phase === "behind") this.fail(pending, notCaughtUpError(kind, { node, group }, timeoutMs));
     else if (kind === "write") this.fail(pending, unknownError({ kind: "timeout", timeoutMs }));
+    else if (node.isInstallingSnapshot(group)) this.fail(pending, installingError(node.id, timeoutMs));
     else {
       const leader = node.hosts(group) ? node.view(group).leader : null;
       this.fail(pending, readTimeoutError({ id: leader, isSelf: leader === node.id }, timeoutMs));

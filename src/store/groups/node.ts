@@ -247,6 +247,16 @@ export class Node implements NodeService {
     return this.groupOf(group).catchUp.state;
   }
 
+  isInstallingSnapshot(group: GroupId): boolean {
+    return this.hosts(group) && this.groupOf(group).isInstalling;
+  }
+
+  /** A leader does this whenever it applies entries. */
+  compactIfDue(group: GroupId): void {
+    this.groupOf(group).maintain();
+    this.turns.wake(this.groups.of(group));
+  }
+
   policyFloorOf(group: GroupId): PolicyFloor {
     return this.groupOf(group).machine.policyFloor;
   }

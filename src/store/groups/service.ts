@@ -48,6 +48,8 @@ export interface NodeService {
   rules(group: GroupId): Rules;
   /** Whether the replica has caught up since this node started. The change to `current` is announced by {@link onChange}. */
   catchUpOf(group: GroupId): CatchUpState;
+  /** Whether the replica is receiving or loading a snapshot. */
+  isInstallingSnapshot(group: GroupId): boolean;
   policyFloorOf(group: GroupId): PolicyFloor;
   leasesOf(group: GroupId): LeaseIndex;
   /** Whether this node leads the group and has applied the entries of all earlier leaders. */

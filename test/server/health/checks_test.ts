@@ -165,3 +165,22 @@ test("garbage is collected before resident memory raises the alarm, once for eac
   expect(measure(9e8, 0)).toEqual([4, 1]);
   expect(measure(9e8, 0)).toEqual([4, 1]);
 });
+
+test("the history yields to other resident memory before that raises the alarm", () => {
+  const store = { memory: { data: 1e7, history: 3e8, names: 0 }, keyCount: 0 };
+  const historyAllowedAt = (residentBytes: number) => {
+    const capacity = new Capacity(
+      { hostedGroups: [0], storeOf: () => store },
+      {
+        disk: { measure: () => null },
+        readMemoryLimit: () => 1e9,
+        residentBytes: () => residentBytes,
+        collectGarbage() {},
+      },
+    );
+    capacity.measure();
+    return capacity.historyBytesMax();
+  };
+  expect(historyAllowedAt(7.7e8)).toBeGreaterThan(3e8);
+  expect(historyAllowedAt(8.3e8)).toBe(2.5e8);
+});

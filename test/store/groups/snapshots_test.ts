@@ -141,6 +141,7 @@ describe("snapshots", () => {
       const isLoading = () => follower.catchUpOf(0) === "behind";
       while (!isLoading()) if (!step()) cluster.clock.advance(10, () => undefined);
       expect([follower.storeOf(0).memory.data, follower.view(0).revision]).toEqual([0, before]);
+      expect([follower.isInstallingSnapshot(0), leader.isInstallingSnapshot(0)]).toEqual([true, false]);
       const read = cluster.get(follower, "key 3", "stale");
       for (let count = 0; count < turns && isLoading(); count++) {
         expect(read.end).toBe(null);

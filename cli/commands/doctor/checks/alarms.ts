@@ -18,7 +18,11 @@ function adviceFor({ kind }: Alarm, data: string): readonly [check: string, effe
     case "NOSPACE":
       return ["space", "puts are rejected until you free disk space or delete keys", "proa kv del --prefix PREFIX"];
     case "NOMEMORY":
-      return ["memory", "puts are rejected until you raise the limit or delete keys", "proa kv del --prefix PREFIX"];
+      return [
+        "memory",
+        "puts are rejected until you raise the limit or delete keys (and compact, if that is not automatic)",
+        "proa kv del --prefix PREFIX",
+      ];
     case "CORRUPT":
       return ["replicas", "the node is out of service", `proa node repair --data ${data}`];
     case "MISMATCH":
