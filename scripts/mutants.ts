@@ -17,7 +17,12 @@ import { withMutant } from "./mutants/plant.ts";
 /** A bug may make a run that never ends. Milliseconds. */
 const patienceMs = 20 * 60_000;
 /** The tests of protocol rules. They run in virtual time, so a busy machine cannot fail them. */
-const ruleTests = ["test/raft/", "test/store/groups/groups_test.ts", "test/transport/datagram_test.ts"];
+const ruleTests = [
+  "test/raft/",
+  "test/store/groups/groups_test.ts",
+  "test/store/groups/snapshots_test.ts",
+  "test/transport/datagram_test.ts",
+];
 const usage = "bun run mutants [--seeds MOST] [--jobs N] [WORD...]";
 
 /** What became of a mutant. `seeds`: how many were run, the failing one included. */
