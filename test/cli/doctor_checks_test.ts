@@ -32,7 +32,11 @@ test("a single node on loopback is advised to grow with --init", () => {
 });
 
 test("a node that is loading a snapshot is mentioned, although the leader sees no lag", () => {
-  const reports = [{ node_id: 1 }, { node_id: 3, catching_up: true }];
+  const reports = [
+    { node_id: 1 },
+    { node_id: 2, catching_up: true, leader: null },
+    { node_id: 3, catching_up: true, leader: 1 },
+  ];
   const findings = followerFindings({ leader: null, lagging: [], reports, view: { alarms: [] } });
   expect(findings.map(({ message }) => message)).toEqual(["node 3 is catching up, and serves no requests yet"]);
 });

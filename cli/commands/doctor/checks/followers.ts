@@ -11,7 +11,9 @@ export function followerFindings({ leader, lagging, reports, view }: Examination
   const stuckIds = new Set(stuck.flatMap(({ nodes }) => nodes));
   const behind = lagging.filter(({ id }) => !stuckIds.has(id));
   const known = new Set([...stuckIds, ...behind.map(({ id }) => id)]);
-  const loading = reports.filter(({ node_id: id, catching_up }) => catching_up === true && !known.has(id));
+  const loading = reports.filter(
+    (report) => report.catching_up === true && report.leader !== null && !known.has(report.node_id),
+  );
   return [
     ...stuck,
     ...loading.map(({ node_id: id }): Finding => {
