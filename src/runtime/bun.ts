@@ -15,7 +15,7 @@ export const bunRuntime: Runtime = {
   name: "bun",
   version: Bun.version,
   self: [process.execPath, ...self],
-  collectGarbage: () => void Bun.gc(true),
+  collectGarbage: () => Bun.gc(true),
   prepareToServe: (memory = "normal", mayReexecute = true) => {
     Bun.unsafe.setJITPolicy(1);
     if (mayReexecute)
