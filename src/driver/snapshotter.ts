@@ -18,11 +18,16 @@ import type {
   Raft,
   SnapshotInfo,
 } from "../raft/mod.ts";
-import { snapshotName, type SnapshotMeta, type SnapshotStore, type SnapshotWriter } from "../storage/snapshots.ts";
+import {
+  snapshotName,
+  type SnapshotMeta,
+  type SnapshotReader,
+  type SnapshotStore,
+  type SnapshotWriter,
+} from "../storage/snapshots.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { SnapshotReaders } from "./snapshot_readers.ts";
 import { type LogSpan, LogSampler } from "./log_sampler.ts";
-import type { SnapshotReader } from "../storage/mod.ts";
 
 export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;

@@ -74,7 +74,6 @@ export class Pipeline {
         operation,
         expiry: this.expiryAt(Math.ceil(this.options.clock.now() + limits.timeoutMs)),
         resolve: resolve as Call["resolve"], // the operation decodes the value
-
         reject,
         release: signal === null ? null : onAbort(signal, () => this.abort(call, signal)),
         phase: "waiting",

@@ -207,7 +207,6 @@ export class ImageRestorer {
       decodeHead: (reader) => readVersionMetadata(reader, metadata),
       decodeBody: (reader) => {
         const bytes = reader.bytes(metadata.keyLength);
-
         if (metadata.modRevision > keys.revision) throw new CorruptError("a key is newer than the snapshot");
         if (metadata.version === 0) throw new CorruptError("the snapshot holds a nonexistent key");
         this.versions.addKey(bytes, metadata, reader.bytes(metadata.valueLength));
