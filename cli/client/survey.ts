@@ -1,5 +1,5 @@
 /** Queries the status of every node of a cluster concurrently. */
-import type { Survey } from "./cluster_view.ts";
+import type { Survey } from "../../src/api/cluster_view.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";

@@ -1,7 +1,7 @@
 /** The cluster view: how the nodes' reports are merged and displayed. */
 import { describe, expect, test } from "bun:test";
-import type { ClusterView, NodeRow } from "../../cli/client/cluster_view.ts";
-import { clusterView, hasQuorumSupport, leaderOf } from "../../cli/client/cluster_view.ts";
+import type { ClusterView, NodeRow } from "../../src/api/cluster_view.ts";
+import { clusterView, hasQuorumSupport, leaderOf } from "../../src/api/cluster_view.ts";
 import { statusText } from "../../cli/commands/cluster/status.ts";
 import type { NodeReport } from "../../src/api/node_status.ts";
 import { peer, report } from "./reports.ts";

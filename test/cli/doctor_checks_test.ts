@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { clockFindings } from "../../cli/commands/doctor/checks/clocks.ts";
-import { followerFindings } from "../../cli/commands/doctor/checks/followers.ts";
-import { quorumFindings } from "../../cli/commands/doctor/checks/quorum.ts";
-import type { Examination } from "../../cli/commands/doctor/examination.ts";
+import { clockFindings } from "../../src/doctor/checks/clocks.ts";
+import { followerFindings } from "../../src/doctor/checks/followers.ts";
+import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
+import type { Examination } from "../../src/doctor/examination.ts";
 
 function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: number])[]): readonly string[] {
   const machines = new Map(clocks.map(([clockAheadMs, clockErrorMs], at) => [at + 1, { clockAheadMs, clockErrorMs }]));

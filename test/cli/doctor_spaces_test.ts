@@ -1,7 +1,7 @@
 /** The doctor's findings about spaces. */
 import { expect, test } from "bun:test";
-import { spaceFindings } from "../../cli/commands/doctor/checks/spaces.ts";
-import { clusterView } from "../../cli/client/cluster_view.ts";
+import { spaceFindings } from "../../src/doctor/checks/spaces.ts";
+import { clusterView } from "../../src/api/cluster_view.ts";
 
 const space = (name: string, more = {}) => ({ name, leader: 1, bytes: 10, quota_bytes: null, ...more });
 

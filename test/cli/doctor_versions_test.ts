@@ -1,7 +1,7 @@
 /** Which nodes the doctor tells the operator to upgrade. */
 import { expect, test } from "bun:test";
-import { agreementFindings } from "../../cli/commands/doctor/checks/agreement.ts";
-import type { Examination } from "../../cli/commands/doctor/examination.ts";
+import { agreementFindings } from "../../src/doctor/checks/agreement.ts";
+import type { Examination } from "../../src/doctor/examination.ts";
 
 test.each([
   [

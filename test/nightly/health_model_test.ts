@@ -4,7 +4,7 @@
  */
 import process from "node:process";
 import { expect, test } from "bun:test";
-import { clusterView } from "../../cli/client/cluster_view.ts";
+import { clusterView } from "../../src/api/cluster_view.ts";
 import { surveyAll } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";

@@ -67,7 +67,8 @@ const reaches: Readonly<Record<string, Reach>> = {
     types: ["runtime", "faults"],
     builtins: null,
   },
-  ui: { uses: ["api", "lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
+  doctor: { uses: ["api", "lib", "tls", "wire"], types: [], builtins: [] },
+  ui: { uses: ["api", "doctor", "lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
   sim: {
     uses: ["events", "raft_app", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],

@@ -1,5 +1,5 @@
 /** Routes the requests of `proa bench` to the leader or evenly to all nodes. Repeats discovery after a failure. */
-import { leaderOf, silentLines } from "../../client/cluster_view.ts";
+import { leaderOf, silentLines } from "../../../src/api/cluster_view.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";

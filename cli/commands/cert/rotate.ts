@@ -6,7 +6,7 @@ import { adminOf, clientOf } from "../../client/client.ts";
 import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
-import { nodesText } from "../doctor/finding.ts";
+import { nodesText } from "../../../src/doctor/finding.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
 type CaStatus = Json<"caStatus">;

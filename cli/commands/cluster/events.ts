@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { clientOf, adminOf } from "../../client/client.ts";
 import { ClusterEvents, type EventServer } from "../../client/cluster_events.ts";
-import { silentLines, type Survey } from "../../client/cluster_view.ts";
+import { silentLines, type Survey } from "../../../src/api/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { survey } from "../../client/survey.ts";
 import { usageError } from "../../parser/usage_error.ts";

@@ -1,7 +1,7 @@
 /** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
-import { clusterView, silentLines } from "../../client/cluster_view.ts";
-import type { ClusterView, Health, NodeRow, Survey } from "../../client/cluster_view.ts";
+import { clusterView, silentLines } from "../../../src/api/cluster_view.ts";
+import type { ClusterView, Health, NodeRow, Survey } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { jsonLine, out, stdoutIsTerminal, type Output, type Style } from "../../output/output.ts";

@@ -1,6 +1,6 @@
 /** Collects the input of the checks from all nodes. Responses that miss the deadline count as unknown. */
 import { clientOf } from "../../client/client.ts";
-import { clusterView, leaderOf, silentLines, type ClusterView, type Survey } from "../../client/cluster_view.ts";
+import { clusterView, leaderOf, silentLines, type Survey } from "../../../src/api/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
@@ -13,55 +13,16 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
 import { machineId } from "../../../src/runtime/host_statistics.ts";
-import type { BackupStatus } from "../../../src/service/backup/schedule.ts";
-import type { Json } from "../../../src/api/types.ts";
+import {
+  type Examination,
+  isReplica,
+  type MachineReport,
+  type SpaceReport,
+  syncMsMax,
+} from "../../../src/doctor/examination.ts";
 import { processSecurity } from "../../../src/client/security.ts";
-import { type ReplicaHash, isReplica, hashReplicas } from "./replica_hashes.ts";
+import { hashReplicas } from "./replica_hashes.ts";
 
-export interface Examination {
-  readonly endpoints: readonly string[];
-  readonly reports: readonly NodeReport[];
-  readonly silent: Survey["silent"];
-  readonly view: ClusterView;
-  readonly leader: NodeReport | null;
-  /** By node id. Older builds provide no report. */
-  readonly machines: ReadonlyMap<number, MachineReport>;
-  /** Peers that are still missing entries that the leader had at the first survey. */
-  readonly lagging: readonly PeerReport[];
-  /** The round-trip time from the leader to each node, in milliseconds: the lower of two samples. */
-  readonly roundTrips: ReadonlyMap<number, number>;
-  /** The spaces other than `default`; empty without a leader. */
-  readonly spaces: readonly SpaceReport[];
-  /** Whether authentication is enabled; null if unknown. */
-  readonly hasUsers: boolean | null;
-  /** Undefined without a leader, without the role root, and for older builds. */
-  readonly backup?: BackupStatus | undefined;
-  /** Undefined as `backup` is, and for a cluster without its own CA. */
-  readonly ca?: Json<"caStatus"> | undefined;
-  /** For a cluster of `proa/raft`: the hashes of the states at one index. */
-  readonly replicaHashes: readonly ReplicaHash[];
-  /** The id of the local machine; null if the system does not provide one. */
-  readonly here: string | null;
-  /** The doctor's client certificate; null if it has none. */
-  readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
-  /** The version of this executable. */
-  readonly version: string;
-  /** Whether the cluster is this user's demo. */
-  readonly isDemo: boolean;
-  /** Whether the cluster was created with `--init`. Known only with the role root. */
-  readonly isManaged: boolean;
-}
-
-export type SpaceReport = Json<"space">;
-
-export type MachineReport = Json<"machine"> & {
-  /** How far the node's clock is ahead of the local clock, give or take `clockErrorMs`. */
-  readonly clockAheadMs: number;
-  readonly clockErrorMs: number;
-};
-
-/** The sync latency above which a disk counts as slow. Hard disks need half of it, and SSDs a tenth. Milliseconds. */
-export const syncMsMax = 25;
 /** How often a slow disk is measured, and the pause between measurements that lets other I/O finish. */
 const syncAttempts = 3;
 const syncPauseMs = 200;

@@ -1,22 +1,16 @@
 /** Has the replicas of `proa/raft` hash their states at one log index. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeReport } from "../../../src/api/node_status.ts";
+import type { ReplicaHash } from "../../../src/doctor/examination.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { nodeTimeoutMsMax } from "../../../src/client/retry.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import type { StateHash } from "../../../src/server/replica/state_access.ts";
-
-export type ReplicaHash = StateHash & { readonly id: number };
 
 const attemptsMax = 4;
 /** The pause between the two samples that show how fast the log grows. Milliseconds. */
 const sampleMs = 40;
 /** The time left for a response to arrive before the deadline. Milliseconds. */
 const marginMs = 200;
-
-export function isReplica(report: NodeReport): boolean {
-  return report.level === undefined && report.key_count === undefined;
-}
 
 /** The hashes of as many replicas as possible at one index. Under writes, that index must still lie ahead of all of them. */
 export async function hashReplicas(

@@ -1,43 +1,11 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
 import { withConnection } from "../../client/suggested_commands.ts";
-import { agreementFindings, levelFindings } from "./checks/agreement.ts";
-import { backupFindings } from "./checks/backups.ts";
-import { certificateFindings, rotationFindings } from "./checks/certificates.ts";
-import { clockFindings } from "./checks/clocks.ts";
-import { followerFindings } from "./checks/followers.ts";
-import { quorumFindings } from "./checks/quorum.ts";
-import { resourceFindings } from "./checks/resources.ts";
-import { settingFindings } from "./checks/settings.ts";
-import { spaceFindings } from "./checks/spaces.ts";
-import { examine, type Examination } from "./examination.ts";
-import { sortBySeverity, type Finding, type Severity, nodesText } from "./finding.ts";
+import { examine } from "./examination.ts";
+import { diagnose } from "../../../src/doctor/diagnose.ts";
+import { type Finding, type Severity, nodesText } from "../../../src/doctor/finding.ts";
 import type { Output, Style } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { alarmFindings } from "./checks/alarms.ts";
-import { replicaStateFindings } from "./checks/replica_states.ts";
-
-/** Pure functions. Causes come before their symptoms. */
-const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
-  alarmFindings,
-  replicaStateFindings,
-  agreementFindings,
-  quorumFindings,
-  spaceFindings,
-  followerFindings,
-  resourceFindings,
-  settingFindings,
-  clockFindings,
-  certificateFindings,
-  rotationFindings,
-  backupFindings,
-  levelFindings,
-];
-
-/** All findings, most severe first. */
-export function diagnose(examination: Examination): readonly Finding[] {
-  return sortBySeverity(checks.flatMap((check) => check(examination)));
-}
 
 /** Throws CHECK_FAILED when something is wrong. */
 export async function runDoctor(context: Context): Promise<void> {

@@ -8,7 +8,7 @@ import { BlockList, isIPv6 } from "node:net";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { knownLeader } from "../../client/cluster_view.ts";
+import { knownLeader } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

@@ -2,7 +2,7 @@
 import { clientOf, adminOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { knownLeader, roleLines, silentLines, type KnownLeader, type Survey } from "../../client/cluster_view.ts";
+import { knownLeader, roleLines, silentLines, type KnownLeader, type Survey } from "../../../src/api/cluster_view.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";

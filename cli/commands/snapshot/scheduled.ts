@@ -1,6 +1,6 @@
 /** Scheduled backups on the command line: their status, their listing, and reading one from its address. */
 import type { Context } from "../../context.ts";
-import { bytesText } from "../../output/bytes_text.ts";
+import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";

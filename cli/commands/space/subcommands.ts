@@ -1,7 +1,7 @@
 /** The implementation of `proa space`. */
 import type { Context } from "../../context.ts";
 import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
-import { bytesText } from "../../output/bytes_text.ts";
+import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

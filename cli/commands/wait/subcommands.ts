@@ -1,6 +1,6 @@
 /** The subcommands of `proa wait`, which poll the cluster. */
 import { clientOf, adminOf } from "../../client/client.ts";
-import { hasQuorumSupport, leaderOf, roleLines, silentLines } from "../../client/cluster_view.ts";
+import { hasQuorumSupport, leaderOf, roleLines, silentLines } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { surveyAll } from "../../client/survey.ts";

@@ -1,6 +1,6 @@
 /** Alarms that the nodes have raised. */
-import type { Alarm } from "../../../../src/lib/alarms.ts";
-import { quoteLine } from "../../../../src/lib/shell_quote.ts";
+import type { Alarm } from "../../lib/alarms.ts";
+import { quoteLine } from "../../lib/shell_quote.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 

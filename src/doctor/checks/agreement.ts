@@ -1,9 +1,9 @@
 /** Settings and versions that differ between nodes. */
-import { type NodeReport, keyOf } from "../../../../src/api/node_status.ts";
+import { type NodeReport, keyOf } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
 import { type Finding, nodesText, type Severity } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { featuresBetween } from "../../../../src/wire/mod.ts";
+import { featuresBetween } from "../../wire/mod.ts";
 
 interface SharedSetting {
   readonly check: string;

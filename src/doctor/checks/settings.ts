@@ -2,7 +2,7 @@
 import type { Examination, MachineReport } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
+import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
 
 /** File systems that lose all data when the machine stops. */
 const memoryFileSystems = new Set(["tmpfs", "ramfs"]);

@@ -1,10 +1,9 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
-import { isLoopbackName, parseHost } from "../../../../src/lib/hosts.ts";
-import type { NodeRow } from "../../../client/cluster_view.ts";
-import type { Examination } from "../examination.ts";
+import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
+import type { NodeRow } from "../../api/cluster_view.ts";
+import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { startCommand, unusedId } from "../fixes.ts";
-import { isReplica } from "../replica_hashes.ts";
 
 const check = "quorum";
 const common = { check, here: false } as const;

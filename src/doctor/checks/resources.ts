@@ -1,9 +1,9 @@
 /** Slow disks, low disk space, and too few file descriptors. */
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
-import { bytesText } from "../../../output/bytes_text.ts";
+import { bytesText } from "../../lib/bytes_text.ts";
 import { nodesText, type Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { quoteLine } from "../../../../src/lib/shell_quote.ts";
+import { quoteLine } from "../../lib/shell_quote.ts";
 
 /** A node needs twice its data plus this much, for a second snapshot and for log growth meanwhile. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;

@@ -1,8 +1,8 @@
 /** Spaces that have no leader or are close to their quota. */
-import { bytesText } from "../../../output/bytes_text.ts";
+import { bytesText } from "../../lib/bytes_text.ts";
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unavailableText } from "../../../../src/api/cluster_health.ts";
+import { unavailableText } from "../../api/cluster_health.ts";
 
 const common = { nodes: [], here: false } as const;
 

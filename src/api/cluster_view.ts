@@ -1,10 +1,10 @@
 /** Combines the status reports of the nodes into one view of the cluster. Sends no requests. */
-import { type NodeReport, type PeerReport, keyOf } from "../../src/api/node_status.ts";
-import { type Alarm, stopsNode } from "../../src/lib/alarms.ts";
-import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "../../src/api/cluster_health.ts";
-import type { EndpointFailure } from "../../src/client/discovery.ts";
+import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
+import { type Alarm, stopsNode } from "../lib/alarms.ts";
+import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "./cluster_health.ts";
+import type { EndpointFailure } from "../client/discovery.ts";
 
-export { leaderOf } from "../../src/api/cluster_health.ts";
+export { leaderOf } from "./cluster_health.ts";
 
 /** The responses of all queried nodes. */
 export interface Survey {

@@ -1,7 +1,7 @@
 /** Scheduled backups that are failing, overdue or paused, that may be on the wrong disk, or that expose the CA key. */
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { quoteWord } from "../../../../src/lib/shell_quote.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
 
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];

@@ -1,7 +1,6 @@
 /** Compares the states of `proa/raft` replicas. The nodes of the store compare theirs continuously, and raise an alarm. */
-import type { Examination } from "../examination.ts";
+import { type Examination, isReplica } from "../examination.ts";
 import { type Finding, nodesText } from "../finding.ts";
-import { isReplica } from "../replica_hashes.ts";
 
 export function replicaStateFindings({ reports, replicaHashes: hashes }: Examination): readonly Finding[] {
   const ids = reports.filter((report) => isReplica(report) && !report.removed).map(({ node_id }) => node_id);

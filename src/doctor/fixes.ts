@@ -1,7 +1,6 @@
 /** Suggested commands. Words in capitals are placeholders. */
-import type { Examination } from "./examination.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
-import { isReplica } from "./replica_hashes.ts";
+import { type Examination, isReplica } from "./examination.ts";
+import { quoteLine } from "../lib/shell_quote.ts";
 
 /** The command that restarts nodes. Outside a demo, the operator has to fill in the directory. */
 export function startCommand({ isDemo, reports }: Examination): string {

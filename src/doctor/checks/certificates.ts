@@ -1,10 +1,8 @@
 /** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. Also unfinished CA rotations. */
-import { X509Certificate } from "node:crypto";
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
-import { rootRole } from "../../../../src/auth/rules.ts";
-import { backdateMs, isMemberName } from "../../../../src/net/tls/member_certificate.ts";
-import { formatInstant } from "../../../../src/net/tls/instant.ts";
+import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
+import { formatInstant } from "../../net/tls/instant.ts";
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */
@@ -14,7 +12,7 @@ const expiryCriticalMs = 3 * dayMs;
 export function certificateFindings({ machines, ownCertificate, reports, isManaged }: Examination): readonly Finding[] {
   // A managed node renews its certificates after half of their lifetime, which may be shorter than `expiryWarningMs`.
   const expiresSoon = ({ name, from, until }: { name: string; from: number | null; until: number }): boolean => {
-    const isRenewed = isManaged && from !== null && (isMemberName(name) || name === rootRole);
+    const isRenewed = isManaged && from !== null && (isMemberName(name) || name === "root");
     return until - Date.now() < Math.min(expiryWarningMs, isRenewed ? (until - from - backdateMs) / 3 : Infinity);
   };
   const reported = [...machines].flatMap(([id, { certificates }]) =>
@@ -55,7 +53,7 @@ export function certificateFindings({ machines, ownCertificate, reports, isManag
   return [...findings, expiryFinding(subject, { until, nodes: [], here: true, command: `proa cert client ${name}` })];
 }
 
-export function rotationFindings({ ca }: Examination): readonly Finding[] {
+export function rotationFindings({ ca, machines }: Examination): readonly Finding[] {
   if (ca === undefined) return [];
   const { previous, exposed_to: removed } = ca;
   const nodes = [...ca.waiting_for, ...ca.missed_by];
@@ -68,7 +66,10 @@ export function rotationFindings({ ca }: Examination): readonly Finding[] {
     return finding(`the old CA stays trusted, because its rotation waits for ${nodesText(nodes)}`);
   if (previous !== null)
     return finding(`the old CA stays trusted until ${previous.ends_at}, unless you end it now`, undefined, "advice");
-  if (Date.parse(new X509Certificate(ca.ca).validFrom) > Date.now())
+  const trusted = [...machines.values()].flatMap(({ certificates }) =>
+    certificates.filter(({ kind }) => kind !== "node"),
+  );
+  if (trusted.length > 0 && trusted.every(({ from }) => from !== undefined && Date.parse(from) > Date.now()))
     return finding("the CA is not valid yet, so no host can join");
   if (nodes.length === 0 && removed.length > 0)
     return finding(`the disk of the removed ${nodesText(removed)} may hold the key of the CA`, undefined, "advice");

@@ -1,0 +1,61 @@
+/** The input of the checks. `proa doctor` and the dashboard each collect it from the nodes. */
+import type { ClusterView, Survey } from "../api/cluster_view.ts";
+import type { NodeReport, PeerReport } from "../api/node_status.ts";
+import type { Json } from "../api/types.ts";
+
+export interface Examination {
+  readonly endpoints: readonly string[];
+  readonly reports: readonly NodeReport[];
+  readonly silent: Survey["silent"];
+  readonly view: ClusterView;
+  readonly leader: NodeReport | null;
+  /** By node id. Older builds provide no report. */
+  readonly machines: ReadonlyMap<number, MachineReport>;
+  /** Peers that are still missing entries that the leader had at the first survey. */
+  readonly lagging: readonly PeerReport[];
+  /** The round-trip time from the leader to each node, in milliseconds: the lower of two samples. */
+  readonly roundTrips: ReadonlyMap<number, number>;
+  /** The spaces other than `default`; empty without a leader. */
+  readonly spaces: readonly SpaceReport[];
+  /** Whether authentication is enabled; null if unknown. */
+  readonly hasUsers: boolean | null;
+  /** Undefined without a leader, without the role root, and for older builds. */
+  readonly backup?: Json<"backupStatus"> | undefined;
+  /** Undefined as `backup` is, and for a cluster without its own CA. */
+  readonly ca?: Json<"caStatus"> | undefined;
+  /** For a cluster of `proa/raft`: the hashes of the states at one index. */
+  readonly replicaHashes: readonly ReplicaHash[];
+  /** The id of the local machine; null if the system does not provide one. */
+  readonly here: string | null;
+  /** The doctor's client certificate; null if it has none. */
+  readonly ownCertificate: { readonly name: string; readonly from: number; readonly until: number } | null;
+  /** The version of this executable. */
+  readonly version: string;
+  /** Whether the cluster is this user's demo. */
+  readonly isDemo: boolean;
+  /** Whether the cluster was created with `--init`. Known only with the role root. */
+  readonly isManaged: boolean;
+}
+
+export type SpaceReport = Json<"space">;
+
+export type MachineReport = Json<"machine"> & {
+  /** How far the node's clock is ahead of the local clock, give or take `clockErrorMs`. */
+  readonly clockAheadMs: number;
+  readonly clockErrorMs: number;
+};
+
+/** The sync latency above which a disk counts as slow. Hard disks need half of it, and SSDs a tenth. Milliseconds. */
+export const syncMsMax = 25;
+
+/** The hash of the state of one `proa/raft` replica, after the command with the number `sequence`. */
+export interface ReplicaHash {
+  readonly id: number;
+  readonly index: number;
+  readonly sequence: number;
+  readonly hash: string | null;
+}
+
+export function isReplica(report: NodeReport): boolean {
+  return report.level === undefined && report.key_count === undefined;
+}
