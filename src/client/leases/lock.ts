@@ -2,6 +2,7 @@
 import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
+import { lockPrefix } from "./lock_entries.ts";
 import { LockWaiter, type LockDependencies, isTransient } from "./lock_queue.ts";
 import { pause } from "../retry.ts";
 import { WaitLimit } from "./wait_limit.ts";
@@ -21,8 +22,6 @@ export interface LockOptions {
   readonly onRenewed?: ((lock: Lock) => void) | undefined;
 }
 
-/** The prefix of the keys of all locks. */
-const lockPrefix = "/proa/lock/";
 const nameBytesMax = 1024;
 const ttlMsDefault = 15_000;
 /** The pause between attempts to rejoin the queue. Milliseconds. */

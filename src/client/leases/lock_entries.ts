@@ -1,0 +1,143 @@
+/** Interprets the keys under the lock prefix as locks with holders and waiters. Pure, so the dashboard uses it too. */
+
+/** The prefix of the keys of all locks, semaphores and elections. */
+export const lockPrefix = "/proa/lock/";
+
+/** A key under {@link lockPrefix}. */
+export interface LockKey {
+  readonly key: string;
+  /** Empty if the value is not text. */
+  readonly value: string;
+  readonly createRevision: number;
+  readonly lease: number;
+}
+
+/** What a client reports about itself when it joins a queue. The cluster does not verify it. Null means not recorded. */
+export interface LockOwner {
+  readonly host: string | null;
+  readonly pid: number | null;
+  /** The operating system's user. */
+  readonly user: string | null;
+  /** The name of the program, without arguments. */
+  readonly command: string | null;
+  /** When the client joined the queue, in milliseconds since 1970 on the client's clock. */
+  readonly since: number | null;
+}
+
+/** A holder or a waiter of a lock. */
+export interface LockEntry extends LockOwner {
+  readonly key: string;
+  /** The fencing token. */
+  readonly token: number;
+  readonly lease: number;
+  /** The value that the client chose in place of a description of itself, as a candidate in an election does. */
+  readonly value: string | null;
+}
+
+/** A lock, semaphore or election that has at least one holder. */
+export interface LockState {
+  readonly name: string;
+  /** The maximum number of holders. 1 if no client has recorded it: clients up to 0.2.0 do not. */
+  readonly holdersMax: number;
+  /** In arrival order. */
+  readonly holders: readonly LockEntry[];
+  /** In arrival order. */
+  readonly waiters: readonly LockEntry[];
+}
+
+/** The locks that `keys` represent, sorted by name. Keys that are in no queue are ignored. */
+export function locksOf(keys: readonly LockKey[]): LockState[] {
+  const queues = new Map<string, LockKey[]>();
+  for (const item of keys) {
+    const name = lockNameOf(item.key);
+    if (name === null) continue;
+    const queue = queues.get(name) ?? [];
+    queues.set(name, queue);
+    queue.push(item);
+  }
+  return [...queues].sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, queue]) => lockOf(name, queue));
+}
+
+/** The lock with this queue. `holdersMax` applies to the entries that record no limit, if the caller knows it. */
+export function lockOf(name: string, queue: readonly LockKey[], holdersMax?: number): LockState {
+  const entries = queue.toSorted((a, b) => a.createRevision - b.createRevision).map(readEntry);
+  const common = holdersMax ?? entries.find(({ limit }) => limit !== null)?.limit ?? 1;
+  const holders: LockEntry[] = [];
+  const waiters: LockEntry[] = [];
+  // Each client compares its position with its own limit, even if the clients disagree.
+  for (const [at, { entry, limit }] of entries.entries()) (at < (limit ?? common) ? holders : waiters).push(entry);
+  return { name, holdersMax: common, holders, waiters };
+}
+
+/** The name of the lock whose queue contains `key`, or whose prefix it is; null if there is none. */
+export function lockNameOf(key: string): string | null {
+  const end = key.indexOf("/", lockPrefix.length);
+  if (!key.startsWith(lockPrefix) || end <= lockPrefix.length) return null;
+  const encoded = key.slice(lockPrefix.length, end);
+  try {
+    return decodeURIComponent(encoded);
+  } catch {
+    return encoded; // URIError: the name is not UTF-8
+  }
+}
+
+/** The value that describes a client in a queue. Clients up to 0.2.0 wrote only `host` and `pid`, or nothing. */
+export function ownerValue({ host, pid, user, command, since }: LockOwner, holders: number): string {
+  return JSON.stringify({ host, pid, user, command, since, holders });
+}
+
+/** Names a client in one line, such as `ada@host-a (pid 4242, backup.sh)`. */
+export function describeEntry({ host, pid, user, command, value, lease }: LockEntry): string {
+  const place = [user, host].filter((part) => part !== null).join("@");
+  const details = [pid === null ? null : `pid ${pid}`, command].filter((part) => part !== null).join(", ");
+  if (place !== "" && details !== "") return printable(`${place} (${details})`);
+  if (details !== "") return printable(details);
+  return value === null ? `lease ${lease}` : `"${printable(value)}" (lease ${lease})`;
+}
+
+/** The longest text from another client that a message quotes. Characters. */
+const quotedLengthMax = 200;
+
+function printable(text: string): string {
+  const short = text.length > quotedLengthMax ? `${text.slice(0, quotedLengthMax)}…` : text;
+  return short.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, "?");
+}
+
+/** The latest time that a `Date` can represent. Milliseconds since 1970. */
+const timeMax = 8.64e15;
+
+function readEntry({ key, value, createRevision, lease }: LockKey): { entry: LockEntry; limit: number | null } {
+  const fields = ownerFields(value);
+  const text = (name: string): string | null => {
+    const field = fields?.get(name);
+    return typeof field === "string" && field !== "" ? field : null;
+  };
+  const positive = (name: string): number | null => {
+    const field = fields?.get(name);
+    return typeof field === "number" && Number.isInteger(field) && field > 0 && field <= timeMax ? field : null;
+  };
+  const entry = {
+    key,
+    token: createRevision,
+    lease,
+    host: text("host"),
+    pid: positive("pid"),
+    user: text("user"),
+    command: text("command"),
+    since: positive("since"),
+    value: fields === null && value !== "" ? value : null,
+  };
+  return { entry, limit: positive("holders") };
+}
+
+/** Null unless `value` describes a client: an object with at least `host` and a numeric `pid`. */
+function ownerFields(value: string): ReadonlyMap<string, unknown> | null {
+  let parsed: unknown;
+  try {
+    parsed = JSON.parse(value);
+  } catch {
+    return null; // any value is allowed
+  }
+  const fields = new Map<string, unknown>(typeof parsed === "object" && parsed !== null ? Object.entries(parsed) : []);
+  return fields.has("host") && typeof fields.get("pid") === "number" ? fields : null;
+}
