@@ -26,6 +26,8 @@ export interface CommandOutline {
   readonly description?: string;
   /** Whether the command accepts --space. */
   readonly inSpace?: boolean;
+  /** Whether the command parses the words after its name itself. */
+  readonly hasOwnParser?: boolean;
   readonly args: Readonly<Record<string, ArgumentOutline>>;
   /** By their names in the code: `ifRev` is `--if-rev`. */
   readonly options: Readonly<Record<string, OptionOutline>>;

@@ -133,7 +133,7 @@ function spaceNotSupportedError(path: readonly string[]): ProaError {
 
 async function requireHelpPage(path: readonly string[], env: Environment): Promise<string> {
   const { terminalColumns } = await import("./parser/terminal.ts");
-  const page = helpPage(fullPath(path), commands, terminalColumns(env));
+  const page = helpPage(fullPath(path, commands), commands, terminalColumns(env));
   if (page !== null) return page;
   parseCommandLine(path, commands); // throws with the unknown word and a suggestion
   throw new ProaError("USAGE", `Cannot show help for proa ${path.join(" ")}: there is no such command`, {

@@ -17,7 +17,7 @@ import { errorCode } from "../../src/lib/system_errors.ts";
 
 /** Commands that work on local files or start their own nodes. The current context does not apply to them. */
 const localCommands =
-  /^(context|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|reset-password|recover)|snapshot (info|restore))\b/;
+  /^(context|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|reset-password|recover)|backup (info|restore))\b/;
 
 /** Whether the command `path` with these options connects to the cluster of the current context. */
 export function usesContext(path: readonly string[], options: Readonly<Record<string, unknown>>): boolean {

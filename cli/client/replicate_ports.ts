@@ -30,11 +30,11 @@ export async function withPortDiagnosis(error: unknown): Promise<unknown> {
       ? error.with({ hint: "2379 serves the etcd API; for proa etcd, use the peer port, usually 2380" })
       : error;
   }
-  const reason = `${first.replicate} is the replicate port of node ${first.id}, which is for peer traffic only`;
+  const reason = `${first.replicate} is the peer port of node ${first.id}, which is for peer traffic only`;
   return error.with({
     reason: undefined,
     message: `${error.message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
-    hint: `use the service port: --endpoints ${found.map(({ service }) => service).join(",")}`,
+    hint: `use the client port: --endpoints ${found.map(({ service }) => service).join(",")}`,
   });
 }
 

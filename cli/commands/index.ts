@@ -1,6 +1,7 @@
 /** The table of all commands, in the order of the help pages. Loading it must stay cheap: it is loaded for every command. */
 import type { Command } from "../parser/command.ts";
 import { authCommands } from "./auth/commands.ts";
+import { backupCommands } from "./backup/commands.ts";
 import { benchCommands } from "./bench/commands.ts";
 import { certCommands } from "./cert/commands.ts";
 import { clusterCommands } from "./cluster/commands.ts";
@@ -24,7 +25,6 @@ import { roleCommands } from "./role/commands.ts";
 import { runCommands } from "./run/commands.ts";
 import { shellCommands } from "./shell/commands.ts";
 import { simCommands } from "./sim/commands.ts";
-import { snapshotCommands } from "./snapshot/commands.ts";
 import { spaceCommands } from "./space/commands.ts";
 import { tokenCommands } from "./token/commands.ts";
 import { uiCommands } from "./ui/commands.ts";
@@ -51,7 +51,7 @@ export const commands: readonly Command[] = [
   ...authCommands,
   ...userCommands,
   ...roleCommands,
-  ...snapshotCommands,
+  ...backupCommands,
   ...logCommands,
   ...configCommands,
   ...certCommands,

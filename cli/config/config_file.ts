@@ -5,7 +5,7 @@ import type { Environment } from "../context.ts";
 import { homePath } from "../parser/home_path.ts";
 import { readText } from "../input/text_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
+import { keysOf, settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
 import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
 import { readOnce, isPipe } from "../../src/host/pipes.ts";
@@ -43,10 +43,10 @@ export function readConfig(path: string): ConfigResult {
   const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
-    const { key, shape } = settingOf(name);
-    const value = valueAt(document.value, key.split("."));
-    if (value === undefined) continue;
-    const valueText = textOf(value);
+    const { shape } = settingOf(name);
+    const key = keysOf(name).find((each) => valueAt(document.value, each.split(".")) !== undefined);
+    if (key === undefined) continue;
+    const valueText = textOf(valueAt(document.value, key.split(".")));
     const line = lineOf(lines, key) ?? 0;
     values.set(name, { text: shape.kind === "path" ? resolve(base, homePath(valueText)) : valueText, line });
   }

@@ -1,4 +1,6 @@
 /** The table of all node settings. Flags, variables and configuration file keys are derived from it. */
+import { formerNameOf } from "../parser/aliases.ts";
+import { kebabCase } from "../parser/command.ts";
 import { membershipSettings } from "./settings/membership.ts";
 import { networkSettings } from "./settings/network.ts";
 import { provisioningSettings } from "./settings/provisioning.ts";
@@ -32,7 +34,7 @@ export type NodeValues = { readonly [K in Exclude<NodeSettingName, OptionalSetti
 };
 
 /** Optional settings without a default. */
-type OptionalSettingName = "servers" | "members" | "observers" | "join";
+type OptionalSettingName = "servers" | "members" | "learners" | "join";
 
 /** The flags of the table, for a command. */
 export const nodeSettingFlags = Object.fromEntries(
@@ -40,6 +42,13 @@ export const nodeSettingFlags = Object.fromEntries(
 ) as { readonly [K in NodeSettingName]: Table[K]["option"] };
 
 export const settingNames = Object.keys(nodeSettings) as readonly NodeSettingName[];
+
+/** The keys of a setting in a configuration file: the current key, then the former key of a renamed setting. */
+export function keysOf(name: NodeSettingName): readonly string[] {
+  const { key } = nodeSettings[name];
+  const former = formerNameOf(name);
+  return former === null ? [key] : [key, key.replace(/[^.]+$/, kebabCase(former).replaceAll("-", "_"))];
+}
 
 /** A setting, with its value type erased. */
 export function settingOf(name: NodeSettingName): NodeSetting<unknown> {

@@ -1,4 +1,5 @@
 /** Resolves the settings of a node. In order of precedence: flag, variable, configuration file, default. */
+import { formerNameOf } from "../parser/aliases.ts";
 import { kebabCase } from "../parser/command.ts";
 import { certKeyVariable, readVariable } from "../parser/global_options.ts";
 import type { Environment } from "../context.ts";
@@ -77,7 +78,7 @@ export function resolveNode(sources: Sources): NodeValues {
 
 /** The first conflict in `values`, or null. Absent values never conflict. */
 export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict | null {
-  const { electionTimeout, heartbeat, transport, mtu, listen, listenService } = values;
+  const { electionTimeout, heartbeat, transport, mtu, listen, listenClient } = values;
   if (electionTimeout !== undefined && heartbeat !== undefined && electionTimeout < 3 * heartbeat) {
     const reason = `${electionTimeout} ms is less than three heartbeats of ${heartbeat} ms`;
     return {
@@ -93,11 +94,11 @@ export function conflictOf(values: Partial<NodeSettingValues>): SettingConflict 
       hint: "omit it, or choose --transport udp",
     };
   }
-  if (typeof listen?.port === "number" && listen.port === listenService?.port && listen.host === listenService.host) {
+  if (typeof listen?.port === "number" && listen.port === listenClient?.port && listen.host === listenClient.host) {
     return {
-      name: "listenService",
+      name: "listenClient",
       message: `Cannot listen on port ${listen.port} for nodes and for clients: each needs a port of its own`,
-      hint: "omit the ports to use those of the server list: --listen 0.0.0.0 --listen-service 0.0.0.0",
+      hint: "omit the ports to use those of the server list: --listen 0.0.0.0 --listen-client 0.0.0.0",
     };
   }
   return null;
@@ -109,15 +110,20 @@ export function valuesOf(resolved: ReadonlyMap<NodeSettingName, SourcedValue>): 
 }
 
 /** The variable that stands for a setting: `PROA_ELECTION_TIMEOUT`. */
-export function variableOf(name: NodeSettingName): string {
+export function variableOf(name: string): string {
   if (name === "key") return certKeyVariable;
   return `PROA_${kebabCase(name).replaceAll("-", "_").toUpperCase()}`;
+}
+
+/** The variable that sets `name` in `env`, under its current or its former name; null if neither is set. */
+export function variableIn(env: Environment, name: NodeSettingName): string | null {
+  return [name, formerNameOf(name) ?? name].map(variableOf).find((variable) => Boolean(env[variable])) ?? null;
 }
 
 function sourcedSetting(name: NodeSettingName, { typed, env, file }: Sources): SourcedValue | null {
   if (typed[name] !== undefined) return { value: typed[name], source: `--${kebabCase(name)}` };
   const { option } = settingOf(name);
-  const variable = variableOf(name);
+  const variable = variableIn(env, name) ?? variableOf(name);
   const envValue = env[variable];
   // For a Service named proa-etcd, Kubernetes sets PROA_ETCD_PORT=tcp://10.0.0.1:2379 in every pod of the namespace.
   const isServiceLink = variable.endsWith("_PORT") && /^(?:tcp|udp|sctp):\/\//.test(envValue ?? "");

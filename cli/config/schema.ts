@@ -3,7 +3,7 @@ import { z } from "zod";
 import { InvalidValueError } from "../parser/command.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
-import { settingNames, settingOf, type NodeSettingName, type Shape } from "./node_settings.ts";
+import { keysOf, settingNames, settingOf, type NodeSettingName, type Shape } from "./node_settings.ts";
 
 /** One validation error. */
 export interface ConfigIssue {
@@ -30,18 +30,17 @@ export function jsonSchema(): Record<string, unknown> {
  */
 function fieldsBelow(prefix: string): Record<string, z.ZodType> {
   const fields: Record<string, z.ZodType> = {};
-  for (const name of settingNames) {
-    const { key } = settingOf(name);
+  for (const [name, key] of settingNames.flatMap((each) => keysOf(each).map((key) => [each, key] as const))) {
     if (!key.startsWith(prefix)) continue;
     const [field = "", ...below] = key.slice(prefix.length).split(".");
-    if (below.length === 0) fields[field] = leafSchema(name).optional();
+    if (below.length === 0) fields[field] = leafSchema(name, key).optional();
     else fields[field] ??= z.strictObject(fieldsBelow(`${prefix}${field}.`)).optional();
   }
   return fields;
 }
 
-function leafSchema(name: NodeSettingName): z.ZodType {
-  const { option, shape, sample } = settingOf(name);
+function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
+  const { key, option, shape, sample } = settingOf(name);
   const { description, defaultText } = option;
   const validated = typeOf(shape).superRefine((value, context) => {
     try {
@@ -51,6 +50,7 @@ function leafSchema(name: NodeSettingName): z.ZodType {
       context.addIssue({ code: "custom", message: error.message });
     }
   });
+  if (givenKey !== key) return validated.meta({ description: `the former name of ${key}`, deprecated: true });
   return validated.meta({ description, ...(defaultText === null ? { examples: [sample] } : { default: sample }) });
 }
 

@@ -4,9 +4,10 @@
  */
 import { Argument, Command as Parser, Option } from "@commander-js/extra-typings";
 import type { CommanderError, CommandUnknownOpts } from "@commander-js/extra-typings";
+import { resolveAliases } from "./aliases.ts";
 import { InvalidValueError, kebabCase } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
-import type { OptionOutline } from "../context.ts";
+import type { CommandOutline, OptionOutline } from "../context.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
 import { equivalentCommand, translateOptions } from "./synonyms.ts";
@@ -30,8 +31,9 @@ export type Invocation =
   /** A group was given without a subcommand. */
   | { readonly kind: "missingVerb"; readonly path: readonly string[] };
 
-/** Parses `argv` (without the program name). Throws USAGE, with a suggestion if a similar command exists. */
-export function parseCommandLine(argv: readonly string[], table: readonly Command[]): Invocation {
+/** Parses the arguments (without the program name). Throws USAGE, with a suggestion if a similar command exists. */
+export function parseCommandLine(typedArgv: readonly string[], table: readonly Command[]): Invocation {
+  const argv = resolveAliases(typedArgv, table);
   const decisions: (() => Invocation)[] = [];
   const root = buildParser(routesFor(argv, table.flatMap(routesTo)), (decision) => decisions.push(decision));
   try {
@@ -98,9 +100,10 @@ function routesFor([group, subcommand]: readonly string[], routes: readonly Rout
   return groupRoutes.filter(({ words }) => words.length === 1 || words[1] === subcommand);
 }
 
-/** The words that name what `path` means: `kv get` for `get`. */
-export function fullPath(path: readonly string[]): readonly string[] {
-  return path.length === 1 && shortForms.includes(path[0] ?? "") ? ["kv", ...path] : path;
+/** The words that name what `path` means: `kv get` for `get`, and `backup` for the alias `snapshot`. */
+export function fullPath(path: readonly string[], table: readonly CommandOutline[]): readonly string[] {
+  if (path.length === 1 && shortForms.includes(path[0] ?? "")) return ["kv", ...path];
+  return resolveAliases(path, table).filter((word) => !word.startsWith("--"));
 }
 
 /** Builds the parser for the routes. It calls `decide` with the parsed request. */
@@ -258,7 +261,7 @@ function invocationOfExit(
   const line = command ?? (isOption ? translate.options() : null);
   const helpHint = `${similar === undefined ? "see" : `did you mean ${similar}? See`} ${helpCommand(path)}`;
   throw new ProaError("USAGE", `Cannot read the command line: ${errorText}`, {
-    hint: line === null ? helpHint : `the equivalent command is: ${line}`,
+    hint: line === null ? helpHint : `${line.startsWith("proa help ") ? "see" : "the equivalent command is:"} ${line}`,
   });
 }
 

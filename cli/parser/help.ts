@@ -19,7 +19,7 @@ export const groupSummaries: Readonly<Record<string, string>> = {
   auth: "Enable or disable authentication, and get tokens",
   user: "Manage users and their roles",
   role: "Manage roles and permissions",
-  snapshot: "Back up and restore a cluster",
+  backup: "Back up and restore a cluster",
   log: "Inspect the data directory of a stopped node",
   config: "Create and validate configuration files",
   cert: "Issue and inspect certificates",

@@ -195,7 +195,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} has had no complete backup for {{ $value | humanizeDuration }}"
-          command: "proa snapshot status"
+          command: "proa backup status"
       - alert: ProaCertificateExpires
         expr: proa_certificate_expiry_time_seconds - time() < 14 * 86400
         for: 10m

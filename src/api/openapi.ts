@@ -50,7 +50,7 @@ const securitySchemes = {
 };
 
 const description =
-  "The service port of a node. Any node accepts any request. Every response carries X-Proa-Node, X-Proa-Term, " +
+  "The client port of a node. Any node accepts any request. Every response carries X-Proa-Node, X-Proa-Term, " +
   "X-Proa-Leader, X-Proa-Revision and X-Proa-Applied for the space in the path, or else for the default space. " +
   "A node that is still catching up after its start omits X-Proa-Revision. " +
   "Every GET route also supports HEAD. An unknown path returns 404 and an unsupported method 405, each with an " +

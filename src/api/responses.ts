@@ -69,7 +69,7 @@ export const transferResult = z.object({
 });
 
 const membership = { voters: ids, outgoing: ids, learners: ids, learners_next: ids, retired: ids };
-const storedService = text.optional().describe("the service address in the log, if that port is closed");
+const storedService = text.optional().describe("the client address in the log, if that port is closed");
 const servers = z.array(z.object({ id: z.int(), replicate: text, service: text, stored_service: storedService }));
 const memberSets = z.object({ voters: ids, learners: ids });
 
@@ -127,7 +127,7 @@ export const status = z.object({
   level: z
     .object({ known: number, agreed: number })
     .describe("the feature levels that this build supports and that the cluster has agreed on"),
-  accepts_strangers: z.boolean().describe("whether the replicate port accepts unauthenticated peers"),
+  accepts_strangers: z.boolean().describe("whether the peer port accepts unauthenticated peers"),
   servers,
   etcd: text.nullable().describe("where this node serves the API of etcd, as host:port"),
   peers: z

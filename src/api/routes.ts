@@ -51,7 +51,7 @@ export const spaceRoutes = {
     errors: [503, 504],
   },
   "GET /v1/snapshot": {
-    summary: "A backup of the whole cluster, or of the space that the path names, for proa snapshot restore",
+    summary: "A backup of the whole cluster, or of the space that the path names, for proa backup restore",
     needs: "root", // it has the digests of all passwords
     needsReplica: true,
     query: {

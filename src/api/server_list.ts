@@ -71,7 +71,7 @@ function parseServer(element: string, position: number): ServerAddress {
   if (serviceText !== undefined) return { id, replicate, service: parseHostPort(serviceText, fail) };
   const port = replicate.port + servicePortOffset;
   if (port > portMax)
-    throw fail(`needs a service address: port ${replicate.port} + ${servicePortOffset} is above ${portMax}`);
+    throw fail(`needs a client address: port ${replicate.port} + ${servicePortOffset} is above ${portMax}`);
   return { id, replicate, service: { host: replicate.host, port } };
 }
 

@@ -200,6 +200,23 @@ export class Admin {
     return this.call("PATCH /v1/settings", { body }, "change settings", options);
   }
 
+  /**
+   * Discards the history of the client's space before `revision`, by default before the current revision. An explicit
+   * revision is rejected with COMPACTED if it is already compacted, and with FUTURE_REVISION if it does not exist yet.
+   */
+  async compact(revision?: number, options?: Options): Promise<Json<"compactResult">> {
+    const operationName = "compact the history";
+    if (revision !== undefined) return this.call("POST /v1/compact", { body: { revision } }, operationName, options);
+    // The status of a node may be behind, so the current revision comes from a linearizable read.
+    const query = { limit: 1, keys_only: true };
+    const { revision: current } = await this.call("GET /v1/kv", { query }, operationName, options);
+    return this.compact(current, options).catch((error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+      const compacted = error.revision ?? current;
+      return { revision: compacted, compacted_revision: compacted };
+    });
+  }
+
   /** The backup schedule and the result of its last run. */
   backupStatus(options?: Options): Promise<Json<"backupStatus">> {
     return this.call("GET /v1/backup", {}, "show the backups", options);

@@ -62,7 +62,7 @@ export function readEndpoint(text: string): EndpointParseResult {
   if (colons > 1 && !address.startsWith("[")) return readBareAddress(address);
   if (isEndpoint(address)) return { ok: true, endpoint: address.replace(/^\[([\d.]+)\]/, "$1") };
   const hasNoPort = isEndpoint(`${address}:1`);
-  return invalid(hasNoPort ? `${address} has no port: the service port is needed, such as ${address}:5001` : null);
+  return invalid(hasNoPort ? `${address} has no port: the client port is needed, such as ${address}:5001` : null);
 }
 
 /**

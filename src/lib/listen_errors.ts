@@ -22,7 +22,7 @@ export function portError(error: unknown, address: { readonly hostname: string; 
   return new ProaError("LOCAL_RESOURCE", `Cannot listen on ${endpoint}: ${reason(code)}`, {
     hint:
       "use a local address and a permitted port; if the advertised address is not local, set --listen and " +
-      "--listen-service",
+      "--listen-client",
     cause: error,
   });
 }

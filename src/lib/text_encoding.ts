@@ -67,7 +67,7 @@ export function binaryFormatOf(head: Uint8Array): "age" | "bbolt" | "gzip" | "zs
 export function unsupportedFormatReason(head: Uint8Array): string | null {
   const format = binaryFormatOf(head);
   if (format === "bbolt")
-    return "it is a snapshot of etcd: use proa snapshot restore, or import the output of etcdctl get -w json";
+    return "it is a snapshot of etcd: use proa backup restore, or import the output of etcdctl get -w json";
   if (format === "age") return "it is encrypted: decrypt it with age -d";
   if (format !== null) return `it is compressed with ${format}: unpack it with ${format} -d`;
   return unsupportedFormats.find(([, magic]) => startsWith(head, magic))?.[0] ?? null;

@@ -100,6 +100,6 @@ export function assertAgreesWithCommitted(log: Log, id: EntryId): void {
   throw new ProaError("DATA_CORRUPT", `The leader's log contradicts a committed entry at index ${id.index}`, {
     hint:
       "another node was probably started from an old copy of its disk, and this node holds writes that the cluster lost. " +
-      "Save them with proa snapshot save FILE --data DIR, then rejoin with proa node repair --data DIR",
+      "Save them with proa backup save FILE --data DIR, then rejoin with proa node repair --data DIR",
   });
 }

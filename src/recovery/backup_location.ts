@@ -80,11 +80,11 @@ async function newestIn(
   const complete = own.findLast((backup) => backup.complete);
   if (complete !== undefined && complete !== newest)
     note(`it is partial; the newest complete backup is ${target.addressOf(complete.name)}`);
-  if (clusters.size > 1) note("the address also holds backups with another cluster id: see proa snapshot ls");
+  if (clusters.size > 1) note("the address also holds backups with another cluster id: see proa backup ls");
   return newest.name;
 }
 
-/** The file of a space in a directory that `snapshot save --all` writes. */
+/** The file of a space in a directory that `backup save --all` writes. */
 export function spaceFileName(space: string): string {
   return `${space}.snapshot`;
 }

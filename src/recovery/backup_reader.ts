@@ -1,4 +1,4 @@
-/** Opens a backup for `snapshot info` and `snapshot restore`, and verifies it before anything in it is used. */
+/** Opens a backup for `backup info` and `backup restore`, and verifies it before anything in it is used. */
 import { statSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
 import { Store } from "../store/mod.ts";
@@ -13,9 +13,9 @@ import {
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
 import { ReplicaData } from "../raft_app/mod.ts";
 
-const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa snapshot save";
+const corruptHint = "the file is corrupt or truncated: use another copy, or save a new one with proa backup save";
 const otherFileHint =
-  "specify a complete file from proa snapshot save; for exports and dumps of other stores, use proa kv import";
+  "specify a complete file from proa backup save; for exports and dumps of other stores, use proa kv import";
 
 /** The handler for each format. A backup of proa is already verified; a snapshot of etcd is not. */
 interface BackupReaders<T> {
@@ -30,7 +30,7 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
   if (status !== null && status?.isFile() !== true && status?.isFIFO() !== true) {
     const reason = status === undefined ? "there is no such file" : "it is not a regular file";
     throw new ProaError("USAGE", `Cannot read ${file}: ${reason}`, {
-      hint: "specify a file that proa snapshot save wrote",
+      hint: "specify a file that proa backup save wrote",
     });
   }
   return withPlainFile(source, (plain) => {

@@ -111,7 +111,7 @@ function toProaError(error: unknown, path: string, directory: string): unknown {
   if (code === null || error instanceof ProaError) return error;
   if (/^(?:Z_|ZSTD_|ERR_)/.test(code)) {
     return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is corrupt or truncated`, {
-      hint: "use another copy, or save a new one with proa snapshot save",
+      hint: "use another copy, or save a new one with proa backup save",
       cause: error,
     });
   }

@@ -184,7 +184,7 @@ export async function queryCluster(
   const reason =
     status === undefined ? "is not a proa node" : "has left the cluster, and does not know its present members";
   throw new ProaError("UNREACHABLE", `Cannot join the cluster: ${endpoint} ${reason}`, {
-    hint: "specify service ports of running nodes with --join host:port,…",
+    hint: "specify client ports of running nodes with --join host:port,…",
   });
 }
 

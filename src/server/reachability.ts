@@ -18,7 +18,7 @@ const checkIntervalMs = 4000;
 export async function waitForName(host: string, logger: Logger): Promise<void> {
   if (isIP(host) !== 0) return;
   for (let attempt = 0; (await lookup(host).catch(() => null)) === null; attempt++) {
-    const hint = "check DNS, or bind to an address with --listen and --listen-service";
+    const hint = "check DNS, or bind to an address with --listen and --listen-client";
     if (attempt % 60 === 0) logger.log("warn", "waiting for this node's host name to resolve", { host, hint });
     await sleep(lookupIntervalMs);
   }
@@ -58,7 +58,7 @@ export function reportUnreachablePeers({
     const found = await Promise.all(others.map((peer) => withLoopbackResolved(parseAddress(peer).replicate)));
     if (!mayBeHidden || found.every(({ host }) => isLoopback(host))) return;
     mayBeHidden = false;
-    const hint = "add --listen 0.0.0.0 --listen-service 0.0.0.0, or correct /etc/hosts";
+    const hint = "add --listen 0.0.0.0 --listen-client 0.0.0.0, or correct /etc/hosts";
     logger.log("warn", "this node listens on a loopback address, which other hosts cannot reach", {
       name: advertised.host,
       address: bound.host,

@@ -77,7 +77,7 @@ export class SharedPeerPort {
         open().catch((error: unknown) => {
           const hint = "only clients and nodes that do not use the peer port need it";
           const reason = errorCode(error) ?? String(error);
-          this.logger.log("warn", "cannot open the service port", { port: address.port, reason, hint });
+          this.logger.log("warn", "cannot open the client port", { port: address.port, reason, hint });
         });
       this.openServicePort = () => detach(tryToOpen());
       this.accept = accept;

@@ -185,7 +185,7 @@ async function start<T>(
   await attached.beforeListening?.(self);
   if (isOpen) {
     const reason =
-      "without a cluster key or certificates, anyone who can reach the replicate port can read and change all data";
+      "without a cluster key or certificates, anyone who can reach the peer port can read and change all data";
     logger.log("warn", "no cluster key", { replicate: formatHostPort(bound.replicate), reason });
   }
 

@@ -14,6 +14,6 @@ export class OutOfServiceError extends ProaError {
 export function capacityError({ kind, message }: Alarm): ProaError {
   const remedy = kind === "NOSPACE" ? "free disk space" : "raise the memory limit";
   return new ProaError("QUOTA_EXCEEDED", `Cannot write (alarm ${kind}): ${message}`, {
-    hint: `delete keys or ${remedy}; the alarm then clears automatically, or after etcdctl compact if automatic compaction is off`,
+    hint: `delete keys or ${remedy}; the alarm then clears automatically, or, if automatic compaction is off, after: proa cluster compact`,
   });
 }

@@ -97,7 +97,7 @@ export function notCaughtUpError(kind: RequestKind, { node, group }: ServedGroup
   return new ProaError("NO_LEADER", `Cannot ${actions[kind]}: ${reason}`, {
     hint:
       leader === null && applied >= committed
-        ? "try another node; if the majority is lost, stop this one and run: proa snapshot save FILE --data DIR"
+        ? "try another node; if the majority is lost, stop this one and run: proa backup save FILE --data DIR"
         : "try another node, or wait for this one: proa wait ready",
   });
 }

@@ -196,7 +196,7 @@ function missingStoreError(directory: string): ProaError {
       hint:
         `put ${databaseFile} back. If it is lost, keep the directory. With a quorum of other voters, replace the node ` +
         "by one with a new id and an empty directory. Otherwise, restore a backup, or save the data of another " +
-        "member: proa snapshot save FILE --data DIR",
+        "member: proa backup save FILE --data DIR",
     },
   );
 }

@@ -93,7 +93,7 @@ export function decodeIdentity(directory: string, text: string): Identity {
   throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is corrupt`, {
     hint:
       "restore the original file. If it is lost, keep the directory. With a quorum of other voters, replace the node " +
-      "by one with a new id and an empty directory. Otherwise, save what can be read: proa snapshot save FILE --data DIR",
+      "by one with a new id and an empty directory. Otherwise, save what can be read: proa backup save FILE --data DIR",
   });
 }
 

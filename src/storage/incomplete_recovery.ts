@@ -11,7 +11,7 @@ export const incompleteMarks = {
   repair: "repair.incomplete",
 } as const;
 
-const commands = { restore: "snapshot restore", recover: "node recover", repair: "node repair" } as const;
+const commands = { restore: "backup restore", recover: "node recover", repair: "node repair" } as const;
 
 /** Throws DATA_CORRUPT if an operation other than `resumed` was interrupted. */
 export function rejectIncompleteRecovery(directory: string, resumed?: keyof typeof incompleteMarks): void {

@@ -67,7 +67,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       hint:
         "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
         "replace the node by one with a new id. Otherwise, restore a backup, or save the data of another member: " +
-        "proa snapshot save FILE --data DIR",
+        "proa backup save FILE --data DIR",
       cause: error,
     });
   } finally {

@@ -127,7 +127,7 @@ export function diskError(action: string, cause: unknown): unknown {
 const corruptHint =
   "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id " +
   "(proa cluster remove, then add). For details: proa log verify DIR. If the quorum is lost, save what can be " +
-  "read: proa snapshot save FILE --data DIR";
+  "read: proa backup save FILE --data DIR";
 
 /** Sets each pragma and reads it back: SQLite ignores what it does not know or cannot do, without an error. */
 function configure(database: SqliteDatabase, directory: string): void {

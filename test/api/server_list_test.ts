@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { formatHostPort, formatServers, parseServers } from "../../src/api/server_list.ts";
 
-test("parses an id and a replicate address, and derives the service port", () => {
+test("parses an id and a replicate address, and derives the client port", () => {
   expect(parseServers("1,127.0.0.1:4001")).toEqual([
     { id: 1, replicate: { host: "127.0.0.1", port: 4001 }, service: { host: "127.0.0.1", port: 5001 } },
   ]);
 });
 
-test("accepts an explicit service address, host names and IPv6 addresses", () => {
+test("accepts an explicit client address, host names and IPv6 addresses", () => {
   expect(parseServers("7,node-7.example:4001,[fd00::7]:80")).toEqual([
     { id: 7, replicate: { host: "node-7.example", port: 4001 }, service: { host: "fd00::7", port: 80 } },
   ]);
@@ -44,7 +44,7 @@ const wrong: readonly (readonly [text: string, reason: string])[] = [
   ["1,me@h:4001", 'has the address "me@h:4001", which is not host:port'],
   ["1,h:0", "has port 0, which is not between 1 and 65535"],
   ["1,h:65536", "has port 65536, which is not between 1 and 65535"],
-  ["1,h:64600", "needs a service address: port 64600 + 1000 is above 65535"],
+  ["1,h:64600", "needs a client address: port 64600 + 1000 is above 65535"],
   ["1,h:1,h:2,h:3", "has more than an id and two addresses"],
   ["1,h:4001;1,h:4002", "node id 1 appears twice"],
   ["1,h:4001;2,h:4001", "nodes 1 and 2 share the address h:4001"],

@@ -33,7 +33,7 @@ test("a healthy cluster is displayed as documented", () => {
   expect(statusText(picture, plain)).toBe(
     [
       "CLUSTER demo   term 8   leader 3   quorum 2/3   healthy",
-      "NODE  ROLE      SERVICE         MATCH  APPLIED  LAG  RTT    STATE",
+      "NODE  ROLE      CLIENT          MATCH  APPLIED  LAG  RTT    STATE",
       "1     follower  127.0.0.1:5001   1042     1042    0  0.3ms  ok",
       "2     follower  127.0.0.1:5002    990      990   52  0.4ms  catching up",
       "3     leader    127.0.0.1:5003   1042     1042    –  –      ok",

@@ -209,21 +209,10 @@ describe("shortcuts and the syntax of other tools", () => {
     ["delete a", "kv del a"],
     ["rm a", "kv del a"],
     ["keys", "kv ls"],
-    ["kv list a", "kv ls a"],
-    ["status --json", "cluster status --json"],
-    ["endpoint health", "cluster status"],
-    ["member list", "cluster members"],
-    ["demo stop --wipe", "demo down --wipe"],
-    ["demo -q start", "demo up -q"],
-    ["move-leader 8e9e05c52164694d", "leader transfer"],
-    ["compact 5", "cluster set"],
+    ["compact 5", "cluster compact 5"],
     ["GET A", "get A"],
     ["KV Get A", "kv get A"],
     ["SET a 1", "kv put a 1"],
-    ["setnx a 1", "kv put a 1 --if-absent"],
-    ["set a 1 EX 10", "kv put"],
-    ["decr a", "kv incr a --by -1"],
-    ["dbsize", "kv ls --count"],
     ["get a -w json", "get a --output json"],
     ["get a --write-out=json", "get a --output=json"],
     ["--endpoint=h:1 get a", "--endpoints=h:1 get a"],
@@ -234,6 +223,10 @@ describe("shortcuts and the syntax of other tools", () => {
       expect(hintOf(line)).toBe(`the equivalent command is: proa ${meant}`);
     });
   }
+
+  test("a synonym whose arguments do not carry over suggests the help page", () => {
+    expect(hintOf("set a 1 EX 10")).toBe("see proa help kv put");
+  });
 });
 
 test("an unknown option or command is a usage error", () => {

@@ -23,7 +23,7 @@ async function offered(line: string): Promise<string> {
 
 test("completes commands, options and option values at any position in the line", async () => {
   for (const [line, expected] of [
-    ["sn", "snapshot"],
+    ["bac", "backup"],
     ["kv pu", "put"],
     ["-e 127.0.0.1:5001 kv pu", "put"],
     ["help kv pu", "put"],

@@ -11,7 +11,7 @@ test("the advice for corrupt data does not lose the keys of a single voter", () 
   inTempDirectory((data) => {
     const error = explainCorruption(new CorruptError("entry 5 holds no valid commands"), data);
     expect(error.code).toBe("DATA_CORRUPT");
-    expect(error.hint).toContain(`proa snapshot save rescued.snapshot --data ${data}`);
+    expect(error.hint).toContain(`proa backup save rescued.snapshot --data ${data}`);
   }));
 
 for (const [source, commands] of [

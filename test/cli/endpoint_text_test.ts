@@ -58,7 +58,7 @@ test("an endpoint list is deduplicated, with any separator", () => {
   }
 });
 
-test("a replicate port is detected by probing the corresponding service port", async () => {
+test("a peer port is detected by probing the corresponding client port", async () => {
   const server = createServer((_, response) => {
     const { port } = server.address() as AddressInfo;
     const servers = [{ id: 2, replicate: `127.0.0.1:${port - 1000}`, service: `127.0.0.1:${port}` }];
@@ -75,8 +75,8 @@ test("a replicate port is detected by probing the corresponding service port", a
   const explained = await withPortDiagnosis(failure(port - 1000));
   expect(explained).toMatchObject({
     code: "UNREACHABLE",
-    message: `Cannot get a: 127.0.0.1:${port - 1000} is the replicate port of node 2, which is for peer traffic only`,
-    hint: `use the service port: --endpoints 127.0.0.1:${port}`,
+    message: `Cannot get a: 127.0.0.1:${port - 1000} is the peer port of node 2, which is for peer traffic only`,
+    hint: `use the client port: --endpoints 127.0.0.1:${port}`,
   });
   const late = await withPortDiagnosis(failure(port - 1000, "READ_TIMEOUT", "timed out"));
   expect(late).toMatchObject({ message: (explained as ProaError).message });

@@ -31,17 +31,17 @@ test("members prints one line per node, or the full membership as JSON", () =>
     const { status, stdout } = await proa(["cluster", "members", "-e", endpoint]);
     expect(status).toBe(0);
     expect(stdout.split("\n").map((line) => line.trimEnd())).toEqual([
-      "NODE  ROLE     REPLICATE  SERVICE",
-      "1     voter    h:4001     h:5001",
-      "2     voter    h:4002     h:5002   leader",
-      "3     voter    h:4003     h:5003",
-      "4     learner  h:4004     h:5004",
+      "NODE  ROLE     PEER    CLIENT",
+      "1     voter    h:4001  h:5001",
+      "2     voter    h:4002  h:5002  leader",
+      "3     voter    h:4003  h:5003",
+      "4     learner  h:4004  h:5004",
       "",
     ]);
     expect(jsonObject((await proa(["cluster", "members", "--json", "-e", endpoint])).stdout)).toEqual(members);
   }));
 
-test("--plan shows voters and quorum before and after, and sends only the plan request", async () => {
+test("--dry-run shows voters and quorum before and after, and sends only the plan request", async () => {
   const sent: unknown[] = [];
   const node = clusterNode(sent, () => changed(false, { voters: [1, 2], learners: [] }));
   await withServers([node], async ({ endpoint }) => {
@@ -51,14 +51,14 @@ test("--plan shows voters and quorum before and after, and sends only the plan r
       ["set", "1,2"],
       ["add", "5", "h:4005"],
     ]) {
-      const { status, stdout } = await proa(["cluster", ...words, "--plan", "-e", endpoint]);
+      const { status, stdout } = await proa(["cluster", ...words, "--dry-run", "-e", endpoint]);
       expect([words[0], status, stdout]).toEqual([
         words[0],
         0,
         "would change   voters 1,2,3 → 1,2   quorum 2/3 → 2/2\n",
       ]);
     }
-    const json = await proa(["cluster", "remove", "3", "--plan", "--json", "-e", endpoint]);
+    const json = await proa(["cluster", "remove", "3", "--dry-run", "--json", "-e", endpoint]);
     expect(jsonObject(json.stdout)).toEqual({ changed: false, before, after: { voters: [1, 2], learners: [] } });
   });
   expect(sent).toEqual([
@@ -175,10 +175,10 @@ test("the voters and observers of a new cluster must match the server list", () 
     const list = "1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003";
     const wrong: readonly (readonly [args: readonly string[], says: string])[] = [
       [["--members", "1,2,9"], "the server list does not name 9"],
-      [["--observers", "9"], "the server list does not name 9"],
-      [["--members", "1,2,3", "--observers", "3"], "3 is in both"],
+      [["--learners", "9"], "the server list does not name 9"],
+      [["--members", "1,2,3", "--learners", "3"], "3 is in both"],
       [["--members", "1,2"], "3 is in neither"],
-      [["--observers", "1,2,3"], "no node votes"],
+      [["--learners", "1,2,3"], "no node votes"],
     ];
     const start = ["node", "start", "--id", "1", "--servers", list, "--data", data];
     const ends = await Promise.all(wrong.map(([args]) => proa([...start, ...args])));
@@ -202,7 +202,7 @@ test("invalid arguments are rejected before any node is contacted", async () => 
       [["remove", "1", "--learner"], "--learner"],
       [["set", "1,1"], "expected each node id once"],
       [["set", "1,,2"], "expected an integer from 1"],
-      [["set", "--plan"], "--plan applies only to node ids"],
+      [["set", "--dry-run"], "unknown option"],
     ];
     const ends = await Promise.all(wrong.map(([args]) => proa(["cluster", ...args, "-e", endpoint])));
     for (const [at, { status, stdout, stderr }] of ends.entries()) {

@@ -32,7 +32,6 @@ const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>
   "demo drop": ["../long/faults_test.ts", "demo drop"],
   "demo heal": ["../long/faults_test.ts", "demo heal"],
   "lab run": ["lab_test.ts", "lab run"],
-  "demo cut": ["ui_test.ts", "demo cut"],
   ui: ["ui_test.ts", 'json("ui'],
   "demo down": ["local_demo.ts", "demo down"],
   "node repair": ["../long/alarms_test.ts", "proa node repair"],

@@ -154,7 +154,7 @@ test("doctor detects exposed unauthenticated ports, and needs credentials once a
     expect([added.stderr, enabled.stderr]).toEqual(["", ""]);
     await until("only users are told", async () => (await cluster.proa(["doctor"])).status === 8);
     const { stdout } = await cluster.proa(["doctor", "--user", "root:an-unlikely-password"]);
-    expect(stdout).not.toContain("service port");
+    expect(stdout).not.toContain("client port");
   } finally {
     await cluster.stop();
   }

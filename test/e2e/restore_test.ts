@@ -90,7 +90,7 @@ test(
         restore(cluster, 1, file, data),
       ]);
       expect([round, at, info.status, made.status]).toEqual([round, at, 9, 9]);
-      expect(info.stderr).toMatch(/^proa: error: Cannot use .+\nhint: .*save a new one with proa snapshot save\n$/);
+      expect(info.stderr).toMatch(/^proa: error: Cannot use .+\nhint: .*save a new one with proa backup save\n$/);
       expect(info.stdout).toBe("");
       expect(readdirSync(cluster.directory)).not.toContain("restored");
     }

@@ -111,7 +111,7 @@ hostsTest(
     const [a, b] = [host("a"), host("b")];
     await a.start("proa node start --init --advertise a");
     const start = `proa node start --token ${await a.token()}`;
-    await b.start(`${start} --join a:4001`, "--join takes the service port");
+    await b.start(`${start} --join a:4001`, "--join takes the client port");
     await b.kill();
     await b.fails(
       `timeout 20 ${start} --join a --advertise localhost`,

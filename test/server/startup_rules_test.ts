@@ -123,7 +123,7 @@ describe.each(Object.entries(entryPoints))("%s", (name, start) => {
   const startAndStop = async (options: Start): Promise<unknown> => (await start(options))();
 
   test.each([
-    ["an interrupted restore", "restore.incomplete", "snapshot restore was interrupted"],
+    ["an interrupted restore", "restore.incomplete", "backup restore was interrupted"],
     ["the data of etcd", "member/wal/0000000000000000-0000000000000000.wal", "etcd"],
   ])("rejects a directory with %s, and leaves it unchanged", (_, file, message) =>
     withHome(async (options) => {

@@ -1,7 +1,6 @@
 /** The definitions of the `proa cluster` commands. */
 import { command, flag, option, optional, optionWithBare, required, rest } from "../../parser/command.ts";
 import { duration, list, text, memberList, member, integer } from "../../parser/values.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
 
 const status = command({
   path: ["cluster", "status"],
@@ -53,7 +52,7 @@ const events = command({
   run: async ({ options }, context) => (await import("./events.ts")).events(options, context),
 });
 
-const plan = flag("validate and show the change without applying it");
+const dryRun = flag("validate and show the change without applying it");
 
 const members = command({
   path: ["cluster", "members"],
@@ -80,9 +79,9 @@ const add = command({
   args: {
     id: required(integer(1, 0xffff_ffff), "an id that was never used in this cluster"),
     address: required(text, "the peer address, host:port"),
-    service: optional(text, "the client address, host:port; defaults to the peer port + 1000"),
+    client: optional(text, "the client address, host:port; defaults to the peer port + 1000"),
   },
-  options: { learner: flag("keep the node as a non-voting learner until proa cluster promote"), plan },
+  options: { learner: flag("keep the node as a non-voting learner until proa cluster promote"), dryRun },
   examples: [
     {
       command: "proa cluster add 4 127.0.0.1:4004 --timeout 1m",
@@ -90,7 +89,7 @@ const add = command({
     },
     {
       command: "proa cluster add 5 10.0.0.5:4001 10.0.0.5:80 --learner",
-      description: "a learner with a custom service port",
+      description: "a learner with a custom client port",
     },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).add(args, options, context),
@@ -101,7 +100,7 @@ const promote = command({
   summary: "Promote a learner to a voter",
   description: "Waits up to --timeout for the learner to catch up with the leader.",
   args: { id: required(member, "the learner: its id, name or host") },
-  options: { plan },
+  options: { dryRun },
   examples: [{ command: "proa cluster promote 4 --timeout 1m", description: "as soon as it has caught up" }],
   run: async ({ args, options }, context) => (await import("./members.ts")).promote(args.id, options, context),
 });
@@ -113,60 +112,70 @@ const remove = command({
     "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +
     "remaining reachable voters would not form a quorum.",
   args: { id: required(member, "the node: its id, name or host") },
-  options: { plan },
+  options: { dryRun },
   examples: [
-    { command: "proa cluster remove 3 --plan", description: "the quorum before and after" },
+    { command: "proa cluster remove 3 --dry-run", description: "the quorum before and after" },
     { command: "proa cluster remove 3", description: "the id 3 cannot be used again" },
   ],
   run: async ({ args, options }, context) => (await import("./members.ts")).remove(args.id, options, context),
 });
 
+const setVoters = command({
+  path: ["cluster", "set-voters"],
+  inSpace: true,
+  summary: "Replace the voters in one change",
+  description: "Listed learners that have caught up are promoted, and unlisted voters are removed permanently.",
+  args: { nodes: rest(text, "the new voters, such as 1,2,4 or host-a,host-b") },
+  options: { dryRun },
+  examples: [
+    {
+      command: "proa cluster set-voters 4,5,6 --dry-run",
+      description: "preview replacing all voters with three learners",
+    },
+    { command: "proa cluster set-voters 4,5,6", description: "in one change" },
+  ],
+  run: async ({ args, options }, context) =>
+    (await import("./members.ts")).setVoters(args.nodes.join(","), options, context),
+});
+
 const set = command({
   path: ["cluster", "set"],
   inSpace: true,
-  summary: "Set the voters, or show and change cluster settings",
+  summary: "Show or change the cluster settings",
   description:
-    "With nodes, replaces the voters in one change: listed learners that have caught up are promoted, and unlisted " +
-    "voters are removed permanently. Without arguments, shows the settings, which are replicated to all nodes. " +
+    "Without arguments, shows the settings, which are replicated to all nodes. " +
     "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
     "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. backup_to: an " +
     "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
     "them (1h). backup_keep: how many to keep (24). backup_keep_daily, backup_keep_weekly: for how many days and weeks " +
     "to keep one more (0). backup_recipients: the public keys of age that all backups are encrypted to, or none.",
   args: {
-    settings: rest(text, "nodes such as 1,2,4 or host-a,host-b, or NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
+    settings: rest(text, "NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
   },
-  options: { plan },
+  options: {},
   examples: [
-    { command: "proa cluster set 4,5,6 --plan", description: "preview replacing all voters with three learners" },
-    { command: "proa cluster set 4,5,6", description: "in one change" },
     { command: "proa cluster set", description: "shows all settings" },
     { command: "proa cluster set history_revisions=1000", description: "keeps a thousand revisions" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
     { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
   ],
-  run: async ({ args, options }, context) => {
-    const [first = ""] = args.settings;
-    if (/^[0-9]/.test(first) || !/^$|=|^(?:history|backup)_/.test(first)) {
-      const { space } = context.globals;
-      if (space !== null && space !== "default")
-        throw new ProaError(
-          "USAGE",
-          `Cannot set the voters of the space ${space}: this command changes the members of the cluster`,
-          {
-            hint: `proa space set ${space} --voters ${args.settings.join(",")}; for the cluster: --space default`,
-          },
-        );
-      const { setVoters } = await import("./members.ts");
-      return setVoters(args.settings.join(","), options, context);
-    }
-    if (options.plan)
-      throw new ProaError("USAGE", "Cannot plan a change of settings: --plan applies only to node ids", {
-        hint: "proa cluster set 1,2,4 --plan",
-      });
-    const { set } = await import("./settings.ts");
-    await set(args.settings, context);
-  },
+  run: async ({ args }, context) => (await import("./settings.ts")).set(args.settings, context),
+});
+
+const compact = command({
+  path: ["cluster", "compact"],
+  inSpace: true,
+  summary: "Discard the history before a revision",
+  description:
+    "Frees the memory of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
+    "revisions can no longer be read, watched or reverted to.",
+  args: { revision: optional(integer(1), "the oldest revision to keep; default: the current revision") },
+  options: {},
+  examples: [
+    { command: "proa cluster compact", description: "keep only the current values" },
+    { command: "proa cluster compact 5000 --space team-a", description: "keep revision 5000 and later" },
+  ],
+  run: async ({ args, options }, context) => (await import("./compact.ts")).compact({ ...args, ...options }, context),
 });
 
 const upgrade = command({
@@ -176,12 +185,12 @@ const upgrade = command({
     "Enables the features of the newest level that the nodes support. Every member must respond. Afterwards, no node " +
     "can return to a build of a lower level. New clusters start at the current level.",
   args: {},
-  options: { plan },
+  options: { dryRun },
   examples: [
-    { command: "proa cluster upgrade --plan", description: "what the level would add" },
+    { command: "proa cluster upgrade --dry-run", description: "what the level would add" },
     { command: "proa cluster upgrade", description: "the last step of an upgrade" },
   ],
   run: async ({ options }, context) => (await import("./upgrade.ts")).upgrade(options, context),
 });
 
-export const clusterCommands = [status, events, members, add, promote, remove, set, upgrade];
+export const clusterCommands = [status, events, members, add, promote, remove, setVoters, set, compact, upgrade];

@@ -7,10 +7,11 @@ import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
+import { usageError } from "../../parser/usage_error.ts";
 import { memberList } from "../../parser/values.ts";
 
-interface PlanOption {
-  readonly plan: boolean;
+interface DryRunOption {
+  readonly dryRun: boolean;
 }
 
 type Change = Json<"memberChangeResult">;
@@ -35,7 +36,7 @@ function membersText({ leader, voters, outgoing, learners, servers }: Json<"memb
       id === leader ? "leader" : "",
     ];
   });
-  const titles = ["NODE", ...(hasNames ? ["NAME"] : []), "ROLE", "REPLICATE", "SERVICE", ""];
+  const titles = ["NODE", ...(hasNames ? ["NAME"] : []), "ROLE", "PEER", "CLIENT", ""];
   return table(
     titles.map((title) => ({ title })),
     rows,
@@ -43,11 +44,11 @@ function membersText({ leader, voters, outgoing, learners, servers }: Json<"memb
 }
 
 export async function add(
-  { id, address, service }: { readonly id: number; readonly address: string; readonly service: string | undefined },
-  { learner, plan }: PlanOption & { readonly learner: boolean },
+  { id, address, client }: { readonly id: number; readonly address: string; readonly client: string | undefined },
+  { learner, dryRun: plan }: DryRunOption & { readonly learner: boolean },
   context: Context,
 ): Promise<void> {
-  const [server] = parseServers([String(id), address, ...(service === undefined ? [] : [service])].join(","));
+  const [server] = parseServers([String(id), address, ...(client === undefined ? [] : [client])].join(","));
   if (server === undefined) throw new ProaError("INTERNAL", "Expected exactly one address");
   const add = addressesOf({ ...server, id });
   const current = await currentAsChange(context);
@@ -74,21 +75,32 @@ function notPromotedError(id: number, { code, message, tried }: ProaError): Proa
   });
 }
 
-export async function promote(member: MemberReference, { plan }: PlanOption, context: Context): Promise<void> {
+export async function promote(
+  member: MemberReference,
+  { dryRun: plan }: DryRunOption,
+  context: Context,
+): Promise<void> {
   const id = await adminOf(context).idOf(member);
   const change = await promoteOnce(id, plan, context);
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} votes   ${changeText(change)}`);
 }
 
-export async function remove(member: MemberReference, { plan }: PlanOption, context: Context): Promise<void> {
+export async function remove(member: MemberReference, { dryRun: plan }: DryRunOption, context: Context): Promise<void> {
   const id = await adminOf(context).idOf(member);
   const change = await adminOf(context).removeMember(id, { plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
 }
 
-export async function setVoters(ids: string, { plan }: PlanOption, context: Context): Promise<void> {
+export async function setVoters(ids: string, { dryRun: plan }: DryRunOption, context: Context): Promise<void> {
+  const { space } = context.globals;
+  if (space !== null && space !== "default") {
+    const message = `Cannot set the voters of the space ${space}: this command changes the members of the cluster`;
+    throw new ProaError("USAGE", message, {
+      hint: `proa space set ${space} --voters ${ids}; for the cluster: --space default`,
+    });
+  }
   const wanted = await adminOf(context).idsOf(votersIn(ids));
   const change = await unlessDone(
     adminOf(context).setVoters(wanted, { plan }),
@@ -103,12 +115,13 @@ export async function setVoters(ids: string, { plan }: PlanOption, context: Cont
 }
 
 function votersIn(ids: string): readonly MemberReference[] {
+  if (ids === "") throw usageError("cluster set-voters", "the list of voters is missing");
   try {
     return memberList(ids);
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
     throw new ProaError("USAGE", `Cannot set the voters ${ids}: ${error.message}`, {
-      hint: "specify each voter once: proa cluster set 1,2,4",
+      hint: "specify each voter once: proa cluster set-voters 1,2,4",
     });
   }
 }

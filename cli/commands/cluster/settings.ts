@@ -16,7 +16,7 @@ export async function set(assignments: readonly string[], context: Context): Pro
       .join(""),
   );
   if ("backup_to" in changes && "backup_to" in settings)
-    context.output.note("the first backup starts now; see its result with proa snapshot status");
+    context.output.note("the first backup starts now; see its result with proa backup status");
 }
 
 function parseAssignment(text: string): readonly [string, number | string] {

@@ -46,7 +46,7 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">): st
   const columns = [
     { title: "NODE" },
     { title: "ROLE" },
-    { title: "SERVICE" },
+    { title: "CLIENT" },
     { title: "MATCH", align: "right" },
     { title: "APPLIED", align: "right" },
     { title: "LAG", align: "right" },
@@ -120,7 +120,7 @@ function humanize(name: string): string {
 function unreachableError({ silent }: Survey, check: boolean): ProaError {
   return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
     reason: "no_endpoint",
-    hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
+    hint: "start a cluster with proa demo, or specify its client ports with --endpoints host:port,…",
     tried: silentLines(silent),
   });
 }

@@ -6,7 +6,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { featuresBetween } from "../../../src/wire/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-export async function upgrade({ plan }: { readonly plan: boolean }, context: Context): Promise<void> {
+export async function upgrade({ dryRun: plan }: { readonly dryRun: boolean }, context: Context): Promise<void> {
   const admin = adminOf(context);
   const own = await admin.status();
   const { reports } = await surveyAll(clientOf(context), endpointsOf(context));

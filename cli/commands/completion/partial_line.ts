@@ -50,7 +50,7 @@ export function parsePartialLine(words: readonly string[], table: readonly Comma
       if (value !== null || option.placeholder === null || option.valueOptional) addOption(name, value ?? "");
       else pendingOption = [name, option];
     } else {
-      const longer = fullPath([...path, word]);
+      const longer = fullPath([...path, word], table);
       if (positionals.length === 0 && (isCommandPrefix(longer, table) || path[0] === "help")) path = longer;
       else positionals.push(word);
     }

@@ -1,6 +1,7 @@
 /** The subcommands of `proa config`. */
 import { configFileOf, readConfig, type ConfigFile, type LocatedConfigIssue } from "../../config/config_file.ts";
 import {
+  keysOf,
   settingNames,
   settingOf,
   type NodeSettingName,
@@ -36,9 +37,11 @@ export function printConfig(
   const resolved = sourcedSettings({ typed: options, env, file: configFileOf(options, env) });
   const rows = [...resolved].map(([name, { value, source }]) => {
     const setting = settingOf(name);
-    return { key: setting.key, value: setting.toml(value), source };
+    return { name, key: setting.key, value: setting.toml(value), source };
   });
-  const json = Object.fromEntries(rows.map(({ key, value, source }) => [key, { value, source }]));
+  const json = Object.fromEntries(
+    rows.flatMap(({ name, value, source }) => keysOf(name).map((key) => [key, { value, source }])),
+  );
   output.result(json, () =>
     tomlText(
       rows.map(({ key, value, source }) => ({

@@ -160,8 +160,8 @@ export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: r
     { title: "NODE" },
     { title: "PID" },
     { title: "ROLE" },
-    { title: "SERVICE" },
-    { title: "REPLICATE" },
+    { title: "CLIENT" },
+    { title: "PEER" },
     { title: "STATE" },
   ];
   const faults = faultRows(readFaults(cluster.layout.faultsDirectory));

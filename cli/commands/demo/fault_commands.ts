@@ -1,28 +1,12 @@
 /** The fault injection commands, from `proa demo pause` to `proa demo heal`. */
-import { command, flag, InvalidValueError, option, optional, required, rest } from "../../parser/command.ts";
+import { command, flag, option, optional, required, rest } from "../../parser/command.ts";
 import { text } from "../../parser/values.ts";
-import { parseDelay, parseGroups, parseLinks, nodeId, nodeOrLeader, parseLossRate } from "./link_arguments.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { parseDelay, parseLinks, nodeId, nodeOrLeader, parseLossRate } from "./link_arguments.ts";
 
 const dir = option("directory", text, "the directory for the demo's data and logs", {
   defaultText: "~/.local/state/proa/demo",
 });
 const links = required(parseLinks, "a link such as 1-2, several such as 1-2,1-3, or all");
-/** Spaces around the / split the groups into several arguments. */
-const groups = {
-  ...rest(text, "groups with / between them: 1/2,3"),
-  read: (texts: readonly string[]) => {
-    try {
-      return parseGroups(texts.join(" "));
-    } catch (error) {
-      if (!(error instanceof InvalidValueError)) throw error;
-      const typed = texts.length === 0 ? "without groups" : `into the groups "${texts.join(" ")}"`;
-      throw new ProaError("USAGE", `Cannot partition the nodes ${typed}: ${error.message}`, {
-        hint: "for example: proa demo partition 1/2,3, or proa demo partition leader",
-      });
-    }
-  },
-};
 const oneWay = flag("affect only messages from the first node to the second");
 
 const pause = command({
@@ -55,29 +39,21 @@ const partition = command({
   path: ["demo", "partition"],
   summary: "Cut the links between groups of nodes",
   description:
-    "Replaces the previous partition. A single group is isolated from all other nodes. With several groups, unlisted nodes keep their links. " +
+    "Replaces the previous partition, unless --add is given. A single group is isolated from all other nodes. With several groups, unlisted nodes keep their links. " +
     "Clients can still reach every node.",
-  args: { groups },
-  options: { oneWay: flag("drop only messages from the first group to the second"), dir },
+  args: { groups: rest(text, "groups with / between them: 1/2,3; with --add also links, such as 1-2,1-3 or all") },
+  options: {
+    add: flag("keep the existing cuts"),
+    oneWay: flag("drop only messages from the first group to the second"),
+    dir,
+  },
   examples: [
     { command: "proa demo partition leader", description: "isolate the leader and trigger an election" },
     { command: "proa demo partition 1/2,3", description: "node 1 on one side, 2 and 3 on the other" },
     { command: "proa demo partition --one-way 1/2,3", description: "node 1 receives messages but cannot send any" },
+    { command: "proa demo partition --add 1-2", description: "also disconnect nodes 1 and 2; both still reach node 3" },
   ],
   run: async ({ args, options }, context) => (await import("./faults.ts")).partition({ ...args, ...options }, context),
-});
-
-const cut = command({
-  path: ["demo", "cut"],
-  summary: "Cut single links between nodes",
-  description: "Adds to the existing cuts. Clients can still reach every node. proa demo heal 1-2 restores a link.",
-  args: { links },
-  options: { oneWay, dir },
-  examples: [
-    { command: "proa demo cut 1-2", description: "disconnect nodes 1 and 2; both still reach node 3" },
-    { command: "proa demo cut --one-way 1-2", description: "drop messages from node 1 to node 2" },
-  ],
-  run: async ({ args, options }, context) => (await import("./faults.ts")).cutLinks({ ...args, ...options }, context),
 });
 
 const delay = command({
@@ -122,4 +98,4 @@ const heal = command({
   run: async ({ args, options }, context) => (await import("./faults.ts")).heal({ ...args, ...options }, context),
 });
 
-export const faultCommands = [pause, resume, partition, cut, delay, drop, heal] as const;
+export const faultCommands = [pause, resume, partition, delay, drop, heal] as const;

@@ -1,8 +1,9 @@
 /** The subcommands that inject and remove faults: pause, resume, partition, delay, drop, heal. */
 import type { Context } from "../../context.ts";
+import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { clusterIn, demoCommand, notRunningError, runningClusterFile } from "./cluster.ts";
 import { changeFaults } from "./fault_updates.ts";
-import type { LinkNames, NodeName } from "./link_arguments.ts";
+import { type LinkNames, type NodeName, parseGroups, parseLinks } from "./link_arguments.ts";
 import { type Demo, idsOf, processOf, requireNodes } from "./node_arguments.ts";
 import { faultLine } from "../../../src/faults/fault_text.ts";
 import { type Direction, type LinkFault, type Impairment, withImpairment } from "../../../src/faults/link_faults.ts";
@@ -45,12 +46,17 @@ export async function resumeNodes(
 
 export async function partition(
   {
-    groups,
+    groups: words,
+    add,
     oneWay,
     dir,
-  }: DirectoryOption & { readonly groups: readonly (readonly NodeName[])[]; readonly oneWay: boolean },
+  }: DirectoryOption & { readonly groups: readonly string[]; readonly add: boolean; readonly oneWay: boolean },
   context: Context,
 ): Promise<void> {
+  const text = words.join(" "); // spaces around the / split the groups into several arguments
+  if (add && /^\s*all\s*$|[–-]/.test(text))
+    return applyLinkFault({ links: partitionArgument(text, parseLinks), oneWay, dir }, { cut: true }, context);
+  const groups = partitionArgument(text, parseGroups);
   const demo = runningDemo(dir, context);
   const sides = await sidesOf(groups, demo, context);
   if (oneWay && sides.length > 2) {
@@ -64,19 +70,27 @@ export async function partition(
   const healed = (faults: readonly LinkFault[]): readonly LinkFault[] => withImpairment(faults, faults, { cut: false });
   const faults = await changeFaults(
     demo,
-    (current) => withImpairment(healed(current), directions, { cut: true }),
+    (current) => withImpairment(add ? current : healed(current), directions, { cut: true }),
     context,
   );
   confirmFaults(faults, demo, context);
 }
 
+function partitionArgument<T>(text: string, parse: Parse<T>): T {
+  try {
+    return parse(text);
+  } catch (error) {
+    if (!(error instanceof InvalidValueError)) throw error;
+    const typed = text === "" ? "without groups" : `into the groups "${text}"`;
+    throw new ProaError("USAGE", `Cannot partition the nodes ${typed}: ${error.message}`, {
+      hint: "for example: proa demo partition 1/2,3, proa demo partition leader, or proa demo partition --add 1-2",
+    });
+  }
+}
+
 export interface LinkFaultOptions extends DirectoryOption {
   readonly links: LinkNames;
   readonly oneWay: boolean;
-}
-
-export async function cutLinks(links: LinkFaultOptions, context: Context): Promise<void> {
-  await applyLinkFault(links, { cut: true }, context);
 }
 
 export async function delayLinks(

@@ -29,7 +29,7 @@ export async function runDoctor(context: Context): Promise<void> {
   const unchecked = reports.filter(({ node_id }) => !examination.machines.has(node_id)).map(({ node_id }) => node_id);
   if (machines.length > 0 && unchecked.length > 0)
     output.note(
-      `disks, certificates and settings were not checked on ${nodesText(unchecked)}: no report came from the service port`,
+      `disks, certificates and settings were not checked on ${nodesText(unchecked)}: no report came from the client port`,
     );
   if (failures.length > 0) {
     throw new ProaError(

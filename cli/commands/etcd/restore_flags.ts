@@ -1,4 +1,4 @@
-/** Translates the flags of `etcdutl snapshot restore` into those of `proa snapshot restore`. */
+/** Translates the flags of `etcdutl snapshot restore` into those of `proa backup restore`. */
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Environment } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
@@ -13,7 +13,7 @@ const etcdutlFlagNames = [
   "initialAdvertisePeerUrls",
 ] as const;
 
-type RestoreTarget = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly token: string };
+type RestoreTarget = Partial<Pick<NodeSettingValues, "id" | "servers" | "data">> & { readonly salt: string };
 
 /** `isEtcdMember` in the result is true if `options` contain any of etcdutl's flags. */
 export function withEtcdutlFlags<
@@ -25,13 +25,13 @@ export function withEtcdutlFlags<
   });
   const [first] = given;
   if (first === undefined) return { ...options, isEtcdMember: false };
-  if ((options.id ?? options.servers ?? options.data) !== undefined || options.token !== "") {
+  if ((options.id ?? options.servers ?? options.data) !== undefined || options.salt !== "") {
     throw etcdUsageError(
-      `${first.source} cannot be combined with --id, --servers, --data or --token`,
+      `${first.source} cannot be combined with --id, --servers, --data or --salt`,
       "use either those flags or --name, --initial-cluster, --data-dir and --initial-cluster-token",
     );
   }
   const flags = new EtcdFlags(given);
   const { self, servers, token } = initialClusterOf(flags, env);
-  return { ...options, id: self.id, servers, token, data: dataDirectoryOf(flags), isEtcdMember: true };
+  return { ...options, id: self.id, servers, salt: token, data: dataDirectoryOf(flags), isEtcdMember: true };
 }

@@ -5,7 +5,7 @@ import { isLoopbackName } from "../../../src/lib/hosts.ts";
 import { formatHostPort, formatServers } from "../../../src/api/server_list.ts";
 import { hasIdentity, rejectEtcdData } from "../../../src/storage/mod.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
-import { sourcedSettings } from "../../config/resolve.ts";
+import { sourcedSettings, variableIn } from "../../config/resolve.ts";
 import type { Context, Environment } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { productVersion } from "../../version.ts";
@@ -158,7 +158,7 @@ function networkOf(
     etcdClientUrls: (clientUrls.length > 0 ? clientUrls : [defaultClientUrl]).map(({ text }) => text),
     etcdPeerUrls: flags.list("initial-advertise-peer-urls", peerUrl).map(({ text }) => text),
     listen: { host: peer.host, port: peer.port },
-    listenService: env["PROA_LISTEN_SERVICE"] ? undefined : { host: peer.host, port: null },
+    listenClient: variableIn(env, "listenClient") !== null ? undefined : { host: peer.host, port: null },
     transport: "tcp",
     cert: peerTls?.cert ?? undefined,
     key: peerTls?.key ?? undefined,
@@ -188,7 +188,7 @@ async function processOf(
     member: {
       name: nameOf(flags),
       peerAddresses,
-      wantsServicePort: Boolean(env["PROA_LISTEN_SERVICE"]) || Boolean(env["PROA_SERVERS"]),
+      wantsServicePort: variableIn(env, "listenClient") !== null || Boolean(env["PROA_SERVERS"]),
       contacts: initial === null ? { peers: [], services: [] } : endpointsOf(initial),
       listeners,
       clientTls,

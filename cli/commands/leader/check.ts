@@ -27,7 +27,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
   if (matching.length === 0 && (node === undefined || !isOtherLeader)) {
     const reason = node === undefined ? "no local node responds" : "it does not respond";
     throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${reason}`, {
-      hint: "start it, or specify its service port with --endpoints, or its id with --node",
+      hint: "start it, or specify its client port with --endpoints, or its id with --node",
       tried: replies.flatMap(({ endpoint, report, reason }) => (report === null ? [`${endpoint}: ${reason}`] : [])),
     });
   }

@@ -18,7 +18,7 @@ const show = command({
     node: option("node", member, "with --check: this node, wherever it runs"),
   },
   examples: [
-    { command: "proa leader show", description: "its id, term and service port" },
+    { command: "proa leader show", description: "its id, term and client port" },
     { command: "proa leader show --json | jq .leader", description: "the id alone" },
     { command: "proa leader show --check -q && ./nightly-report", description: "in the crontab of every machine" },
   ],

@@ -35,7 +35,7 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
       reason: reports.length === 0 ? "no_endpoint" : undefined,
       hint:
         reports.length === 0
-          ? "start a cluster with proa demo, or specify its service ports with --endpoints"
+          ? "start a cluster with proa demo, or specify its client ports with --endpoints"
           : "wait for it: proa wait leader",
       tried: [...silentLines(silent), ...roleLines(reports)],
     },

@@ -197,7 +197,7 @@ function hintFor(
   if (entries[right === 0 ? 1 : 0].entry === null)
     return (
       "keep both directories. With a quorum of other voters, replace the corrupt node by one with a new id and an " +
-      "empty directory. Otherwise, save the data of the correct node: proa snapshot save FILE --data DIR"
+      "empty directory. Otherwise, save the data of the correct node: proa backup save FILE --data DIR"
     );
   const truncationText = `node ${other.nodeId ?? "?"} drops its entries from ${index} on when the leader sends replacements`;
   return certain

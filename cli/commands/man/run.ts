@@ -11,7 +11,7 @@ import { errorCode } from "../../../src/lib/system_errors.ts";
 import { manualPages, pageName } from "./pages.ts";
 
 export function printPage(words: readonly string[], { commands }: Context): void {
-  const name = pageName(fullPath(words));
+  const name = pageName(fullPath(words, commands));
   const page = manualPages(commands, productVersion).get(name);
   if (page === undefined) throw usageError("man", `there is no command proa ${words.join(" ")}`);
   out(page);

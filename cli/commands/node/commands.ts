@@ -58,7 +58,7 @@ const start = command({
     {
       command:
         "proa node start --id 2 --servers '1,10.0.0.1:4001,10.0.0.1:80;2,10.0.0.2:4001,10.0.0.2:80;3,10.0.0.3:4001,10.0.0.3:80' --data /var/lib/proa",
-      description: "one of three machines, with service ports of your choice",
+      description: "one of three machines, with client ports of your choice",
     },
     {
       command: "proa node start --existing --data ./n1",
@@ -103,7 +103,7 @@ const status = command({
     data: option("directory", text, "ask the node that serves this data directory"),
   },
   examples: [
-    { command: "proa node status -e 127.0.0.1:5002", description: "one node by its service port" },
+    { command: "proa node status -e 127.0.0.1:5002", description: "one node by its client port" },
     { command: "proa node status --data ./n1 --json", description: "one node by its data directory, for a script" },
   ],
   run: async ({ options }, context) => (await import("./subcommands.ts")).showNode(options, context),
@@ -125,7 +125,7 @@ const recover = command({
     servers: option(
       "list",
       parseServers,
-      "the node's new addresses, as 'id,host:replicate[,host:service]'; other nodes are ignored; default: unchanged",
+      "the node's new addresses, as 'id,host:peer[,host:client]'; other nodes are ignored; default: unchanged",
     ),
     yes: flag("skip the confirmation, even if data may be lost", "y"),
   },

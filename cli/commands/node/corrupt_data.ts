@@ -25,7 +25,7 @@ export function explainCorruption(error: CorruptError, data: string): ProaError 
 export function recoveryHint(data: string): string {
   return (
     "keep the directory. If a majority of the voters still runs, replace this node by one with a new id and an empty " +
-    `directory. Otherwise, as with a single voter, run proa snapshot save rescued.snapshot --data ${quoteWord(data)} ` +
+    `directory. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
     "and restore that file; see docs/operating/backups.md"
   );
 }

@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
 import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
-import { notePausedBackups } from "../snapshot/scheduled.ts";
+import { notePausedBackups } from "../backup/scheduled.ts";
 import type { SpaceSurvivor, Survivor } from "../../../src/recovery/survivor.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";

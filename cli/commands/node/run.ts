@@ -127,7 +127,7 @@ function stopWhenRemoved(node: Node): void {
 function checkFirstStart(given: Configuration["atStart"], options: StartOptions): void {
   const [init, join, hasOwnCa] = [options.managed?.init === true, options.join ?? [], isManaged(options)];
   const usage = (message: string, hint: string): ProaError => new ProaError("USAGE", message, { hint });
-  if (hasOwnCa && (given.id ?? given.servers ?? given.members ?? given.observers) !== undefined)
+  if (hasOwnCa && (given.id ?? given.servers ?? given.members ?? given.learners) !== undefined)
     throw usage(
       `--id and --servers cannot be combined with ${init ? "--init" : "a join token"}`,
       "the cluster assigns ids; set the address with --advertise",
@@ -153,10 +153,13 @@ function startOptionsOf(
     etcd,
     configuration: { atStart },
   } = flags;
+  const { servers, learners } = initialMembersOf(values);
   const addedHosts = etcd?.allowedHosts ?? [];
   return {
     ...values, // most settings have the same name in both
-    ...initialMembersOf(values),
+    servers,
+    observers: learners,
+    listenService: values.listenClient,
     ...(etcd && { etcdMember: etcd.member, clusterId: etcd.clusterId }),
     ...(addedHosts.length > 0 && { allowedHosts: [...(values.allowedHosts ?? []), ...addedHosts] }),
     tlsMode: values.tls,

@@ -27,15 +27,18 @@ export async function complete(line: string, options: CompletionOptions): Promis
   const currentWord = words.pop() ?? "";
   const typed = words[0] === "proa" ? words.slice(1) : words;
   const path = options.shorthands.includes(typed[0] ?? "")
-    ? ["demo", ...typed]
-    : fullPath(typed.slice(0, 1)).concat(typed.slice(1));
+    ? fullPath(["demo", ...typed], commands)
+    : fullPath(typed.slice(0, 1), commands).concat(typed.slice(1));
   const command = commands.findLast((each) => each.path.every((word, at) => path[at] === word));
   const subcommands = commands.flatMap((each) =>
     path.every((word, at) => each.path[at] === word) ? (each.path[path.length] ?? []) : [],
   );
+  const isDemoCommand = (word: string): boolean => commands.some((each) => each.path.join(" ") === `demo ${word}`);
   const candidates = [
     ...subcommands,
-    ...(typed.length === 0 ? [...options.shorthands, "get", "put", "del", "ls", "watch", "help", "quit"] : []),
+    ...(typed.length === 0
+      ? [...options.shorthands.filter(isDemoCommand), "get", "put", "del", "ls", "watch", "help", "quit"]
+      : []),
   ];
   if (currentWord.startsWith("-"))
     candidates.push(...Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`));

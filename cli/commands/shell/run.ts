@@ -6,6 +6,7 @@ import { connectionVariables } from "../../client/connection_options.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { readLines } from "../../input/line_reader.ts";
+import { resolveAliases } from "../../parser/aliases.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { processAuthorization } from "../../../src/client/credentials.ts";
@@ -18,7 +19,7 @@ export async function shell(context: Context): Promise<void> {
   const session = {
     self: runtime.self,
     env: environmentOf(context),
-    check: rejectOtherCluster.bind(null, globals.context),
+    check: (words: readonly string[]) => rejectOtherCluster(globals.context, resolveAliases(words, commands)),
   };
   if (!isatty(0) || !isatty(1)) {
     for await (const lines of readLines("-")) {

@@ -82,7 +82,7 @@ const rm = command({
   args: { name },
   options: { yes: flag("skip the confirmation", "y") },
   examples: [
-    { command: "proa snapshot save --space team-a team-a.snapshot", description: "back up the space first" },
+    { command: "proa backup save --space team-a team-a.snapshot", description: "back up the space first" },
     { command: "proa space rm team-a --yes", description: "in a script" },
   ],
   run: async ({ args, options }, context) =>

@@ -31,7 +31,7 @@ export const etcdApiSettings = {
     option: option(
       "urls",
       list(",", memberUrl),
-      "the peer URLs of this node in the etcd member list (default: that of the replicate port)",
+      "the peer URLs of this node in the etcd member list (default: that of the peer port)",
     ),
     toml: (urls) => urls.join(","),
   }),

@@ -32,7 +32,7 @@ export const membershipSettings = {
     option: option(
       "list",
       parseServers,
-      "all nodes, as 'id,host:replicate[,host:service];…'; the service port defaults to the replicate port + 1000",
+      "all nodes, as 'id,host:peer[,host:client];…'; the client port defaults to the peer port + 1000",
     ),
     toml: (servers) => servers.map((server) => formatServers([server])),
   }),
@@ -43,12 +43,12 @@ export const membershipSettings = {
     option: option(
       "ids",
       idList,
-      "the initial voters in the server list, such as 1,2,3; default: all nodes except --observers",
+      "the initial voters in the server list, such as 1,2,3; default: all nodes except --learners",
     ),
     toml: (ids) => ids.join(","),
   }),
-  observers: setting({
-    key: "observers",
+  learners: setting({
+    key: "learners",
     shape: { kind: "list" },
     sample: "4,5",
     option: option("ids", idList, "the initial learners (non-voting nodes) in the server list, such as 4,5"),
@@ -62,7 +62,7 @@ export const membershipSettings = {
       "list",
       (value) =>
         endpointList(value.replace(/[^,;\s]+/g, (host) => withDefaultPort(host, defaultPeerPort + servicePortOffset))),
-      "join the cluster at these service addresses, host[:5001],…; a first start requires --token, or --id after proa cluster add",
+      "join the cluster at these client addresses, host[:5001],…; a first start requires --token, or --id after proa cluster add",
     ),
     toml: (endpoints) => endpoints.join(","),
   }),
@@ -77,8 +77,8 @@ export const membershipSettings = {
     ),
     toml: formatListenAddress,
   }),
-  listenService: optionalSetting({
-    key: "listen_service",
+  listenClient: optionalSetting({
+    key: "listen_client",
     shape: { kind: "text" },
     sample: "0.0.0.0:5001",
     option: option("address", parseListenAddress, "the bind address for clients: 0.0.0.0, 127.0.0.1:5001, [::]:5001"),

@@ -22,7 +22,7 @@ export const provisioningSettings = {
     option: option(
       "address",
       advertisedAddresses,
-      "where other hosts reach this node: host, host:4001 or host:4001,host:5001 (peer port, service port)",
+      "where other hosts reach this node: host, host:4001 or host:4001,host:5001 (peer port, client port)",
     ),
     toml: ({ replicate, service }) => `${formatHostPort(replicate)},${formatHostPort(service)}`,
   }),

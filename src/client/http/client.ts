@@ -202,7 +202,7 @@ export class HttpClient {
     }
     return new ProaError("UNREACHABLE", `Cannot ${operationName}: no endpoint responds`, {
       reason: "no_endpoint",
-      hint: "start a cluster with proa demo, or specify its service ports with --endpoints host:port,…",
+      hint: "start a cluster with proa demo, or specify its client ports with --endpoints host:port,…",
       tried,
     });
   }

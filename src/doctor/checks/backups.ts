@@ -11,7 +11,7 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${minutes} minutes old`;
   const setAgain = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;
   const findings: Finding[] = [];
-  const add = (message: string, command = "proa snapshot status"): void => {
+  const add = (message: string, command = "proa backup status"): void => {
     findings.push({ severity: "warning", check: "backups", nodes: [], here: false, message, command });
   };
   if (state === "failing") add(`scheduled backups fail, and ${age}: ${error ?? ""}`);

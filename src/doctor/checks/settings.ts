@@ -25,13 +25,13 @@ const rules: readonly Rule[] = [
   {
     applies: ({ id }, { reports }) => reports.some((node) => node.node_id === id && node.accepts_strangers === true),
     describe: (nodes) =>
-      `anyone who can reach the replicate port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
+      `anyone who can reach the peer port of ${nodes} can read and change all data: it has neither certificates nor a cluster key`,
     fix: () => "openssl rand -hex 32 > cluster.key, then start all nodes with PROA_CLUSTER_KEY_FILE=cluster.key",
   },
   {
     applies: ({ start }, { hasUsers }) => isExposed(start.service) && !start.needs_certificate && hasUsers === false,
     describe: (nodes) =>
-      `anyone who can reach the service port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
+      `anyone who can reach the client port of ${nodes} can read and change all keys: clients need neither a certificate nor a user`,
     fix: () => "proa user add root && proa auth enable",
   },
   {
@@ -40,7 +40,7 @@ const rules: readonly Rule[] = [
       view.health !== "healthy" &&
       reports.some(({ servers }) => servers.some((server) => server.id === id && isExposed(server.replicate))),
     describe: (nodes) => `${nodes} listens for peers on a loopback address, which other hosts cannot reach`,
-    fix: (examination, id) => restartCommandWith(examination, id, "--listen 0.0.0.0 --listen-service 0.0.0.0"),
+    fix: (examination, id) => restartCommandWith(examination, id, "--listen 0.0.0.0 --listen-client 0.0.0.0"),
   },
   {
     applies: ({ start }) => start.takes_faults && isExposed(start.service),

@@ -1,4 +1,4 @@
-/** Streams the store as a file for `proa snapshot restore`, in the form that etcd's tools expect when saving it. */
+/** Streams the store as a file for `proa backup restore`, in the form that etcd's tools expect when saving it. */
 import { createHash } from "node:crypto";
 import { type EtcdContext, callOf } from "./context.ts";
 import type { MessageOf } from "./proto/schema.ts";

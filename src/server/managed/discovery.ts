@@ -59,7 +59,7 @@ export async function discover(endpoint: string, token: JoinToken, timeoutMs: nu
       return rejected(`${endpoint} does not use TLS, so its cluster has no join tokens`, "start that node with --init");
     const { sent, reason } = classifyFetchFailure(error);
     const mayBePeerPort = sent !== "no" && !endpoint.endsWith(`:${defaultPeerPort + servicePortOffset}`);
-    const portHint = mayBePeerPort ? " (--join takes the service port, not the peer port)" : "";
+    const portHint = mayBePeerPort ? " (--join takes the client port, not the peer port)" : "";
     return { kind: "unavailable", reason: reason + portHint };
   }
   const json = parseJson(body);

@@ -53,7 +53,7 @@ export class AdminPort {
       connectionLimit: {
         connectionsMax: () => connectionsMax,
         idleMsMin: 1000,
-        rejectionResponse: () => this.failure(new ProaError("OVERLOADED", "The service port has too many connections")),
+        rejectionResponse: () => this.failure(new ProaError("OVERLOADED", "The client port has too many connections")),
         onIdleClosed: ignore,
       },
     };

@@ -172,7 +172,7 @@ function checkOptions(options: ReplicaOptions): void {
   check(Number.isInteger(id), "id must be an integer");
   check(typeof servers === "string", 'servers must be a string such as "1,host:4001;2,host:4002"');
   check(typeof data === "string" && data !== "", "data must be the path of a directory");
-  check(Array.isArray(join), "join must be an array of service addresses");
+  check(Array.isArray(join), "join must be an array of client addresses");
   check(["tcp", "udp"].includes(transport), 'transport must be "tcp" or "udp"');
   check(
     typeof codec.encode === "function" && typeof codec.decode === "function",

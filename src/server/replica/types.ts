@@ -49,7 +49,7 @@ export interface ReplicaOptions<Machine = StateMachine>
 }
 
 export interface RestoreOptions extends Pick<NodeOptions, "id" | "servers" | "data"> {
-  /** A file from `replica.backup` or `proa snapshot save`. */
+  /** A file from `replica.backup` or `proa backup save`. */
   readonly file: string;
   /** The name of the new cluster. Default: the name in the backup. */
   readonly cluster?: string;

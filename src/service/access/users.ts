@@ -132,7 +132,7 @@ async function rejectOpenPeerPorts(call: Call): Promise<void> {
   const nodes = `node${open.length === 1 ? "" : "s"} ${open.map(({ id }) => id).join(", ")}`;
   throw new ProaError(
     "INVALID_REQUEST",
-    `Cannot enable authentication: the replicate port of ${nodes} accepts unauthenticated peers, which could read ` +
+    `Cannot enable authentication: the peer port of ${nodes} accepts unauthenticated peers, which could read ` +
       "and change all data",
     {
       reason: "open_peer_port",

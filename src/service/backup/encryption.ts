@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 type Bytes = ReadableStream<Uint8Array>;
 
 const recipientsMax = 16;
-const identityHint = "give snapshot info or snapshot restore the file with the secret key: --identity FILE";
+const identityHint = "give backup info or backup restore the file with the secret key: --identity FILE";
 const keyHint = "create a key with age-keygen -o identity.txt, which prints the public key";
 
 /** Splits a list of public keys. `none` is the empty list. Throws INVALID_REQUEST, without repeating a key. */
@@ -77,7 +77,7 @@ export async function* decrypt(
   } catch (cause) {
     if (cause instanceof ProaError || errorCode(cause) !== null) throw cause;
     throw new ProaError("DATA_CORRUPT", `Cannot decrypt ${file}: it is corrupt or truncated`, {
-      hint: "use another copy, or save a new one with proa snapshot save",
+      hint: "use another copy, or save a new one with proa backup save",
       cause,
     });
   }

@@ -2,7 +2,7 @@
 
 /** Every method rejects with a `ProaError`. */
 export interface BackupTarget {
-  /** The address of one file, as `proa snapshot restore` accepts it. */
+  /** The address of one file, as `proa backup restore` accepts it. */
   addressOf(name: string): string;
   list(): Promise<readonly StoredFile[]>;
   /** The file appears only once it is complete and durable. */

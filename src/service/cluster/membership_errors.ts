@@ -42,7 +42,7 @@ export function blockedError(
   if (names("unconfirmed").length > 0) {
     return reject(
       `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
-      "start the nodes that are down; if a space has lost its majority permanently, save it with proa snapshot " +
+      "start the nodes that are down; if a space has lost its majority permanently, save it with proa backup " +
         "save --space NAME --consistency stale, then proa space rm NAME",
     );
   }

@@ -74,7 +74,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
       "it stores the list of spaces and the cluster's membership",
-      "proa cluster members, proa cluster set",
+      "proa cluster members, proa cluster set-voters",
     );
   }
   await catchUp(call);

@@ -35,7 +35,7 @@ export interface DemoControl {
 const subcommands = ["kill", "restart", "pause", "resume", "cut", "partition", "delay", "drop", "heal"];
 
 /** Allows nodes, links, groups, durations and percentages, and only the flags that describe a link fault. */
-const argumentPattern = /^(?:[\da-z][\da-z,/.%-]*|--one-way|--jitter)$/;
+const argumentPattern = /^(?:[\da-z][\da-z,/.%-]*|--add|--one-way|--jitter)$/;
 
 export function faultHandlers(control: FaultControl): Record<`${"GET" | "POST"} /v1/faults`, Handler> {
   const hint = "send the contents of the file named secret in the --allow-faults directory";

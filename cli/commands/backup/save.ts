@@ -1,4 +1,4 @@
-/** `proa snapshot save`: writes every available space, and reports the unavailable spaces. */
+/** `proa backup save`: writes every available space, and reports the unavailable spaces. */
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { OutputStream } from "../../output/output_stream.ts";
@@ -37,7 +37,7 @@ export async function saveSnapshot({ file, consistency, all, ...flags }: SaveReq
   const data = flags.config === undefined ? flags.data : (await nodeDirectoryOf(flags, context.env)).data;
   const { space } = context.globals;
   if (all && space !== null && space !== context.env["PROA_SPACE"])
-    throw usageError("snapshot save", "--all and --space are mutually exclusive");
+    throw usageError("backup save", "--all and --space are mutually exclusive");
   if (data !== undefined && consistency === "stale") {
     throw new ProaError(
       "USAGE",

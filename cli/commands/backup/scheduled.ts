@@ -56,7 +56,7 @@ export function notePausedBackups({ records }: Store, output: Context["output"])
 export async function listAt({ address }: { readonly address: string | undefined }, context: Context): Promise<void> {
   const to = address ?? (await adminOf(context).backupStatus()).to;
   if (to === null)
-    throw usageError("snapshot ls", "this cluster schedules no backups", "name a directory or an S3 address");
+    throw usageError("backup ls", "this cluster schedules no backups", "name a directory or an S3 address");
   if (address === undefined) context.output.note(`backups in ${to}`);
   const target = await openTarget(to, backupAccessOf(context));
   const backups = (await listBackups(target)).map((backup) => ({

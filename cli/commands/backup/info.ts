@@ -1,4 +1,4 @@
-/** `proa snapshot info`: verifies a backup and lists its contents. */
+/** `proa backup info`: verifies a backup and lists its contents. */
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { missingSpaces, storeOf, withBackup } from "../../../src/recovery/backup_reader.ts";

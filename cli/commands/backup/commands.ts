@@ -1,4 +1,4 @@
-/** `proa snapshot`: saves, verifies and restores backups. */
+/** `proa backup`: saves, verifies and restores backups. */
 import { command, flag, option, optional, optionOr, required } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
@@ -11,7 +11,7 @@ const identity = option(
 );
 
 const save = command({
-  path: ["snapshot", "save"],
+  path: ["backup", "save"],
   inSpace: true,
   summary: "Save a backup of the whole cluster to a file",
   description:
@@ -39,18 +39,18 @@ const save = command({
   },
   timeLimit: "step",
   examples: [
-    { command: "proa snapshot save backup.snapshot", description: "to a file" },
-    { command: "proa snapshot save - | gzip > backup.gz", description: "through a pipe" },
+    { command: "proa backup save backup.snapshot", description: "to a file" },
+    { command: "proa backup save - | gzip > backup.gz", description: "through a pipe" },
     {
-      command: "proa snapshot save rescued.snapshot --consistency stale -e 127.0.0.1:5002",
+      command: "proa backup save rescued.snapshot --consistency stale -e 127.0.0.1:5002",
       description: "from a surviving node after quorum loss",
     },
     {
-      command: "proa snapshot save rescued.snapshot --data ./n2",
+      command: "proa backup save rescued.snapshot --data ./n2",
       description: "from the disk of a stopped node, including uncommitted entries",
     },
     {
-      command: "proa snapshot save --all backup/",
+      command: "proa backup save --all backup/",
       description: "backup/default.snapshot, and one for each other space",
     },
     { command: "curl -OJ http://127.0.0.1:5001/v1/snapshot", description: "the same file by HTTP" },
@@ -59,7 +59,7 @@ const save = command({
 });
 
 const info = command({
-  path: ["snapshot", "info"],
+  path: ["backup", "info"],
   summary: "Verify a backup and list its spaces, users and settings",
   description:
     "Verifies every checksum and the digest. If the file is corrupt or truncated, reports the position and exits " +
@@ -73,22 +73,22 @@ const info = command({
   },
   options: { identity },
   examples: [
-    { command: "proa snapshot info backup.snapshot", description: "verify a file" },
-    { command: "proa snapshot info /mnt/backups --identity identity.txt", description: "the newest encrypted backup" },
-    { command: "proa snapshot info backup.snapshot --json | jq .revision", description: "for a script" },
+    { command: "proa backup info backup.snapshot", description: "verify a file" },
+    { command: "proa backup info /mnt/backups --identity identity.txt", description: "the newest encrypted backup" },
+    { command: "proa backup info backup.snapshot --json | jq .revision", description: "for a script" },
   ],
   run: async ({ args, options }, context) => (await import("./info.ts")).showSnapshot({ ...args, ...options }, context),
 });
 
-const { id, servers, members, observers, data, cluster } = nodeSettingFlags;
+const { id, servers, members, learners, data, cluster } = nodeSettingFlags;
 
 const restore = command({
-  path: ["snapshot", "restore"],
+  path: ["backup", "restore"],
   summary: "Restore a backup into the data directory of a new node",
   description:
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
-    "and the users and settings. It reports spaces that are missing from the backup. The new cluster's id is derived from the file, the name, the members and --token, " +
-    "so use a different --token to restore the same file for the same members again. " +
+    "and the users and settings. It reports spaces that are missing from the backup. The new cluster's id is derived from the file, the name, the members and --salt, " +
+    "so use a different --salt to restore the same file for the same members again. " +
     "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster.",
   timeLimit: "step",
   args: {
@@ -101,11 +101,11 @@ const restore = command({
     id,
     servers,
     members,
-    observers,
+    learners,
     data,
     cluster,
     identity,
-    token: optionOr(
+    salt: optionOr(
       "text",
       text,
       "",
@@ -114,7 +114,7 @@ const restore = command({
     name: option("name", text, "as in etcdutl: the name of this member, instead of --id"),
     initialCluster: option("members", text, "as in etcdutl: NAME=URL of each member, instead of --servers"),
     initialAdvertisePeerUrls: option("urls", text, "as in etcdutl: the peer URLs of this member"),
-    initialClusterToken: option("text", text, "as in etcdutl, instead of --token"),
+    initialClusterToken: option("text", text, "as in etcdutl, instead of --salt"),
     dataDir: option("directory", pathText, "as in etcdutl, instead of --data", { defaultText: "NAME.etcd" }),
     withoutAuth: flag("disable authentication, for a lost root password; users and roles are kept"),
     bumpRevision: optionOr(
@@ -134,24 +134,24 @@ const restore = command({
   examples: [
     {
       command:
-        "proa snapshot restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
+        "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001;2,127.0.0.1:4002;3,127.0.0.1:4003' --data ./n1",
       description: "the first of three nodes; the same for 2 and 3, then proa node start with the same flags",
     },
     {
-      command: "proa snapshot restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
+      command: "proa backup restore backup.snapshot --id 1 --servers '1,127.0.0.1:4001' --data ./n1",
       description: "a cluster of one node, to look into a backup",
     },
     {
-      command: "proa snapshot restore etcd.db --config node.toml --bump-revision 1000000000 --mark-compacted",
+      command: "proa backup restore etcd.db --config node.toml --bump-revision 1000000000 --mark-compacted",
       description: "from a backup of etcd, and invalidate the caches of clients such as Kubernetes",
     },
     {
       command:
-        "proa snapshot restore etcd.db --name a --initial-cluster a=https://10.0.0.1:2380 --data-dir /var/lib/etcd",
+        "proa backup restore etcd.db --name a --initial-cluster a=https://10.0.0.1:2380 --data-dir /var/lib/etcd",
       description: "for a member that is started with proa etcd",
     },
     {
-      command: "proa snapshot restore backup.snapshot --config node.toml",
+      command: "proa backup restore backup.snapshot --config node.toml",
       description: "with the file that the node is started with",
     },
   ],
@@ -165,27 +165,23 @@ const restore = command({
 });
 
 const status = command({
-  path: ["snapshot", "status"],
+  path: ["backup", "status"],
   summary: "Show the backup schedule and the result of its last run",
-  description:
-    "Schedule backups with proa cluster set backup_to=ADDRESS. With a file, this is the same as snapshot info, as in etcdctl.",
-  args: { file: optional(text, "a backup to verify instead") },
+  description: "Schedule backups with proa cluster set backup_to=ADDRESS. To verify a file, use proa backup info.",
+  args: {},
   options: {},
   examples: [
-    { command: "proa snapshot status", description: "the last backup and the last error" },
-    { command: "proa snapshot status --json | jq .age_ms", description: "for a script" },
+    { command: "proa backup status", description: "the last backup and the last error" },
+    { command: "proa backup status --json | jq .age_ms", description: "for a script" },
   ],
-  run: async ({ args: { file } }, context) =>
-    file === undefined
-      ? (await import("./scheduled.ts")).showStatus(context)
-      : (await import("./info.ts")).showSnapshot({ file }, context),
+  run: async (_input, context) => (await import("./scheduled.ts")).showStatus(context),
 });
 
 const ls = command({
-  path: ["snapshot", "ls"],
+  path: ["backup", "ls"],
   summary: "List the scheduled backups in a directory or an S3 bucket",
   description:
-    "With an address, it needs no running cluster. snapshot info and snapshot restore accept the same address, and use its newest backup. " +
+    "With an address, it needs no running cluster. backup info and backup restore accept the same address, and use its newest backup. " +
     "This command reads the target itself, and finds S3 credentials as the AWS CLI does.",
   args: {
     address: optional(
@@ -196,11 +192,11 @@ const ls = command({
   options: {},
   timeLimit: "step",
   examples: [
-    { command: "proa snapshot ls", description: "the backups of this cluster, oldest first" },
-    { command: "proa snapshot ls /mnt/backups", description: "without a cluster" },
-    { command: "proa snapshot ls s3://backups/prod --json", description: "with the address of each file" },
+    { command: "proa backup ls", description: "the backups of this cluster, oldest first" },
+    { command: "proa backup ls /mnt/backups", description: "without a cluster" },
+    { command: "proa backup ls s3://backups/prod --json", description: "with the address of each file" },
   ],
   run: async ({ args }, context) => (await import("./scheduled.ts")).listAt(args, context),
 });
 
-export const snapshotCommands = [save, info, restore, status, ls] as const;
+export const backupCommands = [save, ls, info, restore, status] as const;

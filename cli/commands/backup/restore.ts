@@ -1,4 +1,4 @@
-/** `proa snapshot restore`: creates the data directory of one node of a new cluster from a backup. */
+/** `proa backup restore`: creates the data directory of one node of a new cluster from a backup. */
 import { resolve } from "node:path";
 import { configFileOf, configFlagOf } from "../../config/config_file.ts";
 import type { NodeSettingValues, NodeValues } from "../../config/node_settings.ts";
@@ -20,7 +20,8 @@ import { securityRecordOf } from "../../../src/server/recorded_security.ts";
 export interface RestoreFlags
   extends
     Partial<NodeSettingValues>,
-    Pick<RestoreRequest, "file" | "token" | "withoutAuth" | "bumpRevision" | "markCompacted" | "skipHashCheck"> {
+    Pick<RestoreRequest, "file" | "withoutAuth" | "bumpRevision" | "markCompacted" | "skipHashCheck"> {
+  readonly salt: string;
   readonly config: string | undefined;
   readonly identity: readonly string[] | undefined;
   /** Whether the node will be started with `proa etcd`. */
@@ -37,11 +38,15 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
   const request = {
     ...flags,
     ...backupAccessOf(context, flags.identity),
+    token: flags.salt,
     id,
     cluster: values.cluster,
     keepsReplicaName: sourcedSettings(sources).get("cluster")?.source === "default",
     membership: membershipOf(values, flags),
-    security: isEtcdMember || config === undefined ? undefined : securityRecordOf({ ...values, tlsMode: values.tls }),
+    security:
+      isEtcdMember || config === undefined
+        ? undefined
+        : securityRecordOf({ ...values, tlsMode: values.tls, listenService: values.listenClient }),
   };
   const {
     store,
@@ -101,7 +106,7 @@ function noteNextStep(
 /** Without a server list, the node is restored alone at its advertised address, and the other hosts join it. */
 function membershipOf(values: NodeValues, flags: RestoreFlags): Membership {
   const { id, advertise, init, join = [] } = values;
-  const { servers, observers } = initialMembersOf(values);
+  const { servers, learners } = initialMembersOf(values);
   const usage = (message: string, hint: string): ProaError =>
     new ProaError("USAGE", `Cannot restore node ${id}: ${message}`, { hint });
   if (!servers.some((server) => server.id === id))
@@ -117,8 +122,8 @@ function membershipOf(values: NodeValues, flags: RestoreFlags): Membership {
       "restore there, and start this host with an empty directory; if that host is gone, list this one first",
     );
   return newMembership({
-    voters: servers.map((server) => server.id).filter((voter) => !observers.includes(voter)),
-    learners: observers,
+    voters: servers.map((server) => server.id).filter((voter) => !learners.includes(voter)),
+    learners,
     servers: serversOf({ id, servers, advertise }),
   });
 }

@@ -1,0 +1,192 @@
+/**
+ * Hidden aliases: the former names of commands and options, and synonyms with only one meaning. A command line is
+ * rewritten to the current names before it is parsed, so help, completion and hints never show an alias.
+ */
+import type { CommandOutline, OptionOutline } from "../context.ts";
+import { kebabCase } from "./command.ts";
+import { globalOptions } from "./global_options.ts";
+
+/** The former names of options by their current names. They also apply to variables and to configuration keys. */
+const formerOptionNames: Readonly<Record<string, string>> = {
+  dryRun: "plan",
+  learners: "observers",
+  listenClient: "listenService",
+  salt: "token",
+};
+
+/** The name that the option `name` had in earlier releases; null if it was never renamed. */
+export function formerNameOf(name: string): string | null {
+  return formerOptionNames[name] ?? null;
+}
+
+/** Former commands. A function receives the first argument, and returns null if the command keeps its name. */
+const formerCommands: Readonly<Record<string, string | ((argument: string) => string | null)>> = {
+  snapshot: "backup",
+  "snapshot status": (file) => (file === "" ? "backup status" : "backup info"),
+  "cluster set": (first) =>
+    /^\d/.test(first) || !/^$|=|^(?:history|backup)_/.test(first) ? "cluster set-voters" : null,
+  "demo cut": "demo partition --add",
+};
+
+/** A word belongs here only if it cannot mean another command that changes data. synonyms.ts has the guesses. */
+const synonyms = (): Readonly<Record<string, string>> => ({
+  ...Object.fromEntries(
+    ["incr", "txn", "batch", "export", "edit", "diff", "revert", "history"].map((verb) => [verb, `kv ${verb}`]),
+  ),
+  ...mapWords("read fetch cat", "kv get"),
+  ...mapWords("list dir", "kv ls"),
+  ...mapWords("dbsize count", "kv ls --count"),
+  ...mapWords("subscribe", "kv watch"),
+  ...mapWords("setnx", "kv put --if-absent"),
+  ...mapWords("decr", "kv incr --by=-1"),
+  ...mapWords("status info health ping nodes cluster-info", "cluster status"),
+  ...mapWords("members", "cluster members"),
+  ...mapWords("events", "cluster events"),
+  ...mapWords("use-context", "context use"),
+  ...mapWords("logs", "demo logs"),
+  ...mapWords("heal", "demo heal"),
+  ...mapWords("restore", "backup restore"),
+  ...mapWords("benchmark", "bench"),
+  ...mapWords("dashboard", "ui"),
+  "endpoint status": "cluster status",
+  "endpoint health": "cluster status",
+  "member list": "cluster members",
+  ...inGroup("kv", {
+    ...mapWords("set write", "put"),
+    ...mapWords("read show cat", "get"),
+    ...mapWords("delete rm remove", "del"),
+    ...mapWords("list keys", "ls"),
+    subscribe: "watch",
+    load: "import",
+    dump: "export",
+    decr: "incr --by=-1",
+    count: "ls --count",
+  }),
+  ...inGroup("cluster", {
+    ...mapWords("info health show nodes", "status"),
+    ...mapWords("ls list member", "members"),
+    rm: "remove",
+  }),
+  ...inGroup("leader", { ...mapWords("get status info ls", "show"), ...mapWords("move step-down", "transfer") }),
+  ...inGroup("demo", {
+    ...mapWords("stop halt quit shutdown", "down"),
+    ...mapWords("start run create", "up"),
+    ...mapWords("ps ls list info", "status"),
+    ...mapWords("log tail", "logs"),
+    ...mapWords("freeze suspend", "pause"),
+    ...mapWords("unpause continue thaw", "resume"),
+    ...mapWords("split isolate", "partition"),
+    ...mapWords("slow latency", "delay"),
+    ...mapWords("lose loss", "drop"),
+    reconnect: "heal",
+  }),
+  ...inGroup("node", { ...mapWords("run up serve", "start"), ...mapWords("info show", "status") }),
+  ...inGroup("backup", { ...mapWords("create take", "save"), ...mapWords("show inspect verify", "info"), list: "ls" }),
+  ...inGroup("lease", {
+    ...mapWords("create new add", "grant"),
+    ...mapWords("keep-alive renew refresh", "keepalive"),
+    ...mapWords("delete rm del remove", "revoke"),
+    ...mapWords("timetolive show get info", "ttl"),
+    list: "ls",
+  }),
+  ...Object.assign(
+    {},
+    ...["user", "role", "space", "context"].map((group) =>
+      inGroup(group, {
+        ...mapWords("delete del remove", "rm"),
+        ...(group !== "context" && mapWords("get info", "show")),
+        ...(group === "space" ? { add: "create" } : { create: "add" }),
+        list: "ls",
+      }),
+    ),
+  ),
+  ...inGroup("token", { ...mapWords("delete rm del remove", "revoke"), add: "create", list: "ls" }),
+  ...inGroup("wait", mapWords("up healthy serving", "ready")),
+  "lab list": "lab ls",
+});
+
+/** `argv` with the current names of its command and options. A line without aliases is returned unchanged. */
+export function resolveAliases(argv: readonly string[], table: readonly CommandOutline[]): readonly string[] {
+  const { operands, options, command } = scan(argv, table);
+  if (command?.hasOwnParser === true) return argv;
+  const alias = aliasOf(
+    operands.map((at) => argv[at] ?? ""),
+    table,
+  );
+  if (alias !== null) {
+    const replaced = operands.slice(0, alias.wordCount);
+    const line = argv.flatMap((text, at) => (at === replaced.at(-1) ? alias.words : replaced.includes(at) ? [] : text));
+    return resolveAliases(line, table); // `snapshot list` takes two steps
+  }
+  return argv.map((text, at) => {
+    const name = options.get(at);
+    return name === undefined ? text : text.replace(/^--[^=]+/, `--${kebabCase(name)}`);
+  });
+}
+
+/** The positions of the operands, the current names of the long options by position, and the command. */
+function scan(argv: readonly string[], table: readonly CommandOutline[]) {
+  const operands: number[] = [];
+  const options = new Map<number, string>();
+  let command: CommandOutline | undefined;
+  let takesOptions = true;
+  for (let at = 0; at < argv.length; at++) {
+    const text = argv[at] ?? "";
+    if (takesOptions && text === "--") takesOptions = false;
+    else if (takesOptions && /^-./.test(text)) {
+      const [name, spec] = optionOf(text, { ...globalOptions, ...command?.options }) ?? [];
+      if (name === undefined || spec === undefined) continue;
+      if (text.startsWith("--")) options.set(at, name);
+      if (spec.placeholder !== null && !spec.valueOptional && !text.includes("=")) at++;
+    } else if (operands.push(at) <= 2) {
+      const typed = operands.map((position) => argv[position]).join(" ");
+      command = table.find(({ path }) => path.join(" ") === typed) ?? command;
+    }
+  }
+  return { operands, options, command };
+}
+
+/** Of several letters, as in `-qe`, the last one can take the next word as its value. */
+function optionOf(text: string, known: Readonly<Record<string, OptionOutline>>): [string, OptionOutline] | undefined {
+  const long = /^--([^=]+)/.exec(text)?.[1];
+  const entries = Object.entries(known);
+  if (long !== undefined)
+    return entries.find(([name]) => [name, formerNameOf(name) ?? name].some((each) => kebabCase(each) === long));
+  const letters = text.slice(1).split("");
+  const specs = letters.map((letter) => entries.find(([, { short }]) => short === letter));
+  return specs.slice(0, -1).every((entry) => entry?.[1].placeholder === null) ? specs.at(-1) : undefined;
+}
+
+/** The replacement for the first `wordCount` operands. A synonym never hides a command. */
+function aliasOf(
+  operands: readonly string[],
+  table: readonly CommandOutline[],
+): { readonly wordCount: number; readonly words: readonly string[] } | null {
+  for (const wordCount of [2, 1]) {
+    const typed = operands.slice(0, wordCount);
+    if (typed.length < wordCount || typed.some((word) => word.includes(" "))) continue;
+    const name = typed.join(" ");
+    const former = Object.hasOwn(formerCommands, name) ? formerCommands[name] : undefined;
+    const renamed = typeof former === "function" ? former(operands[wordCount] ?? "") : former;
+    if (typeof renamed === "string") return { wordCount, words: renamed.split(" ") };
+    if (table.some(({ path }) => typed.every((word, at) => path[at] === word))) return null;
+    const known = synonyms();
+    if (Object.hasOwn(known, name)) return { wordCount, words: known[name]?.split(" ") ?? [] };
+  }
+  return null;
+}
+
+/** Maps each of the space-separated `words` to `replacement`. */
+export function mapWords(words: string, replacement: string): Readonly<Record<string, string>> {
+  return Object.fromEntries(words.split(" ").map((word) => [word, replacement]));
+}
+
+/** Prefixes the words and their replacements with `group`. */
+export function inGroup(
+  group: string,
+  subcommands: Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(subcommands).map(([word, subcommand]) => [`${group} ${word}`, `${group} ${subcommand}`]),
+  );
+}
