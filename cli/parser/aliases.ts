@@ -114,8 +114,9 @@ export function resolveAliases(argv: readonly string[], table: readonly CommandO
     table,
   );
   if (alias !== null) {
-    const replaced = operands.slice(0, alias.wordCount);
-    const line = argv.flatMap((text, at) => (at === replaced.at(-1) ? alias.words : replaced.includes(at) ? [] : text));
+    // Options of a group, as in `demo --dir DIR cut`, stay between the two words.
+    const parts = alias.wordCount === 1 ? [alias.words] : [alias.words.slice(0, 1), alias.words.slice(1)];
+    const line = argv.flatMap((text, at) => parts[operands.indexOf(at)] ?? text);
     return resolveAliases(line, table); // `snapshot list` takes two steps
   }
   return argv.map((text, at) => {

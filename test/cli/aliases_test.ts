@@ -23,7 +23,7 @@ for (const [alias, current] of [
   ["cluster set --plan 1 2", "cluster set-voters 1 2 --dry-run"],
   ["cluster set host-a,host-b", "cluster set-voters host-a,host-b"],
   ["cluster remove 3 --plan", "cluster remove 3 --dry-run"],
-  ["demo cut --dir d --one-way 1-2", "demo partition --add --one-way 1-2 --dir d"],
+  ["demo --dir d cut --one-way 1-2", "demo partition --add --one-way 1-2 --dir d"],
   ["node start --listen-service 0.0.0.0", "node start --listen-client 0.0.0.0"],
   ["status --check", "cluster status --check"],
   ["history a", "kv history a"],
