@@ -1,10 +1,26 @@
 /** Confirmation prompts at the terminal. */
 import { isatty } from "node:tty";
 import { type Output, err } from "../output/output.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 
 /** Whether the command is interactive. */
 export function isInteractive(output: Pick<Output, "mode">): boolean {
   return output.mode === "table" && isatty(0) && isatty(2);
+}
+
+/**
+ * At a terminal, asks before a change that cannot be undone, and throws USAGE unless the answer is yes. Scripts and
+ * commands with `--yes` are not asked, and `question` is not called for them. It returns null if nothing would be lost.
+ */
+export async function confirmAtTerminal(
+  { yes }: { readonly yes: boolean },
+  output: Pick<Output, "mode">,
+  question: () => string | null | Promise<string | null>,
+): Promise<void> {
+  if (yes || !isInteractive(output)) return;
+  const text = await question();
+  if (text === null || (await askConfirmation(text))) return;
+  throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });
 }
 
 /** Whether the answer to `question` is yes. */
@@ -22,7 +38,9 @@ function readTerminalLine(): Promise<string> {
       process.stdin.destroy();
       resolve(text);
     };
-    process.stdin.once("data", (bytes: Uint8Array) => end(new TextDecoder().decode(bytes)));
+    process.stdin.setEncoding("utf8");
+    process.stdin.once("data", end);
     process.stdin.once("end", () => end(""));
+    process.stdin.resume(); // a password prompt leaves it paused
   });
 }

@@ -116,6 +116,9 @@ export function flag(description: string, short: string | null = null): OptionSp
   };
 }
 
+/** The option `--yes` of a command that asks for confirmation at a terminal. */
+export const yesFlag = flag("do not ask for confirmation at a terminal", "y");
+
 interface OptionDetail {
   readonly short?: string;
   /** The description of the default in the help. */

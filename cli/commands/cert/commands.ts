@@ -1,5 +1,5 @@
 /** The definitions of the `proa cert` commands, which issue and inspect certificates, and rotate a cluster's CA. */
-import { command, flag, option, optionOr, required, rest } from "../../parser/command.ts";
+import { command, flag, option, optionOr, required, rest, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { text, integer, duration } from "../../parser/values.ts";
 import { parseServers } from "../../../src/api/server_list.ts";
@@ -109,7 +109,7 @@ const rotate = command({
       "keep trusting the old CA for this long, and return once all nodes have the new one",
     ),
     force: flag("end the old CA even if a minority of the nodes is down; they must be brought back by hand"),
-    yes: flag("do not ask for confirmation at a terminal"),
+    yes: yesFlag,
   },
   timeLimit: "step",
   examples: [

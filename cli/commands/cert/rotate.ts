@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Json } from "../../../src/api/types.ts";
 import type { Context } from "../../context.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
-import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 import { nodesText } from "../../../src/doctor/finding.ts";
@@ -35,8 +35,7 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
   const { transport } = await adminOf(context).status();
   const replace = (before.previous ?? before).fingerprint;
   const question = "End the CA, and with it all client certificates, join tokens and access tokens?";
-  if (!yes && isInteractive(output) && !(await askConfirmation(question)))
-    throw new ProaError("USAGE", "The CA was not rotated");
+  await confirmAtTerminal({ yes }, output, () => question);
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
 
   let status: CaStatus | null = null;

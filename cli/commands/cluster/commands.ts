@@ -1,5 +1,5 @@
 /** The definitions of the `proa cluster` commands. */
-import { command, flag, option, optional, optionWithBare, required, rest } from "../../parser/command.ts";
+import { command, flag, option, optional, optionWithBare, required, rest, yesFlag } from "../../parser/command.ts";
 import { duration, list, text, memberList, member, integer } from "../../parser/values.ts";
 
 const status = command({
@@ -112,7 +112,7 @@ const remove = command({
     "Removes a voter or a learner. A leader transfers leadership first. The id cannot be reused. Fails if the " +
     "remaining reachable voters would not form a quorum.",
   args: { id: required(member, "the node: its id, name or host") },
-  options: { dryRun },
+  options: { dryRun, yes: yesFlag },
   examples: [
     { command: "proa cluster remove 3 --dry-run", description: "the quorum before and after" },
     { command: "proa cluster remove 3", description: "the id 3 cannot be used again" },
@@ -126,7 +126,7 @@ const setVoters = command({
   summary: "Replace the voters in one change",
   description: "Listed learners that have caught up are promoted, and unlisted voters are removed permanently.",
   args: { nodes: rest(text, "the new voters, such as 1,2,4 or host-a,host-b") },
-  options: { dryRun },
+  options: { dryRun, yes: yesFlag },
   examples: [
     {
       command: "proa cluster set-voters 4,5,6 --dry-run",
@@ -152,14 +152,14 @@ const set = command({
   args: {
     settings: rest(text, "NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
   },
-  options: {},
+  options: { yes: yesFlag },
   examples: [
     { command: "proa cluster set", description: "shows all settings" },
     { command: "proa cluster set history_revisions=1000", description: "keeps a thousand revisions" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
     { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
   ],
-  run: async ({ args }, context) => (await import("./settings.ts")).set(args.settings, context),
+  run: async ({ args, options }, context) => (await import("./settings.ts")).set(args.settings, options, context),
 });
 
 const compact = command({
@@ -170,7 +170,7 @@ const compact = command({
     "Frees the memory of old versions ahead of automatic compaction. Current values are not affected. Earlier " +
     "revisions can no longer be read, watched or reverted to.",
   args: { revision: optional(integer(1), "the oldest revision to keep; default: the current revision") },
-  options: {},
+  options: { yes: yesFlag },
   examples: [
     { command: "proa cluster compact", description: "keep only the current values" },
     { command: "proa cluster compact 5000 --space team-a", description: "keep revision 5000 and later" },
@@ -185,7 +185,7 @@ const upgrade = command({
     "Enables the features of the newest level that the nodes support. Every member must respond. Afterwards, no node " +
     "can return to a build of a lower level. New clusters start at the current level.",
   args: {},
-  options: { dryRun },
+  options: { dryRun, yes: yesFlag },
   examples: [
     { command: "proa cluster upgrade --dry-run", description: "what the level would add" },
     { command: "proa cluster upgrade", description: "the last step of an upgrade" },

@@ -1,11 +1,15 @@
 /** `proa cluster compact`. */
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { adminOf } from "../../client/client.ts";
 
 export async function compact(
-  { revision }: { readonly revision: number | undefined },
+  { revision, yes }: { readonly revision: number | undefined; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
+  const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
+  const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
+  await confirmAtTerminal({ yes }, context.output, () => question);
   const result = await adminOf(context).compact(revision);
   context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
 }

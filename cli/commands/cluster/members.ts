@@ -1,6 +1,7 @@
 /** The `proa cluster` commands that list, add, promote and remove members. */
 import { InvalidValueError } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
@@ -12,6 +13,10 @@ import { memberList } from "../../parser/values.ts";
 
 interface DryRunOption {
   readonly dryRun: boolean;
+}
+
+interface RemovalOptions extends DryRunOption {
+  readonly yes: boolean;
 }
 
 type Change = Json<"memberChangeResult">;
@@ -86,14 +91,19 @@ export async function promote(
   else printChange(context, change, `node ${id} votes   ${changeText(change)}`);
 }
 
-export async function remove(member: MemberReference, { dryRun: plan }: DryRunOption, context: Context): Promise<void> {
+export async function remove(
+  member: MemberReference,
+  { dryRun: plan, yes }: RemovalOptions,
+  context: Context,
+): Promise<void> {
   const id = await adminOf(context).idOf(member);
+  if (!plan) await confirmRemoval(() => adminOf(context).removeMember(id, { plan: true }), yes, context);
   const change = await adminOf(context).removeMember(id, { plan });
   if (plan) showPlan(change, context);
   else printChange(context, change, `node ${id} removed permanently   ${changeText(change)}`);
 }
 
-export async function setVoters(ids: string, { dryRun: plan }: DryRunOption, context: Context): Promise<void> {
+export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptions, context: Context): Promise<void> {
   const { space } = context.globals;
   if (space !== null && space !== "default") {
     const message = `Cannot set the voters of the space ${space}: this command changes the members of the cluster`;
@@ -102,16 +112,35 @@ export async function setVoters(ids: string, { dryRun: plan }: DryRunOption, con
     });
   }
   const wanted = await adminOf(context).idsOf(votersIn(ids));
-  const change = await unlessDone(
-    adminOf(context).setVoters(wanted, { plan }),
-    (voters) => voters.join() === wanted.join(),
-    context,
-  );
+  const apply = (isPlan: boolean): Promise<Change> =>
+    unlessDone(
+      adminOf(context).setVoters(wanted, { plan: isPlan }),
+      (voters) => voters.join() === wanted.join(),
+      context,
+    );
+  if (!plan) await confirmRemoval(() => apply(true), yes, context);
+  const change = await apply(plan);
   if (plan) showPlan(change, context);
   else printChange(context, change, changeText(change));
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     context.output.note(`still members, as learners: ${learners.join(",")}; proa cluster remove ID removes one`);
+}
+
+/** Asks only if the planned change is allowed and removes a member. */
+function confirmRemoval(planned: () => Promise<Change>, yes: boolean, context: Context): Promise<void> {
+  return confirmAtTerminal({ yes }, context.output, async () => {
+    const { before, after } = await planned();
+    const kept = [...after.voters, ...after.learners];
+    const removed = [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
+    if (removed.length === 0) return null;
+    const { servers } = await adminOf(context).members();
+    const names = removed.map((id) => {
+      const server = servers.find((each) => each.id === id);
+      return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
+    });
+    return `Remove ${names.join(" and ")} permanently, leaving the voters ${after.voters.join(",")}?`;
+  });
 }
 
 function votersIn(ids: string): readonly MemberReference[] {

@@ -1,20 +1,32 @@
 /** `proa cluster set`. */
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
+import { retentionQuestion, settingText } from "./setting_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
 
 const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
 
 /** Each assignment is NAME=VALUE. The node validates the names. */
-export async function set(assignments: readonly string[], context: Context): Promise<void> {
+export async function set(
+  assignments: readonly string[],
+  options: { readonly yes: boolean },
+  context: Context,
+): Promise<void> {
+  const { output } = context;
   const admin = adminOf(context);
   const changes = Object.fromEntries(assignments.map(parseAssignment));
-  const settings = assignments.length === 0 ? await admin.settings() : await admin.changeSettings(changes);
-  context.output.result(settings, () =>
-    Object.entries(settings)
-      .map(([name, value]) => `${name}=${String(value)}\n`)
-      .join(""),
+  const isChange = assignments.length > 0;
+  if (isChange)
+    await confirmAtTerminal(options, output, async () => retentionQuestion(await admin.settings(), changes));
+  const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
+  // Scripts get sizes in bytes.
+  const lines = Object.entries(settings).map(
+    ([name, value]) => `${name}=${stdoutIsTerminal() ? settingText(name, value) : String(value)}`,
   );
+  if (isChange) output.confirmation(settings, lines.join("\n"));
+  else output.result(settings, () => `${lines.join("\n")}\n`);
   if ("backup_to" in changes && "backup_to" in settings)
     context.output.note("the first backup starts now; see its result with proa backup status");
 }

@@ -1,12 +1,16 @@
 /** `proa cluster upgrade`: raises the feature level to the highest that a node supports. */
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { featuresBetween } from "../../../src/wire/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
-export async function upgrade({ dryRun: plan }: { readonly dryRun: boolean }, context: Context): Promise<void> {
+export async function upgrade(
+  { dryRun: plan, yes }: { readonly dryRun: boolean; readonly yes: boolean },
+  context: Context,
+): Promise<void> {
   const admin = adminOf(context);
   const own = await admin.status();
   const { reports } = await surveyAll(clientOf(context), endpointsOf(context));
@@ -24,7 +28,11 @@ export async function upgrade({ dryRun: plan }: { readonly dryRun: boolean }, co
       hint: "upgrade and start all members first: proa cluster status",
     });
   }
-  if (changed) await admin.raiseLevel(after);
+  if (changed) {
+    const question = `Raise the feature level from ${before} to ${after}? Nodes can then no longer run an older build.`;
+    await confirmAtTerminal({ yes }, context.output, () => question);
+    await admin.raiseLevel(after);
+  }
   const change = `${plan ? "would change   " : ""}feature level ${before} → ${after}, which adds ${adds.join("; ")}`;
   const text = after > before ? change : `feature level ${before} already`;
   if (plan) context.output.result({ changed, before, after, adds }, () => `${text}\n`);

@@ -1,5 +1,5 @@
 /** `proa demo`: a whole cluster on this machine, to learn, to test and to show. */
-import { command, flag, option, optional, optionOr, rest } from "../../parser/command.ts";
+import { command, flag, option, optional, optionOr, rest, yesFlag } from "../../parser/command.ts";
 import { text, integer, choice } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 import { faultCommands } from "./fault_commands.ts";
@@ -141,7 +141,7 @@ const down = command({
   summary: "Stop the cluster",
   description: "Keeps the data. Does nothing if no node is running.",
   args: {},
-  options: { wipe: flag("also delete the demo's data and logs"), dir },
+  options: { wipe: flag("also delete the demo's data and logs"), yes: yesFlag, dir },
   timeLimit: "step",
   examples: [
     { command: "proa demo down", description: "proa demo up resumes with the same data" },

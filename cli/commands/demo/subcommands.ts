@@ -1,5 +1,6 @@
 /** The short subcommands of `proa demo`: status, env, kill, restart, down. */
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import {
   clientEnvironment,
   clusterIn,
@@ -90,7 +91,7 @@ export async function restartNodes(
 }
 
 export async function stopCluster(
-  { wipe, dir }: DirectoryOption & { readonly wipe: boolean },
+  { wipe, yes, dir }: DirectoryOption & { readonly wipe: boolean; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
   const cluster = clusterIn(dir, context);
@@ -99,6 +100,7 @@ export async function stopCluster(
     context.output.confirmation({ stopped: [], wiped: false }, `no demo in ${directory}`); // other files are not ours to delete
     return;
   }
+  if (wipe) await confirmAtTerminal({ yes }, context.output, () => `Delete the demo and all its data in ${directory}?`);
   const stopped = cluster.running().map(({ id }) => id);
   if (cluster.hasOwner()) postRequest(cluster.layout, { kind: "stop" });
   const lock = await cluster.lock(startDeadline(context));

@@ -1,5 +1,5 @@
 /** `proa lease`: times to live that keys are attached to. */
-import { command, flag, option, required } from "../../parser/command.ts";
+import { command, flag, option, required, yesFlag } from "../../parser/command.ts";
 import { integer, requestIdText, timeToLive } from "../../parser/values.ts";
 
 const id = required(integer(1), "the id of the lease");
@@ -56,7 +56,7 @@ const revoke = command({
   summary: "Revoke a lease and delete its keys in one revision",
   description: "Exits with 5 when there is no such lease.",
   args: { id },
-  options: { requestId },
+  options: { requestId, yes: yesFlag },
   examples: [{ command: "proa lease revoke 1042", description: "without waiting for it to expire" }],
   run: async ({ args, options }, context) =>
     (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),

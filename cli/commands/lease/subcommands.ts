@@ -1,6 +1,7 @@
 /** The subcommands of `proa lease`, except `keepalive`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
@@ -22,9 +23,10 @@ export async function grant({ ttl, id, requestId }: GrantRequest, context: Conte
 }
 
 export async function revoke(
-  { id, requestId }: { readonly id: number; readonly requestId: string | undefined },
+  { id, requestId, yes }: { readonly id: number; readonly requestId: string | undefined; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
+  await confirmAtTerminal({ yes }, context.output, () => `Revoke the lease ${id}, and delete its keys?`);
   const revoked = await revokeLease(clientOf(context), { id, requestId });
   context.output.confirmation(revoked, `ok rev=${revoked.revision} deleted=${revoked.deleted}`);
 }

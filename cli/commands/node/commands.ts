@@ -1,5 +1,5 @@
 /** `proa node`: one node of a cluster, as a process. */
-import { command, flag, option } from "../../parser/command.ts";
+import { command, flag, option, yesFlag } from "../../parser/command.ts";
 import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { text } from "../../parser/values.ts";
@@ -31,6 +31,7 @@ const start = command({
       defaultText: "$PROA_JOIN_TOKEN",
     }),
     newCa: flag("with --init on a cluster of one node: replace the CA, which invalidates all certificates and tokens"),
+    yes: { ...yesFlag, description: "with --new-ca: do not ask for confirmation at a terminal" },
     config,
     allowFaults: option(
       "directory",

@@ -5,7 +5,7 @@ import { resolveNode, sourcedSettings, valuesOf } from "../../config/resolve.ts"
 import type { ConfigFile } from "../../config/config_file.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import type { Context } from "../../context.ts";
-import { readIdentityOrExplain } from "../../../src/storage/mod.ts";
+import { hasIdentity, readIdentityOrExplain } from "../../../src/storage/mod.ts";
 import type { FlagOnlyOptions } from "./run.ts";
 import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -15,6 +15,7 @@ import { dependsOnPipes } from "../../../src/host/pipes.ts";
 
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;
+  readonly yes?: boolean;
 }
 
 export async function startNodeWith(options: StartRequest, context: Context): Promise<never> {
@@ -30,6 +31,13 @@ export async function startNodeWith(options: StartRequest, context: Context): Pr
   const memory = limit < 2 ** 30 ? "small" : values.memory;
   const usesPipes = dependsOnPipes([process.argv, context.env, values]);
   context.runtime.prepareToServe(memory, !usesPipes); // may re-execute the process, so the server code is imported afterwards
+  if (options.newCa && values.init === true) {
+    const { confirmAtTerminal } = await import("../../input/confirmation.ts");
+    const question = "Replace the CA, and invalidate all certificates, join tokens and access tokens?";
+    await confirmAtTerminal({ yes: options.yes === true }, context.output, () =>
+      hasIdentity(values.data) ? question : null,
+    );
+  }
   const { runNode } = await import("./run.ts");
   const read = async (): Promise<typeof atStart> =>
     valuesOf(sourcedSettings({ ...sources, file: await configFile(options, context) }));

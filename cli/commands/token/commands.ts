@@ -1,5 +1,5 @@
 /** `proa token`: the tokens with which new hosts join a cluster. */
-import { command, option, optionOr, required } from "../../parser/command.ts";
+import { command, option, optionOr, required, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { text, timeToLive } from "../../parser/values.ts";
 
@@ -40,9 +40,10 @@ const revoke = command({
   summary: "Revoke a join token",
   description: "Members that joined with the token stay in the cluster and can restart.",
   args: { token: required(text, "the token, or its id from proa token ls") },
-  options: {},
+  options: { yes: yesFlag },
   examples: [{ command: "proa token revoke 3f9a1c07b2e4", description: "by its id" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).revoke(args, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).revoke({ ...args, ...options }, context),
 });
 
 export const tokenCommands = [create, ls, revoke];

@@ -1,6 +1,7 @@
 /** Implements `proa token`. */
 import { type JoinToken, parseJoinToken } from "../../../src/auth/join_token.ts";
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/client.ts";
@@ -26,8 +27,16 @@ export async function ls(context: Context): Promise<void> {
   context.output.result(response, () => table([{ title: "ID" }, { title: "EXPIRES" }, { title: "STATE" }], rows));
 }
 
-export async function revoke({ token }: { readonly token: string }, context: Context): Promise<void> {
+export async function revoke(
+  { token, yes }: { readonly token: string; readonly yes: boolean },
+  context: Context,
+): Promise<void> {
   const id = /^\w{1,12}$/.test(token.trim()) ? token.trim().toLowerCase() : parseJoinToken(token).id;
+  await confirmAtTerminal(
+    { yes },
+    context.output,
+    () => `Revoke the join token ${id}, so that no host can join with it?`,
+  );
   context.output.confirmation(await adminOf(context).revokeJoinToken(id), `ok revoked join token ${id}`);
 }
 

@@ -1,5 +1,5 @@
 /** `proa user`: the users of the cluster. */
-import { command, flag, option, required } from "../../parser/command.ts";
+import { command, flag, option, required, yesFlag } from "../../parser/command.ts";
 import { list, text } from "../../parser/values.ts";
 
 const name = required(text, "the name of the user");
@@ -78,9 +78,10 @@ const rm = command({
   summary: "Delete a user",
   description: "The last user with the role root cannot be deleted while authentication is enabled.",
   args: { name },
-  options: {},
+  options: { yes: yesFlag },
   examples: [{ command: "proa user rm ada", description: "also invalidates the user's tokens and connections" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).remove(args, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const userCommands = [add, passwd, grant, revoke, ls, show, rm];

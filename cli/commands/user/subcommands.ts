@@ -1,5 +1,6 @@
 /** Implements `proa user`. */
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { newPassword } from "../../input/password.ts";
 import { table } from "../../output/table.ts";
 import { permissionCells } from "../role/permission_text.ts";
@@ -68,7 +69,14 @@ export async function show({ name }: { readonly name: string }, context: Context
   });
 }
 
-export async function remove({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function remove(
+  { name, yes }: { readonly name: string; readonly yes: boolean },
+  context: Context,
+): Promise<void> {
+  await confirmAtTerminal({ yes }, context.output, async () => {
+    const { roles } = await adminOf(context).user(name);
+    return `Delete the user ${name} (roles: ${roles.join() || "none"}), and invalidate its tokens?`;
+  });
   const response = await adminOf(context).removeUser(name);
   context.output.confirmation(response, `ok deleted user ${name}`);
 }

@@ -1,0 +1,40 @@
+/** Describes cluster settings at a terminal: their values, and the changes that discard data. */
+import { durationMs } from "../../../src/lib/duration.ts";
+
+type Settings = Readonly<Record<string, unknown>>;
+
+/** The settings that limit retention, and the data that each one retains. */
+const retainedData: Readonly<Record<string, string>> = {
+  history_revisions: "history",
+  history_bytes: "history",
+  history_age: "history",
+  backup_keep: "backups",
+  backup_keep_daily: "backups",
+  backup_keep_weekly: "backups",
+};
+
+/** A value as `proa cluster set` accepts it, with a size in the largest unit that is exact. */
+export function settingText(name: string, value: unknown): string {
+  if (!name.endsWith("_bytes") || typeof value !== "number" || value === 0) return String(value);
+  const power = [3, 2, 1].find((each) => value % 1024 ** each === 0) ?? 0;
+  return `${value / 1024 ** power}${["", "KiB", "MiB", "GiB"][power] ?? ""}`;
+}
+
+/** The question to ask before `changes` are applied; null if they lower no retention. */
+export function retentionQuestion(current: Settings, changes: Settings): string | null {
+  const lowered = Object.keys(retainedData).filter(
+    (name) => name in changes && limitOf(name, changes[name]) < limitOf(name, current[name]),
+  );
+  if (lowered.length === 0) return null;
+  const steps = lowered.map(
+    (name) => `${name} from ${settingText(name, current[name] ?? "none")} to ${settingText(name, changes[name])}`,
+  );
+  const data = [...new Set(lowered.map((name) => retainedData[name]))].join(" and ");
+  return `Lower ${steps.join(" and ")}, and discard the ${data} beyond that?`;
+}
+
+/** An age that is not set limits nothing. Any other setting that is absent retains nothing. */
+function limitOf(name: string, value: unknown): number {
+  if (name === "history_age") return durationMs(String(value)) ?? Infinity;
+  return typeof value === "number" ? value : 0;
+}
