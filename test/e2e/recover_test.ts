@@ -1,4 +1,4 @@
-/** After a majority and its disks are lost, the exact commands in docs/operating/backups.md rebuild a three-node cluster. */
+/** After a majority and its disks are lost, the exact commands in docs/operating/static.md rebuild a three-node cluster. */
 import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,7 +10,7 @@ import { type RealCluster, withCluster } from "./cluster.ts";
 import { Load, lostKeys } from "./load.ts";
 
 const binary = proaBinary();
-const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "backups.md");
+const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "static.md");
 
 /** The lines of the page from the recovery on to the check of the new cluster. */
 function steps(): readonly string[] {

@@ -11,7 +11,7 @@ import { withDemo } from "./local_demo.ts";
 
 const binary = proaBinary();
 const manual = readFileSync(
-  join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "tls.md"),
+  join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "static.md"),
   "utf8",
 );
 

@@ -1,8 +1,7 @@
 /** The manual lists every kind of event as it is defined. */
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
-import { type Facts, snakeCase, textOf, topics } from "../../src/events/mod.ts";
-import { samples } from "./samples.ts";
+import { type Facts, snakeCase, topics } from "../../src/events/mod.ts";
 
 const manual = readFileSync(new URL("../../docs/operating/events.md", import.meta.url), "utf8");
 /** Tables are padded where they are edited. */
@@ -13,9 +12,8 @@ test("docs/operating/events.md has a row for each kind", () => {
     ...(rows.has(`### ${topic}`) ? [] : [`### ${topic}`]),
     ...Object.entries(kinds).flatMap(
       ([kind, { description, facts }]: [string, { description: string; facts: Facts }]) => {
-        const sample = samples.find((event) => event.kind === kind);
         const names = Object.keys(facts).map((name) => `\`${snakeCase(name)}\``);
-        const row = `| \`${kind}\` | ${description} | ${names.join(", ")} | ${sample === undefined ? "" : textOf(sample)} |`;
+        const row = `| \`${kind}\` | ${description} | ${names.join(", ")} |`;
         return rows.has(row.replace(/ +/g, " ")) ? [] : [row];
       },
     ),

@@ -1,4 +1,4 @@
-/** Runs the commands of docs/start/cluster.md, the Kubernetes manifest and the Compose file on separate hosts. */
+/** Runs the procedures of the runbook, the Kubernetes manifest and the Compose file on separate hosts. */
 import { expect } from "bun:test";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ const read = (path: string): string => readFileSync(new URL(`../../${path}`, imp
 const manifest = read("deploy/kubernetes/proa.yaml");
 const preShared = "0123456789abcdef".repeat(4);
 
-/** The console blocks of a section of the page. */
-function blocksOf(title: string): readonly string[] {
-  const section = read("docs/start/cluster.md")
+/** The console blocks of a section of a page. */
+function blocksOf(page: string, title: string): readonly string[] {
+  const section = read(`docs/${page}`)
     .split(/^## /m)
     .find((part) => part.startsWith(title));
   return [...(section ?? "").matchAll(/```console\n([^]*?)```/g)].map(([, block = ""]) => block);
@@ -53,7 +53,7 @@ hostsTest(
   async (host) => {
     const [a, b, c, client] = [host("host-a"), host("host-b"), host("host-c"), host("client")];
     for (const { options } of [a, b, c]) Object.assign(options.env, credentials);
-    await follow(blocksOf("Create the cluster"), host);
+    await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
     expect(await b.ok("proa cluster members")).toContain("host-c:4001");
     await b.ok(
       "proa space create everywhere && proa space create pinned --voters 1,2,3 && proa put a 1 --space pinned",
@@ -67,7 +67,9 @@ hostsTest(
     const writing = client.ok("until [ -e stop ]; do proa kv incr counter || exit; done");
     await until("a write", async () => (await b.run("proa get counter")).status === 0);
     await a.wipe();
-    await follow(blocksOf("Replace a host"), host).finally(() => writeFileSync(join(client.home, "stop"), ""));
+    await follow(blocksOf("operating/members.md", "Replace a host"), host).finally(() =>
+      writeFileSync(join(client.home, "stop"), ""),
+    );
     const acknowledged = String((await writing).split("\n").length);
     expect(await a.ok("proa get counter")).toBe(acknowledged);
     for (const space of ["everywhere", "pinned"])
@@ -75,14 +77,36 @@ hostsTest(
         (await b.ok(`proa node status --space ${space} --json`)).includes('"voters":[2,3,4]'),
       );
 
-    const restore = blocksOf("Restore after");
     await serveBucket(host("storage"));
-    await follow(restore.slice(0, 1), host);
-    await until("a backup", async () => (await b.ok("proa snapshot status --json")).includes('"state":"ok"'));
+    await b.ok("proa cluster set 'backup_to=s3://backups/prod?endpoint=http://storage:8333'");
+    await until("a backup", async () => (await b.ok("proa backup status --json")).includes('"state":"ok"'));
     await Promise.all([a, b, c].map((each) => each.wipe()));
-    await follow(restore.slice(1), host);
+    await follow(blocksOf("operating/recovery.md", "Restore a backup"), host);
     expect(await client.ok("proa get counter")).toBe(acknowledged);
     expect(await client.ok("proa get a --space pinned")).toBe("1");
+  },
+);
+
+hostsTest(
+  "the manual adds, removes and restarts a host, rotates the CA, recovers from one host, and moves a host",
+  [],
+  ["host-a", "host-b", "host-c", "host-d", "host-e"],
+  async (host) => {
+    const [a, b, c, e] = [host("host-a"), host("host-b"), host("host-c"), host("host-e")];
+    await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
+    await follow(blocksOf("operating/members.md", "Add a host"), host);
+    await follow(blocksOf("operating/members.md", "Remove a host"), host);
+    await follow(blocksOf("operating/security.md", "Rotate the CA"), host);
+    await follow(blocksOf("operating/upgrading.md", "Rolling upgrade"), host);
+
+    await Promise.all([a.wipe(), b.wipe(), c.kill()]);
+    await follow(blocksOf("operating/recovery.md", "Recover from one host"), host);
+
+    const [stop = "", start = ""] = blocksOf("operating/members.md", "Rename or move a host");
+    await follow([stop], host);
+    cpSync(join(c.home, ".local/state/proa/node"), join(e.home, ".local/state/proa/node"), { recursive: true });
+    await follow([start], host);
+    expect(await e.ok("proa get greeting")).toBe("hello");
   },
 );
 

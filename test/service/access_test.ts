@@ -1,6 +1,6 @@
 /**
- * Checks the access table in docs/operating/users.md against a real node, for each method of each route and each kind of
- * frame. New routes are included automatically, and this test fails until the page has their rows: run it with UPDATE=1.
+ * Checks access_table.txt against a real node, for each method of each route and each kind of frame. New routes are
+ * included automatically, and this test fails until the table has their rows: run it with UPDATE=1.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "bun:test";
@@ -18,8 +18,7 @@ import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers } from "./users.ts";
 import { routesWith } from "../../src/protocols/rest/routes.ts";
 
-const page = new URL("../../docs/operating/users.md", import.meta.url);
-const [begin, end] = ["<!-- Who is let in: test/service/access_test.ts -->\n\n", "\n<!-- end -->"];
+const tablePath = new URL("access_table.txt", import.meta.url);
 
 /** What is asked where a request without anything would be refused before its rights are looked at. */
 const samples: Readonly<Record<string, { readonly path?: string; readonly body?: unknown }>> = {
@@ -52,7 +51,7 @@ const samples: Readonly<Record<string, { readonly path?: string; readonly body?:
 
 type Headers = Readonly<Record<string, string>>;
 
-test("access to each route and frame kind matches the table in the manual", async () => {
+test("access to each route and frame kind matches the recorded table", async () => {
   await withCluster(1, async (cluster) => {
     await enableUsers(cluster);
     const node = await cluster.leader();
@@ -77,10 +76,8 @@ test("access to each route and frame kind matches the table in the manual", asyn
 }, 60_000);
 
 function compare(table: string): void {
-  const text = readFileSync(page, "utf8");
-  const [from, to] = [text.indexOf(begin) + begin.length, text.indexOf(end)];
-  if (process.env["UPDATE"] === "1") writeFileSync(page, text.slice(0, from) + table + text.slice(to));
-  else expect(text.slice(from, to)).toBe(table);
+  if (process.env["UPDATE"] === "1") writeFileSync(tablePath, table);
+  else expect(readFileSync(tablePath, "utf8")).toBe(table);
 }
 
 /** A lease with a key that is not for everybody, and one to end. */

@@ -65,7 +65,7 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
   }
   report(status, context);
   if (transport.key !== null)
-    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/transports.md");
+    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/security.md");
 }
 
 function report(status: CaStatus, { output }: Context): void {

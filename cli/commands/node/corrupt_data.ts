@@ -26,7 +26,7 @@ export function recoveryHint(data: string): string {
   return (
     "keep the directory. If a majority of the voters still runs, replace this node by one with a new id and an empty " +
     `directory. Otherwise, as with a single voter, run proa backup save rescued.snapshot --data ${quoteWord(data)} ` +
-    "and restore that file; see docs/operating/backups.md"
+    "and restore that file; see docs/operating/recovery.md"
   );
 }
 
