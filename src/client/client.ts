@@ -36,7 +36,9 @@ import {
 import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
 import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
-import { acquireLock, type Lock, type LockOptions } from "./leases/lock.ts";
+import { acquireLock, type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
+import { lockPrefix, locksOf, type LockState } from "./leases/lock_entries.ts";
+import { type LocksOptions, readLockKeys } from "./leases/lock_listing.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
 import { Pipeline } from "./rpc/pipeline.ts";
@@ -71,6 +73,7 @@ export class Client {
   readonly admin: Admin;
   private readonly timeoutMs: number;
   private readonly clock: ClientClock;
+  private readonly platform: Platform;
   private readonly closing = new AbortController();
   private readonly router: Router;
   private readonly pipeline: Pipeline;
@@ -87,6 +90,7 @@ export class Client {
     if (addresses.length === 0) throw invalidCall("Cannot connect: there is no endpoint");
     this.timeoutMs = checkedTimeout(timeoutMs);
     this.clock = clock;
+    this.platform = platform;
     this.lease = new ClientLeases({ client: this, clock, closing: this.closing.signal });
     const { credentials } = options;
     const authorization = credentials === undefined ? undefined : authorizationOf(credentials);
@@ -266,9 +270,17 @@ export class Client {
     return acquireLock(name, options, {
       client: this,
       clock: this.clock,
+      platform: this.platform,
       closing: this.closing.signal,
       timeoutMs: this.timeoutMs,
     });
+  }
+
+  /** Lists the locks, semaphores and elections that are held, with their holders and waiters, sorted by name. */
+  async locks(options: LocksOptions = {}): Promise<LockState[]> {
+    checkFields(options, shapes.locks, "locks options");
+    const prefix = options.name === undefined ? lockPrefix : lockKeyPrefix(options.name);
+    return locksOf(await readLockKeys(this, prefix, options));
   }
 
   /** The leader election `name`. It shares its queue with the lock of that name. */

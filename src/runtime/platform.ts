@@ -1,5 +1,6 @@
 /** The time, randomness and connections of a process. The simulator gives each node and client its own. */
 import { fetchOnce, type SingleRequest } from "./fetch_once.ts";
+import { type ProcessIdentity, processIdentity } from "./process_identity.ts";
 import { systemClock } from "./system_clock.ts";
 import { openWebSocket, type WebSocketOptions } from "./web_socket.ts";
 
@@ -13,6 +14,8 @@ export interface Platform {
   openWebSocket(endpoint: string, path: string, options: WebSocketOptions): ClientSocket;
   /** See {@link fetchOnce}. */
   fetch(url: string, request: SingleRequest): Promise<FetchResponse>;
+  /** A simulated process has none. */
+  identity?(): ProcessIdentity;
 }
 
 export type FetchResponse = Pick<Response, "status" | "ok" | "headers" | "body" | "arrayBuffer">;
@@ -34,6 +37,7 @@ export const systemPlatform: Platform = {
   randomBytes: (length) => crypto.getRandomValues(new Uint8Array(length)),
   openWebSocket: (endpoint, path, options) => openWebSocket(endpoint, path, options) as unknown as ClientSocket,
   fetch: fetchOnce,
+  identity: processIdentity,
 };
 
 /** `length` random bytes as hexadecimal digits. */

@@ -1,5 +1,7 @@
 /** Locks in the client library against real nodes: queue order, tokens, semaphores, timeouts and partitioned holders. */
 import { expect, test } from "bun:test";
+import process from "node:process";
+import { describeHolders, type LockState } from "../../src/client/leases/lock_entries.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { connect, type Client, type Lock } from "../../src/mod.ts";
@@ -83,15 +85,32 @@ test("a semaphore admits the configured number of holders, and each release admi
     await Promise.all([fourth, fifth].map(async (promise) => (await promise)?.release()));
   }));
 
+test("lists holders and waiters, and notifies a waiter of the holder", () =>
+  withClient(1, async (client) => {
+    const leader = await client.election("e/1").campaign("10.0.0.7", { ttlMs });
+    await client.lock("l", { ttlMs, command: "first", onWaiting: () => assert(false, "a free lock had a waiter") });
+    const seen = await new Promise<LockState>((onWaiting, reject) => {
+      client.lock("l", { ttlMs, command: "second", onWaiting }).catch(reject);
+    });
+    expect(seen.holders.map(({ command, pid }) => [command, pid])).toEqual([["first", process.pid]]);
+    expect(seen.waiters.map(({ command }) => command)).toEqual(["second"]);
+    expect(await client.locks({ name: "l" })).toEqual([seen]);
+    const [election, ...others] = await client.locks();
+    expect([election?.name, others]).toEqual(["e/1", [seen]]);
+    expect(election?.holders[0]).toMatchObject({ value: "10.0.0.7", token: leader.token, host: null });
+  }));
+
 test("an aborted waiter leaves the queue immediately and rejects with the abort reason", () =>
   withClient(1, async (client) => {
     const held = await client.lock("g", { ttlMs });
     const tooLate = await rejection(client.lock("g", { ttlMs, timeoutMs: 500 }));
     assert(tooLate instanceof ProaError, "an error of ours");
+    const [listed] = await client.locks();
+    assert(listed !== undefined, "no lock is listed");
     expect([tooLate.code, tooLate.exit, tooLate.message]).toEqual([
       "WAIT_TIMEOUT",
       124,
-      "Cannot lock g: it was still held after 500 ms",
+      `Cannot lock g: it was still held after 500 ms by ${describeHolders(listed)}`,
     ]);
     const stop = new AbortController();
     const stopped = client.lock("g", { ttlMs, signal: stop.signal });

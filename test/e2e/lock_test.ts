@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { spawn, spawnSync } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
+import { processIsPaused, processIsRunning } from "../../src/host/processes.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import type { CuttingProxy } from "../helpers/cutting_proxy.ts";
 import type { Finished } from "../helpers/run.ts";
@@ -10,6 +11,7 @@ import { seededRandom } from "../../src/lib/random.ts";
 import type { RealCluster } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { relaysBefore } from "./relays.ts";
 
 const binary = proaBinary();
@@ -34,7 +36,7 @@ class Locking {
 
   constructor(endpoints: string, args: readonly string[]) {
     const env = { ...process.env, PROA_ENDPOINTS: endpoints };
-    const child = spawn(binary, ["lock", ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn(binary, ["lock", ...args], { env, stdio: ["ignore", "pipe", "pipe"], detached: true });
     this.child = child;
     let stdout = "";
     let stderr = "";
@@ -106,6 +108,8 @@ END`;
     expect((await holder.ended).status).toBe(3);
     expect((await next.begun).token).toBeGreaterThan(token);
     expect((await next.ended).status).toBe(137);
+    expect((await next.ended).stderr).toMatch(/^proa: waiting for the lock a, held by .+ \(pid \d+, sh\)\n$/);
+    expect(late.stderr).toMatch(/still held after 1000 ms by .+ \(pid \d+, sh\)"/);
     await until("the queue is empty", async () => (await queueLength(cluster, "a")) === 0);
 
     for (const [args, message] of [
@@ -214,6 +218,83 @@ test(
       first.stop();
       second.stop();
     }
+  }),
+  60_000,
+);
+
+/** An interactive shell with job control on a pseudo-terminal. */
+class Terminal {
+  private screen = "";
+  private readonly script: ChildProcess;
+
+  constructor(endpoints: string) {
+    const env = { ...process.env, PROA_ENDPOINTS: endpoints, PROA: binary, SHELL: "/bin/sh", PS1: "ready> " };
+    this.script = spawn("script", ["-qc", "exec sh -i", "/dev/null"], { env, stdio: ["pipe", "pipe", "inherit"] });
+    this.script.stdout?.setEncoding("utf8").on("data", (text: string) => (this.screen += text));
+  }
+
+  /** Types `keys`, waits for `pattern` in the output that follows, and returns its groups. */
+  async type(keys: string, pattern: RegExp): Promise<readonly string[]> {
+    this.screen = "";
+    this.script.stdin?.write(keys);
+    await until(`the terminal shows ${pattern}`, () => Promise.resolve(pattern.test(this.screen)));
+    return pattern.exec(this.screen)?.slice(1) ?? [];
+  }
+
+  [Symbol.dispose](): void {
+    this.script.kill("SIGKILL");
+  }
+}
+
+const noTerminal = missing(["script"]);
+
+test.skipIf(noTerminal !== null)(
+  `at a terminal, the program can prompt, and receives each signal once${leftOut(noTerminal)}`,
+  onCluster(async (cluster) => {
+    using terminal = new Terminal(cluster.endpoints);
+    const ask = `echo asks $PPID; read -r word </dev/tty; echo got-$word`;
+    await terminal.type(`"$PROA" lock tty -- sh -c '${ask}' </dev/null | cat\n`, /asks \d/);
+    await terminal.type("\u001a", /ready> /); // Ctrl-Z
+    await terminal.type("fg\n", /lock tty/);
+    await terminal.type("secret\n", /got-secret[^]*ready> /);
+
+    // The exit status counts the interrupts: one from the terminal, and one that proa forwards.
+    const count = `n=0; trap "n=\\$((n + 1)); echo count-\\$n" INT; trap "exit \\$((40 + n))" TERM; echo counts $PPID`;
+    const line = `"$PROA" lock tty -- sh -c '${count}; while :; do sleep 0.05; done'; echo status-$?\n`;
+    const proa = Number((await terminal.type(line, /counts (\d+)\s/))[0]);
+    await terminal.type("\u0003", /count-1/); // Ctrl-C
+    await cluster.proa(["locks"]);
+    const second = terminal.type("", /count-2/);
+    process.kill(proa, "SIGINT");
+    await second;
+    const ended = terminal.type("", /status-(\d+)\s/);
+    process.kill(proa, "SIGTERM");
+    expect(await ended).toEqual(["42"]);
+  }),
+  60_000,
+);
+
+test.skipIf(noTerminal !== null)(
+  `at a terminal, a killed or suspended holder leaves no program running, and spares its pipeline${leftOut(noTerminal)}`,
+  onCluster(async (cluster) => {
+    const family = `trap "" TERM HUP; orphan=$(sleep 600 >/dev/null & echo $!); sleep 600 & echo pids $PPID $$ $! $orphan >&2; wait`;
+    const succession = async (name: "killed" | "suspended"): Promise<void> => {
+      using terminal = new Terminal(cluster.endpoints);
+      const line = `"$PROA" lock ${name} --ttl 4s -- sh -c '${family}' | { cat; echo spared-$((1 + 1)); }\n`;
+      const [proa = 0, ...pids] = (await terminal.type(line, /pids (\d+) (\d+) (\d+) (\d+)\s/)).map(Number);
+      if (name === "killed") {
+        const spared = terminal.type("", /spared-2/);
+        process.kill(proa, "SIGKILL");
+        await spared;
+      } else {
+        await terminal.type("\u001a", /ready> /);
+        await until("the program is stopped", () => Promise.resolve(pids.every(processIsPaused)));
+      }
+      await new Locking(cluster.endpoints, [name, ...program("true")]).begun;
+      expect(pids.filter(processIsRunning)).toEqual([]);
+      if (name === "suspended") await terminal.type("fg\n", /Cannot hold the lock suspended[^]*spared-2/);
+    };
+    await Promise.all([succession("killed"), succession("suspended")]);
   }),
   60_000,
 );

@@ -1,5 +1,5 @@
-/** `proa lock`: runs a program while holding a lock. */
-import { command, option, optionOr, required, rest } from "../../parser/command.ts";
+/** `proa lock` runs a program while holding a lock, and `proa locks` lists holders and waiters. */
+import { command, option, optional, optionOr, required, rest } from "../../parser/command.ts";
 import { duration, integer, text } from "../../parser/values.ts";
 
 const lock = command({
@@ -8,8 +8,8 @@ const lock = command({
   summary: "Run a program while holding a lock",
   description:
     "Acquires the lock in arrival order, runs CMD, and exits with its status (128 + N if it was killed by signal " +
-    "N). Signals are forwarded to CMD. The lock is attached to a lease that is renewed while CMD runs. If a " +
-    "renewal is not confirmed in time, CMD's process group gets SIGTERM at 70% of --ttl and SIGKILL at 90%, and " +
+    "N). Signals are forwarded to CMD, which keeps the terminal. The lock is attached to a lease that is renewed while CMD runs. If a " +
+    "renewal is not confirmed in time, CMD and its children get SIGTERM at 70% of --ttl and SIGKILL at 90%, and " +
     "proa exits with 4. CMD gets the variables PROA_LOCK_NAME, PROA_LOCK_KEY and PROA_LOCK_TOKEN. The last is a " +
     "fencing token: it increases with each holder, and protected resources should reject lower tokens. Exits with " +
     "124 if the lock is not acquired within --timeout. Without --timeout, waits as long as the cluster responds.",
@@ -33,4 +33,20 @@ const lock = command({
   run: async ({ args, options }, context) => (await import("./run.ts")).runLocked({ ...args, ...options }, context),
 });
 
-export const lockCommands = [lock];
+const locks = command({
+  path: ["locks"],
+  inSpace: true,
+  summary: "List the holders and waiters of locks",
+  description:
+    "Includes semaphores and elections. Each client reports its own host, user, process and program. AGE is the time " +
+    "since the client asked for the lock. A lock that nobody holds is not listed.",
+  args: { name: optional(text, "list only this lock") },
+  options: {},
+  examples: [
+    { command: "proa locks", description: "all locks" },
+    { command: "proa locks nightly --json", description: "one lock, for a script" },
+  ],
+  run: async ({ args }, context) => (await import("./list.ts")).listLocks(args.name, context),
+});
+
+export const lockCommands = [lock, locks];

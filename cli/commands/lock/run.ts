@@ -2,13 +2,14 @@
  * `proa lock`: runs a program under a lock. The lock is released when the program exits, and losing it stops the
  * program.
  */
-import { hostname } from "node:os";
+import { basename } from "node:path";
 import type { Context } from "../../context.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { GuardedChild } from "../../process/guarded_child.ts";
 import { libraryClient } from "../../client/library.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import type { Lock } from "../../../src/client/leases/lock.ts";
+import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
@@ -41,7 +42,8 @@ export async function runLocked(request: LockRequest, context: Context): Promise
       holders,
       timeoutMs: context.globals.timeoutMs ?? undefined,
       signal: signals.stop.signal,
-      value: JSON.stringify({ host: hostname(), pid: process.pid }),
+      command: publicName(program),
+      onWaiting: (state) => context.output.note(waitingNote(state)),
       onRenewed: ({ heldUntil }) => void child?.setDeadline(heldUntil),
     })
     .catch((error: unknown) => {
@@ -65,13 +67,27 @@ export async function runLocked(request: LockRequest, context: Context): Promise
   process.exit();
 }
 
+/**
+ * The part of a command that other users of the lock may see. Arguments can hold secrets, and so can a variable
+ * assignment or a whole command line that was passed as the program by mistake.
+ */
+function publicName(program: string): string {
+  return /[\s=]/.test(program) ? "" : basename(program);
+}
+
+function waitingNote(lock: LockState): string {
+  const others = lock.waiters.length - 1;
+  const queue = others > 0 ? `; ${others} more ${others === 1 ? "is" : "are"} waiting` : "";
+  return `proa: waiting for the lock ${lock.name}, held by ${describeHolders(lock)}${queue}`;
+}
+
 /** The status to exit with. Throws LOCK_LOST. */
 async function supervise(
   lock: Lock,
   { child, signals }: { readonly child: GuardedChild; readonly signals: SignalForwarder },
   context: Context,
 ): Promise<number> {
-  signals.forwardTo((signal) => child.signal(signal));
+  signals.forwardTo((signal) => child.forward(signal));
   const onLost = (): void => child.end({ killAt: lock.heldUntil });
   if (lock.lost.aborted) onLost();
   else lock.lost.addEventListener("abort", onLost);

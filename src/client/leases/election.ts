@@ -25,10 +25,13 @@ export class Election {
   }
 
   /** Resolves when this client is the leader. Releasing the lock resigns; its `lost` signal reports lost leadership. */
-  async campaign(value: string, options: Pick<LockOptions, "ttlMs" | "timeoutMs" | "signal"> = {}): Promise<Lock> {
+  async campaign(
+    value: string,
+    options: Pick<LockOptions, "ttlMs" | "timeoutMs" | "signal" | "onWaiting"> = {},
+  ): Promise<Lock> {
     checkFields(options, shapes.campaign, "campaign options");
-    const { ttlMs, timeoutMs, signal } = options;
-    return this.client.lock(this.name, { ttlMs, timeoutMs, signal, value: bytesOf(value, "value") });
+    const { ttlMs, timeoutMs, signal, onWaiting } = options;
+    return this.client.lock(this.name, { ttlMs, timeoutMs, signal, onWaiting, value: bytesOf(value, "value") });
   }
 
   /** The current leader; null if there is no candidate. */

@@ -2,9 +2,10 @@
 import { percentEncode } from "../keys/key_text.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
-import { lockPrefix } from "./lock_entries.ts";
+import { lockPrefix, type LockState, ownerValue } from "./lock_entries.ts";
 import { LockWaiter, type LockDependencies, isTransient } from "./lock_queue.ts";
 import { pause } from "../retry.ts";
+import type { Platform } from "../../runtime/platform.ts";
 import { WaitLimit } from "./wait_limit.ts";
 
 export interface LockOptions {
@@ -16,8 +17,12 @@ export interface LockOptions {
   readonly timeoutMs?: number | undefined;
   /** Aborts the wait, which rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** The value of this client's key in the queue, for others to read. Default: empty. */
+  /** The value of this client's key in the queue, for others to read. Default: a description of this process. */
   readonly value?: Bytes | undefined;
+  /** The program that the default value names. Other clients can read it. Default: the file name of the script. */
+  readonly command?: string | undefined;
+  /** Called when this client has joined the queue and must wait. Its own entry is among the waiters. */
+  readonly onWaiting?: ((lock: LockState) => void) | undefined;
   /** Called after each renewal: {@link Lock.heldUntil} is later than before. */
   readonly onRenewed?: ((lock: Lock) => void) | undefined;
 }
@@ -75,8 +80,12 @@ export class Lock {
  * Waits for the lock `name`. Rejects with a {@link NotAppliedError} (WAIT_TIMEOUT on timeout), or with the signal's
  * reason.
  */
-export async function acquireLock(name: string, options: LockOptions, dependencies: LockDependencies): Promise<Lock> {
-  const { ttlMs = ttlMsDefault, holders = 1, value = "", onRenewed } = options;
+export async function acquireLock(
+  name: string,
+  options: LockOptions,
+  dependencies: LockDependencies & { readonly platform: Platform },
+): Promise<Lock> {
+  const { ttlMs = ttlMsDefault, holders = 1, onRenewed, onWaiting } = options;
   const prefix = lockKeyPrefix(name);
   if (!(Number.isSafeInteger(holders) && holders > 0)) {
     throw invalidCall(`Cannot lock ${name}: ${holders} holders, not a positive integer`);
@@ -84,6 +93,7 @@ export async function acquireLock(name: string, options: LockOptions, dependenci
   const limit = new WaitLimit(options, { clock: dependencies.clock, name });
   try {
     for (let hasWaited = false; ; hasWaited = true) {
+      const { value = defaultValue(options, dependencies.platform) } = options;
       const waiter = await LockWaiter.take({ prefix, ttlMs, value, name }, { ...dependencies, limit }).catch(
         async (error: unknown) => {
           // Only the first attempt reports an unreachable cluster. A waiter outlasts an outage.
@@ -95,7 +105,7 @@ export async function acquireLock(name: string, options: LockOptions, dependenci
           return null;
         },
       );
-      if (waiter !== null && (await waiter.waitForTurn({ prefix, holders }, limit))) {
+      if (waiter !== null && (await waiter.waitForTurn({ name, prefix, holders, onWaiting }, limit))) {
         const lock = new Lock(name, waiter);
         waiter.onRenewed = () => onRenewed?.(lock);
         return lock;
@@ -104,6 +114,15 @@ export async function acquireLock(name: string, options: LockOptions, dependenci
   } finally {
     limit.end();
   }
+}
+
+function defaultValue({ command, holders = 1 }: LockOptions, platform: Platform): string {
+  const identity = platform.identity?.();
+  if (identity === undefined) return "";
+  return ownerValue(
+    { ...identity, command: command ?? identity.command, since: Math.round(platform.wallTime()) },
+    holders,
+  );
 }
 
 /** The prefix of the keys in the queue of the lock `name`. */

@@ -95,6 +95,15 @@ export function describeEntry({ host, pid, user, command, value, lease }: LockEn
   return value === null ? `lease ${lease}` : `"${printable(value)}" (lease ${lease})`;
 }
 
+/** The most holders of a semaphore that a message names. */
+const namedHoldersMax = 3;
+
+/** Names the holders of a lock in one line. */
+export function describeHolders({ holders }: LockState): string {
+  const named = holders.slice(0, namedHoldersMax).map(describeEntry).join(", ");
+  return holders.length > namedHoldersMax ? `${named} and ${holders.length - namedHoldersMax} more` : named;
+}
+
 /** The longest text from another client that a message quotes. Characters. */
 const quotedLengthMax = 200;
 

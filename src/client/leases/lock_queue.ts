@@ -12,6 +12,8 @@ import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import type { WatchedRevision } from "../watch/watch.ts";
 import { KeepAlive } from "./keep_alive.ts";
+import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
+import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
 import { grantOperation, renewOperation, revokeOperation } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
 import type { WaitLimit } from "./wait_limit.ts";
@@ -31,6 +33,16 @@ export interface LockDependencies {
   /** The default timeout of the client. */
   readonly timeoutMs: number;
 }
+
+interface Turn {
+  readonly name: string;
+  readonly prefix: string;
+  readonly holders: number;
+  readonly onWaiting: ((lock: LockState) => void) | undefined;
+}
+
+/** How long a waiter that has timed out tries to find out the holder. Milliseconds. */
+const holderLookupMs = 1000;
 
 /** A release gets the client's timeout, up to a third of the TTL, but at least this. Then the lock ends with its lease. */
 const releaseMsMin = 2000;
@@ -110,23 +122,26 @@ export class LockWaiter {
   }
 
   /** Resolves to true when the lock is held, and to false if the queue entry was lost. Rejects at the limit. */
-  async waitForTurn(
-    { prefix, holders }: { readonly prefix: string; readonly holders: number },
-    limit: WaitLimit,
-  ): Promise<boolean> {
+  async waitForTurn(turn: Turn, limit: WaitLimit): Promise<boolean> {
+    const { name, prefix, holders } = turn;
     const signal = AbortSignal.any([this.lost, limit.signal]);
     try {
-      for (;;) {
-        const { queue, revision } = await this.queue(prefix, signal);
+      for (let { onWaiting } = turn; ; onWaiting = undefined) {
+        const { queue, revision } = await this.queue(prefix, { signal, keysOnly: onWaiting === undefined });
         if (!queue.some(({ keyText }) => keyText === this.key)) break; // its lease has ended
         const predecessors = queue.filter(({ createRevision }) => createRevision < this.token);
         if (predecessors.length < holders) return !this.lost.aborted;
+        onWaiting?.(lockOf(name, queue.map(lockKeyOf), holders));
         // With several holders, any of them may release first. With one, it is enough to watch the predecessor.
         const watched = holders === 1 ? { key: lastOf(predecessors).key } : { prefix };
         const changes = this.client.watch(watched, { from: revision + 1, only: "delete", signal });
         for await (const { events } of changes) if (events.length > 0) break;
       }
     } catch (error) {
+      if (limit.hasTimedOut) {
+        const [timeout] = await Promise.all([this.withHolders(limit.signal.reason, turn), this.abandon()]);
+        throw timeout;
+      }
       if (limit.signal.aborted || !(this.lost.aborted || isTransient(error))) {
         await this.abandon();
         throw limit.signal.aborted ? limit.signal.reason : error;
@@ -136,13 +151,27 @@ export class LockWaiter {
     return false;
   }
 
+  /** Names the holders in a timeout error. Reads the queue again, because a waiter watches only its predecessor. */
+  private async withHolders(timeout: unknown, { name, prefix, holders }: Turn): Promise<unknown> {
+    const keys = await readLockKeys(this.client, prefix, { timeoutMs: holderLookupMs }).catch(() => []);
+    const earlier = keys.filter(({ createRevision }) => createRevision < this.token);
+    if (earlier.length === 0 || !(timeout instanceof NotAppliedError)) return timeout;
+    return new NotAppliedError(
+      timeout.code,
+      `${timeout.message} by ${describeHolders(lockOf(name, earlier, holders))}`,
+    );
+  }
+
   /** All queue entries at one revision. */
-  private async queue(prefix: string, signal: AbortSignal): Promise<{ queue: readonly KeyValue[]; revision: number }> {
+  private async queue(
+    prefix: string,
+    { signal, keysOnly }: { readonly signal: AbortSignal; readonly keysOnly: boolean },
+  ): Promise<{ queue: readonly KeyValue[]; revision: number }> {
     const timeoutMs = Math.max(1, this.validity.lostAt - this.clock.now());
-    const first = await this.client.range({ prefix }, { keysOnly: true, signal, timeoutMs });
+    const first = await this.client.range({ prefix }, { keysOnly, signal, timeoutMs });
     if (first.next === null) return { queue: first.items, revision: first.revision };
     const queue: KeyValue[] = [];
-    for await (const item of this.client.scan({ prefix }, { keysOnly: true, signal, revision: first.revision })) {
+    for await (const item of this.client.scan({ prefix }, { keysOnly, signal, revision: first.revision })) {
       queue.push(item);
     }
     return { queue, revision: first.revision };

@@ -41,6 +41,11 @@ export class WaitLimit {
     return new NotAppliedError("NO_QUORUM", error.message, { tried: error.tried, cause: error });
   }
 
+  /** Whether the timeout has ended the wait. */
+  get hasTimedOut(): boolean {
+    return this.timeout.signal.aborted && this.signal.reason === this.timeout.signal.reason;
+  }
+
   end(): void {
     this.cancelTimer();
   }

@@ -1,0 +1,27 @@
+/** Reads the holders and waiters of locks. */
+import type { CallOptions } from "../calls.ts";
+import { utf8Text } from "../keys/key_text.ts";
+import type { KeyValue } from "../keys/key_value.ts";
+import type { LockKey } from "./lock_entries.ts";
+import type { LockClient } from "./lock_queue.ts";
+
+export interface LocksOptions extends CallOptions {
+  /** Lists only this lock, which needs no permission on other locks. Default: all locks. */
+  readonly name?: string | undefined;
+}
+
+/** The keys under `prefix` at one revision. */
+export async function readLockKeys(
+  client: Pick<LockClient, "scan">,
+  prefix: string,
+  { timeoutMs, signal }: CallOptions,
+): Promise<LockKey[]> {
+  const keys: LockKey[] = [];
+  for await (const item of client.scan({ prefix }, { timeoutMs, signal })) keys.push(lockKeyOf(item));
+  return keys;
+}
+
+/** Converts a stored key for lock_entries.ts. */
+export function lockKeyOf({ key, value, createRevision, lease }: KeyValue): LockKey {
+  return { key: new TextDecoder().decode(key), value: utf8Text(value) ?? "", createRevision, lease };
+}
