@@ -1,5 +1,6 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
 import { commands } from "./commands/index.ts";
+import { withGrantForCommand } from "./commands/role/denial_hint.ts";
 import { version } from "./commands/version.ts";
 import { createContext, type Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
@@ -98,7 +99,8 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       try {
         return await command.run(input, { ...context, authorization });
       } catch (thrown) {
-        const hinted = isInContext ? withConnectionHint(thrown, context) : thrown;
+        const widened = withGrantForCommand(thrown, command.path, input.options);
+        const hinted = isInContext ? withConnectionHint(widened, context) : widened;
         const error = withContextHint(hinted, context, globals.context !== undefined);
         throw globals.endpoints === undefined
           ? withEndpointSourceHint(error, processContext.env, resolved.context)

@@ -47,7 +47,10 @@ export async function edit(
     const encoding = request.keyEncoding === "text" ? [] : ["--key-encoding", request.keyEncoding];
     const put = quoteLine([...connectionFlags(context), ...encoding, "--", request.key, `@${path}`]);
     const hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
-    throw error.with({ hint, reason: undefined });
+    throw error.with({
+      hint: error.code === "FORBIDDEN" ? `${hint}; before that, ${error.hint}` : hint,
+      reason: undefined,
+    });
   }
   rmSync(directory, { recursive: true });
 }

@@ -1,5 +1,6 @@
 /** `proa lease keepalive`: renews a lease until the command is interrupted or the lease is lost. */
 import type { Context } from "../../context.ts";
+import { clientOf } from "../../client/client.ts";
 import { libraryClient } from "../../client/library.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
@@ -8,10 +9,22 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import type { GrantedLease } from "../../../src/wire/mod.ts";
 
-export async function keepalive(
-  { id, once }: { readonly id: number; readonly once: boolean },
-  context: Context,
-): Promise<void> {
+interface KeepaliveRequest {
+  readonly id: number;
+  readonly once: boolean;
+}
+
+export async function keepalive(request: KeepaliveRequest, context: Context): Promise<void> {
+  await renew(request, context).catch(async (error: unknown) => {
+    if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
+    // Only the HTTP response suggests a grant, because the library does not know the user's roles.
+    const path = `/v1/leases/${request.id}/keep-alive`;
+    await clientOf(context).write({ method: "POST", path, operationName: `renew lease ${request.id}` });
+    throw error;
+  });
+}
+
+async function renew({ id, once }: KeepaliveRequest, context: Context): Promise<void> {
   using client = libraryClient(context);
   const onRenewed = (lease: GrantedLease): void => report(lease, context);
   if (once) {

@@ -1,14 +1,16 @@
 /** `proa role`: roles and their permissions. */
 import { keyEncoding } from "../../input/key_encoding.ts";
-import { command, optional, required } from "../../parser/command.ts";
+import { command, option, optional, required, yesFlag } from "../../parser/command.ts";
 import { prefixOption } from "../../parser/key_prefix.ts";
-import { choice, text } from "../../parser/values.ts";
+import { choice, integer, text } from "../../parser/values.ts";
 
 const name = required(text, "the name of the role");
 const key = optional(text, "a key, or the start of a range");
 const end = optional(text, "the end of the range, exclusive");
 const keyOptions = {
   prefix: prefixOption("all keys with this prefix; without a value, KEY is the prefix; '' is every key"),
+  lock: option("name", text, "the lock, semaphore or election with this name"),
+  lease: option("id", integer(1), "the keys that are now attached to this lease"),
   keyEncoding,
 };
 
@@ -24,15 +26,16 @@ const add = command({
 const grant = command({
   path: ["role", "grant"],
   inSpace: true,
-  summary: "Grant a role permission to read or write keys",
+  summary: "Grant a role permission on keys or a lock",
   description:
     "Replaces the role's permission on exactly these keys, if it has one. A user has the permissions of all of its " +
-    "roles.",
-  args: { name, access: required(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
+    "roles. With --lock, ACCESS defaults to readwrite, which a holder needs; read lets a user list or observe the lock.",
+  args: { name, access: optional(choice("read", "write", "readwrite"), "read, write or readwrite"), key, end },
   options: keyOptions,
   examples: [
     { command: "proa role grant app readwrite app/ --prefix", description: "all keys that begin with app/" },
     { command: "proa role grant app read motd", description: "one key" },
+    { command: "proa role grant app --lock nightly", description: "its users can take the lock nightly" },
     { command: "proa role grant audit read '' --prefix", description: "every key" },
   ],
   run: async ({ args, options }, context) => (await import("./subcommands.ts")).grant({ ...args, ...options }, context),
@@ -71,10 +74,12 @@ const show = command({
 const rm = command({
   path: ["role", "rm"],
   summary: "Delete a role, and revoke it from all users",
+  description: "Asks for confirmation at a terminal.",
   args: { name },
-  options: {},
+  options: { yes: yesFlag },
   examples: [{ command: "proa role rm app", description: "its users are kept" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).remove(args, context),
+  run: async ({ args, options }, context) =>
+    (await import("./subcommands.ts")).remove({ ...args, ...options }, context),
 });
 
 export const roleCommands = [add, grant, revoke, ls, show, rm];

@@ -1,11 +1,15 @@
 /** Implements `proa role`. */
 import type { Context } from "../../context.ts";
 import { type KeyEncoding, parseBound, parseKey } from "../../input/key_encoding.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { permissionCells } from "./permission_text.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
-import { adminOf } from "../../client/client.ts";
+import { showLease } from "../../../src/client/http/lease_requests.ts";
+import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { adminOf, clientOf } from "../../client/client.ts";
 import type { Json } from "../../../src/api/types.ts";
 
 interface PermissionOptions {
@@ -13,8 +17,12 @@ interface PermissionOptions {
   readonly key: string | undefined;
   readonly end: string | undefined;
   readonly prefix: string | true | undefined;
+  readonly lock: string | undefined;
+  readonly lease: number | undefined;
   readonly keyEncoding: KeyEncoding;
 }
+
+type Access = Json<"role">["rights"][number]["access"];
 
 export async function add({ name }: { readonly name: string }, context: Context): Promise<void> {
   const role = await adminOf(context).addRole({ name });
@@ -22,14 +30,61 @@ export async function add({ name }: { readonly name: string }, context: Context)
 }
 
 export async function grant(
-  { access, ...keys }: PermissionOptions & { readonly access: Json<"role">["rights"][number]["access"] },
+  { access: given, ...keys }: PermissionOptions & { readonly access: Access | undefined },
   context: Context,
 ): Promise<void> {
-  await change(keys, { grant: [{ access, ...spaceOf(context), ...rangeOf("grant", keys) }] }, context);
+  const access = given ?? (keys.lock === undefined ? undefined : "readwrite");
+  if (access === undefined)
+    throw usageError("role grant", "the access is missing", "specify read, write or readwrite, or --lock NAME");
+  checkOneTarget("grant", keys);
+  if (keys.lease === undefined)
+    return change(keys, { grant: [{ access, ...spaceOf(context), ...rangeOf("grant", keys) }] }, context);
+  // The administrator has not seen these keys, so the role must not lose the access that it has to one of them.
+  const grants = (await leaseKeys(keys.name, keys.lease, context)).map(({ key, granted = access }) => ({
+    access: granted === access ? access : "readwrite",
+    ...spaceOf(context),
+    ...key,
+  }));
+  await change(keys, { grant: grants }, context);
 }
 
 export async function revoke(keys: PermissionOptions, context: Context): Promise<void> {
-  await change(keys, { revoke: [{ ...spaceOf(context), ...rangeOf("revoke", keys) }] }, context);
+  checkOneTarget("revoke", keys);
+  const ranges =
+    keys.lease === undefined
+      ? [rangeOf("revoke", keys)]
+      : (await leaseKeys(keys.name, keys.lease, context)).map(({ key }) => key);
+  await change(keys, { revoke: ranges.map((range) => ({ ...spaceOf(context), ...range })) }, context);
+}
+
+function checkOneTarget(subcommand: string, { key, prefix, lock, lease }: PermissionOptions): void {
+  if ([key ?? prefix, lock, lease].filter((target) => target !== undefined).length > 1)
+    throw usageError(`role ${subcommand}`, "--lock, --lease and keys are mutually exclusive");
+}
+
+/** With more keys on a lease, a permission on their prefix is the better choice. */
+const leaseKeysMax = 100;
+
+/** The keys of a lease, each with the role's permission on exactly that key. */
+async function leaseKeys(
+  role: string,
+  id: number,
+  context: Context,
+): Promise<readonly { readonly key: Readonly<Record<string, string>>; readonly granted: Access | undefined }[]> {
+  const { keys, next } = await showLease(clientOf(context), { id, start: "", limit: leaseKeysMax });
+  if (keys.length === 0 || next !== null) {
+    const reason = next === null ? "no keys" : `more than ${leaseKeysMax} keys`;
+    throw new ProaError("USAGE", `Cannot change the role ${role}: lease ${id} has ${reason}`, {
+      hint: `specify a key or a prefix; to list the keys: proa lease ttl ${id} --keys`,
+    });
+  }
+  const { rights } = await adminOf(context).role(role);
+  const inSpace = rights.filter(({ space }) => space === (context.globals.space ?? "default"));
+  return keys.map((item) => {
+    const bytes = bytesOfJson("key", item) ?? new Uint8Array();
+    const right = inSpace.find((each) => Buffer.compare(bytesOfJson("key", each) ?? new Uint8Array(), bytes) === 0);
+    return { key: jsonBytes("key", bytes), granted: right?.access };
+  });
 }
 
 async function change({ name }: PermissionOptions, body: Json<"roleChange">, context: Context): Promise<void> {
@@ -43,8 +98,9 @@ function spaceOf({ globals: { space } }: Context): { readonly space?: string } {
 
 function rangeOf(
   subcommand: string,
-  { key, end, prefix, keyEncoding: encoding }: PermissionOptions,
+  { key, end, prefix, lock, keyEncoding: encoding }: PermissionOptions,
 ): Record<string, string> {
+  if (lock !== undefined) return { prefix: lockKeyPrefix(lock) };
   const begin = prefix === true ? key : prefix;
   if (begin !== undefined) {
     if (end === undefined && (prefix === true || key === undefined))
@@ -77,7 +133,11 @@ function rowsOf(role: Json<"role">): readonly (readonly string[])[] {
   return permissions.length === 0 ? [[role.name, "–", "–", "–"]] : permissions;
 }
 
-export async function remove({ name }: { readonly name: string }, context: Context): Promise<void> {
+export async function remove(
+  { name, yes }: { readonly name: string; readonly yes: boolean },
+  context: Context,
+): Promise<void> {
+  await confirmAtTerminal({ yes }, context.output, () => `Delete the role ${name}, and revoke it from all users?`);
   const response = await adminOf(context).removeRole(name);
   context.output.confirmation(response, `ok deleted role ${name}`);
 }

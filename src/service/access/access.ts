@@ -150,9 +150,12 @@ export class Access {
     if (!this.rules.enabled) return this.authorizeWithoutUsers(caller);
     const rights = this.rightsOf(caller, space);
     if (!(rights instanceof Rights)) return rights;
-    const missing = kind === "write" ? missingForCommands(body, rights) : missingForQueries(body, rights);
+    const findMissing = kind === "write" ? missingForCommands : missingForQueries;
+    const missing = findMissing(body, rights);
     if (missing?.kind === "root" && isOwnPassword(caller, body)) return null;
-    return missing === null ? null : forbidden(caller.user ?? "", missing, { rules: this.rules, rights, space });
+    if (missing === null) return null;
+    const missingWith = findMissing.bind(null, body);
+    return forbidden(caller.user ?? "", missing, { rules: this.rules, rights, space, missingWith });
   }
 
   authorizeQuery(caller: Caller, query: Query, space: string = defaultSpace): ProaError | null {
@@ -185,9 +188,10 @@ export class Access {
         reader.skip(reader.u32());
         continue;
       }
-      const { keys } = readLeaseResponse(reader);
+      const { lease, keys } = readLeaseResponse(reader);
       if ((checked += keys.length) > leaseKeysMax) return responseTooLargeError();
-      if (keys.some((key) => !rights.mayReadKey(key))) return unreadableLease(caller.user ?? "");
+      if (lease !== null && keys.some((key) => !rights.mayReadKey(key)))
+        return unreadableLease(caller.user ?? "", lease.id, { rules: this.rules, rights, space });
     }
     return null;
   }

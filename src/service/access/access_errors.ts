@@ -1,12 +1,11 @@
 /** The errors for a client that is not authenticated (401) or not authorized (403). */
 import type { MissingPermission } from "../../auth/permission_checks.ts";
-import type { Rights } from "../../auth/rights.ts";
-import { rootRole, type Rules } from "../../auth/rules.ts";
-import { displayKey, utf8Text } from "../../client/keys/key_text.ts";
+import type { Rules } from "../../auth/rules.ts";
+import { displayKey } from "../../client/keys/key_text.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { prefixEnd, successor } from "../../lib/key_order.ts";
-import { quoteLine, quoteWord } from "../../lib/shell_quote.ts";
-import { defaultSpace, type KeyRange } from "../../wire/mod.ts";
+import { prefixEnd } from "../../lib/key_order.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
+import { asRoot, type Denial, keyGrantHint, leaseGrantHint } from "./grant_hints.ts";
 
 const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
@@ -56,68 +55,18 @@ export const authBusyError = (): ProaError =>
   });
 
 /** The error for a missing permission, which it names. */
-export function forbidden(
-  user: string,
-  missing: MissingPermission,
-  { rules, rights, space = defaultSpace }: { readonly rules: Rules; readonly rights: Rights; readonly space?: string },
-): ProaError {
+export function forbidden(user: string, missing: MissingPermission, denial: Denial): ProaError {
   if (missing.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
-      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root${asRoot(rules)}`,
+      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root${asRoot(denial.rules)}`,
     });
   }
   const subject = missing.kind === "key" ? displayKey(missing.key) : formatRange(missing.range);
-  // A grant replaces the role's permission on the same keys, so the suggestion includes the access that the user has.
-  const range = missing.kind === "key" ? { start: missing.key, end: successor(missing.key) } : missing.range;
-  const access = rights.mayRead(range) || rights.mayWrite(range) ? "readwrite" : missing.access;
-  const grant = [access, ...rangeArguments(range), ...(space === defaultSpace ? [] : ["--space", space])];
   return new ProaError(
     "FORBIDDEN",
     `Cannot ${missing.access} ${subject}: user ${user} lacks permission to ${missing.access} it`,
-    { hint: grantHint(user, grant, { rules, space }) },
+    { hint: keyGrantHint(user, missing, denial) },
   );
-}
-
-/** The commands that grant a permission to `user`. A role that already has permissions in the space is preferred. */
-function grantHint(
-  user: string,
-  grant: readonly string[],
-  { rules, space }: { readonly rules: Rules; readonly space: string },
-): string {
-  const command = (...args: readonly string[]): string => `proa ${quoteLine(args)}${asRoot(rules)}`;
-  const roles = rules.users.get(user)?.roles ?? [];
-  const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
-  if (role !== undefined)
-    return `root can grant it to all users with the role ${role}: ${command("role", "grant", role, ...grant)}`;
-  let name = user;
-  for (let suffix = 2; name === rootRole || rules.roles.has(name); suffix++) name = `${user}-${suffix}`;
-  const commands = [
-    command("role", "add", name),
-    command("role", "grant", name, ...grant),
-    command("user", "grant", user, name),
-  ];
-  return `root can grant it through a new role: ${commands.join(" && ")}`;
-}
-
-/** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
-function asRoot({ users }: Rules): string {
-  return (users.get("root")?.digest.length ?? 0) > 0 ? " --user root" : "";
-}
-
-/** The arguments of `proa role grant` that cover a range. A range without an end needs the empty prefix. */
-function rangeArguments({ start, end }: KeyRange): readonly string[] {
-  if (end === null || end.length === 0) return ["--prefix", ""];
-  if (Buffer.compare(successor(start), end) === 0) return keyArguments([start]);
-  const last = prefixEnd(start);
-  return last !== null && Buffer.compare(last, end) === 0
-    ? ["--prefix", ...keyArguments([start])]
-    : keyArguments([start, end]);
-}
-
-function keyArguments(keys: readonly Uint8Array[]): readonly string[] {
-  const texts = keys.flatMap((key) => utf8Text(key) ?? []).filter((text) => !/^-|\p{C}/u.test(text));
-  if (texts.length === keys.length) return texts;
-  return [...keys.map((key) => Buffer.from(key).toString("hex")), "--key-encoding", "hex"];
 }
 
 function formatRange({ start, end }: { readonly start: Uint8Array; readonly end: Uint8Array | null }): string {
@@ -129,9 +78,9 @@ function formatRange({ start, end }: { readonly start: Uint8Array; readonly end:
 }
 
 /** Names no key, because the user may not know that the key exists. */
-export function unreadableLease(user: string): ProaError {
+export function unreadableLease(user: string, id: number, denial: Denial): ProaError {
   return new ProaError("FORBIDDEN", `Cannot show the lease: user ${user} lacks permission to read one of its keys`, {
-    hint: "proa lease ls shows leases without their keys",
+    hint: leaseGrantHint(user, { id, access: "read" }, denial),
   });
 }
 

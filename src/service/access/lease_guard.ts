@@ -29,6 +29,7 @@ import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceRequest } from "../request.ts";
 import type { Access } from "./access.ts";
 import { anonymousCaller } from "./caller.ts";
+import { type Denial, leaseGrantHint } from "./grant_hints.ts";
 
 export interface GuardedWrite {
   /** The commands as they are written to the log. */
@@ -85,7 +86,8 @@ export class LeaseGuard {
       return "later";
     for (const [id, keys] of uses.attached) {
       const isForeign = id !== newLease && firstUnwritable(leases, id, rights) !== null;
-      if (isForeign && !keys.every((key) => isAttached(leases, id, key))) throw foreignLeaseError(user, id);
+      if (isForeign && !keys.every((key) => isAttached(leases, id, key)))
+        throw foreignLeaseError(user, id, { rules: access.rules, rights, space });
     }
     return { commands: group === groupZero ? asUser() : withDenials(body, uses, { leases, rights, space }), begin };
   }
@@ -119,10 +121,10 @@ export class LeaseGuard {
 }
 
 /** Names no key, because the user may not know that the key exists. */
-function foreignLeaseError(user: string, id: number): ProaError {
+function foreignLeaseError(user: string, id: number, denial: Denial): ProaError {
   const reason = `user ${user} lacks permission to write a key that is attached to it`;
   return new ProaError("FORBIDDEN", `Cannot attach a key to lease ${id}: ${reason}`, {
-    hint: "use a lease of your own: proa lease grant 30s",
+    hint: `use a lease of your own, or ${leaseGrantHint(user, { id, access: "write" }, denial)}`,
   });
 }
 

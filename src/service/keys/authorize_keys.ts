@@ -1,11 +1,10 @@
 /** Checks permissions on keys ahead of the commands and queries that need them. */
-import type { MissingPermission } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import { forbidden } from "../access/access_errors.ts";
+import type { KeyPermission } from "../access/grant_hints.ts";
 import { type Call, ensureAllowed } from "../call.ts";
 
-/** A permission on a key or a range. */
-export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
+export type { KeyPermission };
 
 /** Rejects with UNAUTHORIZED or FORBIDDEN, and audits the denial, unless the caller has all of `needed`. */
 export function authorizeKeys(call: Call, needed: readonly KeyPermission[]): Promise<void> {

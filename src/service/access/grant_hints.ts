@@ -1,0 +1,156 @@
+/** Builds the commands with which root makes a denied request succeed. */
+import type { MissingPermission } from "../../auth/permission_checks.ts";
+import { Rights } from "../../auth/rights.ts";
+import { rootRole, type Rules } from "../../auth/rules.ts";
+import { percentEncode, utf8Text } from "../../client/keys/key_text.ts";
+import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
+import { prefixEnd, successor } from "../../lib/key_order.ts";
+import { quoteLine } from "../../lib/shell_quote.ts";
+import { defaultSpace, type KeyRange, type Right } from "../../wire/mod.ts";
+
+/** A permission on a key or a range. */
+export type KeyPermission = Exclude<MissingPermission, { kind: "root" }>;
+
+export interface Denial {
+  readonly rules: Rules;
+  readonly rights: Rights;
+  readonly space?: string;
+  /** The first permission that the request would still lack with `rights`. */
+  readonly missingWith?: (rights: Rights) => MissingPermission | null;
+}
+
+/** A request that needs more grants than this gets one grant on their common prefix. */
+const grantsMax = 4;
+/** Each round checks the whole request again. */
+const roundsMax = 12;
+
+/** The hint for a request that lacks `first`, and possibly more. */
+export function keyGrantHint(user: string, first: KeyPermission, denial: Denial): string {
+  const { rights, missingWith } = denial;
+  let grants: Right[] = [];
+  let missing: MissingPermission | null = first;
+  for (let round = 0; round < roundsMax && missing !== null && missing.kind !== "root"; round++) {
+    const range = rangeToGrant(missing);
+    const needed = [...grants, { ...range, access: missing.access, space: "" }];
+    const isMerged = needed.length > grantsMax;
+    const merged = needed.filter((grant) => isMerged || isSameRange(grant, range));
+    grants = [
+      ...needed.filter((grant) => !merged.includes(grant)),
+      mergeGrants(merged, isMerged ? commonRange(merged) : range, rights),
+    ];
+    missing = missingWith?.(new Rights({ roles: [rights, new Rights(grants)] })) ?? null;
+  }
+  return grantHint(user, grants.map(grantArguments), denial);
+}
+
+/** The hint for a denial that concerns the keys of a lease. It names no key, because the user may not know of them. */
+export function leaseGrantHint(
+  user: string,
+  lease: { readonly id: number; readonly access: "read" | "write" },
+  denial: Omit<Denial, "rights">,
+): string {
+  return grantHint(user, [[lease.access, "--lease", String(lease.id)]], denial);
+}
+
+/** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
+export function asRoot({ users }: Rules): string {
+  return (users.get("root")?.digest.length ?? 0) > 0 ? " --user root" : "";
+}
+
+/** A client has another key in the queue of a lock each time, so a grant covers the whole queue. */
+function rangeToGrant(missing: KeyPermission): KeyRange {
+  if (missing.kind === "range") return missing.range;
+  const name = lockNameOf(utf8Text(missing.key) ?? "");
+  if (name === null) return { start: missing.key, end: successor(missing.key) };
+  return prefixRange(missing.key.subarray(0, missing.key.indexOf(slash, lockPrefix.length) + 1));
+}
+
+const slash = 0x2f;
+
+function prefixRange(start: Uint8Array): KeyRange {
+  return { start, end: prefixEnd(start) };
+}
+
+function isSameRange(a: KeyRange, b: KeyRange): boolean {
+  const none = new Uint8Array(0);
+  return Buffer.compare(a.start, b.start) === 0 && Buffer.compare(a.end ?? none, b.end ?? none) === 0;
+}
+
+/** A prefix that covers all `ranges`. It ends with a slash if it contains one. */
+function commonRange(ranges: readonly KeyRange[]): KeyRange {
+  const covering = (prefix: Uint8Array): boolean => {
+    const rights = new Rights([{ ...prefixRange(prefix), access: "read", space: "" }]);
+    return ranges.every((range) => rights.mayRead(range));
+  };
+  const start = ranges[0]?.start ?? new Uint8Array(0);
+  let length = 0;
+  for (let high = start.length; length < high;) {
+    const middle = Math.ceil((length + high) / 2);
+    if (covering(start.subarray(0, middle))) length = middle;
+    else high = middle - 1;
+  }
+  return prefixRange(start.subarray(0, start.subarray(0, length).lastIndexOf(slash) + 1 || length));
+}
+
+/**
+ * A grant replaces the role's permission on the same keys, so it includes the access that the user has. A client that
+ * joins the queue of a lock also reads it.
+ */
+function mergeGrants(grants: readonly Right[], range: KeyRange, rights: Rights): Right {
+  const writes = rights.mayWrite(range) || grants.some(({ access }) => access !== "read");
+  const reads = rights.mayRead(range) || grants.some(({ access }) => access !== "write") || lockOfRange(range) !== null;
+  return { ...range, access: writes ? (reads ? "readwrite" : "write") : "read", space: "" };
+}
+
+/** The name for `--lock` that stands for exactly this range, if there is one that can be typed. */
+function lockOfRange(range: KeyRange): string | null {
+  const name = lockNameOf(utf8Text(range.start) ?? "");
+  if (name === null || !isTypable(name)) return null;
+  const queue = prefixRange(Buffer.from(`${lockPrefix}${percentEncode(Buffer.from(name))}/`));
+  return isSameRange(range, queue) ? name : null;
+}
+
+/** The arguments of `proa role grant` after the role. */
+function grantArguments(grant: Right): readonly string[] {
+  const lock = lockOfRange(grant);
+  if (lock === null) return [grant.access, ...rangeArguments(grant)];
+  return [...(grant.access === "readwrite" ? [] : [grant.access]), "--lock", lock];
+}
+
+/** A range without an end needs the empty prefix. */
+function rangeArguments({ start, end }: KeyRange): readonly string[] {
+  if (end === null || end.length === 0) return ["--prefix", ""];
+  if (Buffer.compare(successor(start), end) === 0) return keyArguments([start]);
+  return isSameRange(prefixRange(start), { start, end })
+    ? ["--prefix", ...keyArguments([start])]
+    : keyArguments([start, end]);
+}
+
+function keyArguments(keys: readonly Uint8Array[]): readonly string[] {
+  const texts = keys.flatMap((key) => utf8Text(key) ?? []).filter(isTypable);
+  if (texts.length === keys.length) return texts;
+  return [...keys.map((key) => Buffer.from(key).toString("hex")), "--key-encoding", "hex"];
+}
+
+function isTypable(text: string): boolean {
+  return !/^-|\p{C}/u.test(text);
+}
+
+/** The commands that grant permissions to `user`. A role that already has permissions in the space is preferred. */
+function grantHint(
+  user: string,
+  grants: readonly (readonly string[])[],
+  { rules, space = defaultSpace }: Omit<Denial, "rights">,
+): string {
+  const command = (...args: readonly string[]): string => `proa ${quoteLine(args)}${asRoot(rules)}`;
+  const inSpace = space === defaultSpace ? [] : ["--space", space];
+  const grantTo = (role: string): string =>
+    grants.map((grant) => command("role", "grant", role, ...grant, ...inSpace)).join(" && ");
+  const roles = rules.users.get(user)?.roles ?? [];
+  const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
+  if (role !== undefined) return `root can grant it to all users with the role ${role}: ${grantTo(role)}`;
+  let name = user;
+  for (let suffix = 2; name === rootRole || rules.roles.has(name); suffix++) name = `${user}-${suffix}`;
+  const commands = [command("role", "add", name), grantTo(name), command("user", "grant", user, name)];
+  return `root can grant it through a new role: ${commands.join(" && ")}`;
+}
