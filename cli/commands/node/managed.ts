@@ -4,6 +4,7 @@ import { readContexts, withContext } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { followMovedNode } from "../../client/moved_node.ts";
 import { saveContext } from "../../client/contexts.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
@@ -81,6 +82,7 @@ function saveAdministratorContext(
   env: Environment,
   logger: Logger,
 ): void {
+  if (!isNewCluster) followMovedNode(env, connection);
   const { contexts } = readContexts(env);
   let name = cluster;
   for (let number = 2; contexts.has(name) && contexts.get(name)?.cert !== connection.cert; number++)
