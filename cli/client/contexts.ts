@@ -3,6 +3,7 @@ import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Context, Environment, Globals } from "../context.ts";
 import { AtomicFile } from "../../src/host/atomic_file.ts";
+import { removeImportedFiles, usesImportedFiles } from "./imported_files.ts";
 import { serviceList } from "../parser/values.ts";
 import {
   contextsFile,
@@ -17,7 +18,7 @@ import { errorCode } from "../../src/lib/system_errors.ts";
 
 /** Commands that work on local files or start their own nodes. The current context does not apply to them. */
 const localCommands =
-  /^(context|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|reset-password|recover)|backup (info|restore))\b/;
+  /^(context (?!export)\w+|demo|etcd|lab|sim|cert (?!rotate)\w+|config|log|man|version|completion|node (start|stop|reset-password|recover)|backup (info|restore))\b/;
 
 /** Whether the command `path` with these options connects to the cluster of the current context. */
 export function usesContext(path: readonly string[], options: Readonly<Record<string, unknown>>): boolean {
@@ -45,6 +46,11 @@ export function withContextHint(error: unknown, { globals, env }: Context, isNam
   const { context: name } = globals;
   if (name === undefined || !(error instanceof ProaError) || error.code !== "TLS_FAILED") return error;
   const { ca, cert, key } = readContexts(env).contexts.get(name) ?? {};
+  if (error.reason !== "unreadable_file" && usesImportedFiles(env, name, connectionSettings(globals, env))) {
+    const renew =
+      "if the CA was rotated or the certificate has expired, run proa context export on a host again, and import the file with --replace";
+    return error.with({ hint: `the context ${name} was imported; ${renew}` });
+  }
   if (error.reason !== "unreadable_file" || ![ca, cert, key].some((path) => path === error.subject)) return error;
   const fix = errorCode(error.cause) === "EACCES" ? error.hint : undefined;
   const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
@@ -84,6 +90,7 @@ export function saveContext(env: Environment, name: string, saved: SavedContext,
   const [ca, cert, key] = [saved.ca, saved.cert, saved.key].map((path) => path && resolve(path));
   const current = use || before.contexts.size === 0 ? name : before.current;
   writeContexts(env, { current, contexts: new Map(before.contexts).set(name, { ...saved, ca, cert, key }) });
+  removeImportedFiles(env, name, before.contexts.get(name) ?? {});
   return current === name;
 }
 

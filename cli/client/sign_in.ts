@@ -20,7 +20,8 @@ const anonymousCommands: ReadonlySet<string> = new Set([
 
 /** The `Authorization` header for the user in `context`; undefined if the command needs none. */
 export async function signIn({ globals, env }: Context, path: readonly string[]): Promise<string | undefined> {
-  if (anonymousCommands.has(path[0] ?? "") && path.join(" ") !== "cert rotate") return undefined;
+  if (anonymousCommands.has(path[0] ?? "") && !["cert rotate", "context export"].includes(path.join(" ")))
+    return undefined;
   const { user } = globals;
   const token = globals.token ?? env["PROA_TOKEN"]?.trim() ?? "";
   if (user === null) return authorizationOf({ token });

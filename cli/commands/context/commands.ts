@@ -1,10 +1,12 @@
 /** `proa context`: saved connection settings. */
-import { command, flag, InvalidValueError, optional, required } from "../../parser/command.ts";
-import { text } from "../../parser/values.ts";
+import { contextNameRule, isContextName } from "./context_name.ts";
+import { command, flag, InvalidValueError, option, optional, required, yesFlag } from "../../parser/command.ts";
+import { pathText } from "../../parser/home_path.ts";
+import { integer, text } from "../../parser/values.ts";
 
 function newName(name: string): string {
-  if (/^\w[\w.@:-]{0,252}$/.test(name)) return name;
-  throw new InvalidValueError("expected a name of letters, digits and _ . @ : -");
+  if (isContextName(name)) return name;
+  throw new InvalidValueError(`expected ${contextNameRule}`);
 }
 
 const add = command({
@@ -32,6 +34,47 @@ const add = command({
   run: async ({ args, options }, context) => (await import("./subcommands.ts")).add({ ...args, ...options }, context),
 });
 
+const exportFile = command({
+  path: ["context", "export"],
+  inSpace: true,
+  summary: "Write a connection file for another machine",
+  description:
+    "The file holds the endpoints of all members, the CA, the space, and the credentials of this command. It has mode " +
+    "0600 and is not encrypted. With --for, it holds a new certificate for that user instead, signed with the ca.key " +
+    "next to the CA. Without such a key it holds only the user's name, and commands ask for the password.",
+  args: { file: optional(pathText, "the file, or - for stdout; by default NAME.json at a terminal, otherwise stdout") },
+  options: {
+    for: option("user", text, "export credentials for this user"),
+    days: option("number", integer(1, 36_500), "the lifetime of the certificate for --for", { defaultText: "365" }),
+    caKey: option("file", pathText, "the CA's private key for --for"),
+    withPassword: flag("include the password of the current user"),
+    replace: flag("replace an existing file"),
+  },
+  examples: [
+    { command: "proa context export prod.json", description: "on a host of the cluster" },
+    { command: "proa context export ada.json --for ada", description: "with a new certificate for the user ada" },
+  ],
+  run: async ({ args, options }, context) =>
+    (await import("./export.ts")).exportContext({ ...args, ...options }, context),
+});
+
+const importFile = command({
+  path: ["context", "import"],
+  summary: "Save a connection file as the current context",
+  description: "Copies the certificates to the configuration directory, so the file can be deleted afterwards.",
+  args: { file: required(pathText, "a file from proa context export, or - for stdin") },
+  options: {
+    name: option("name", newName, "the name of the context", { defaultText: "the name in the file" }),
+    replace: flag("replace an existing context of this name"),
+  },
+  examples: [
+    { command: "proa context import prod.json", description: "later commands go to this cluster" },
+    { command: "ssh host-a proa context export | proa context import -", description: "without a file" },
+  ],
+  run: async ({ args, options }, context) =>
+    (await import("./import.ts")).importContext({ ...args, ...options }, context),
+});
+
 const use = command({
   path: ["context", "use"],
   summary: "Set the current context",
@@ -55,10 +98,11 @@ const ls = command({
 const rm = command({
   path: ["context", "rm"],
   summary: "Remove a context",
+  description: "Asks for confirmation at a terminal.",
   args: { name: required(text, "the name of the context") },
-  options: {},
-  examples: [{ command: "proa context rm test", description: "certificate files are kept" }],
-  run: async ({ args }, context) => (await import("./subcommands.ts")).rm(args.name, context),
+  options: { yes: yesFlag },
+  examples: [{ command: "proa context rm test", description: "certificate files are kept, unless they were imported" }],
+  run: async ({ args, options }, context) => (await import("./subcommands.ts")).rm({ ...args, ...options }, context),
 });
 
-export const contextCommands = [add, use, ls, rm];
+export const contextCommands = [exportFile, importFile, add, use, ls, rm];

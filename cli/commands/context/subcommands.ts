@@ -1,6 +1,8 @@
-/** Implements `proa context`. No subcommand contacts a cluster. */
+/** Implements the subcommands of `proa context` that only edit or list the contexts file. */
 import { connectionSettings, saveContext, writeContexts } from "../../client/contexts.ts";
+import { removeImportedFiles, usesImportedFiles } from "../../client/imported_files.ts";
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { contextNamed, readContexts } from "../../../src/client/contexts.ts";
@@ -32,6 +34,10 @@ export function use(
   if (name !== undefined) contextNamed(all, name);
   writeContexts(env, { ...all, current: name ?? null });
   output.confirmation({ current: name ?? null }, name === undefined ? "using no context" : `using context ${name}`);
+  warnIfOverridden({ env, output });
+}
+
+export function warnIfOverridden({ env, output }: Pick<Context, "env" | "output">): void {
   const variable = ["PROA_ENDPOINTS", "PROA_CONTEXT"].find((each) => env[each]);
   if (variable !== undefined) output.note(`warning: ${variable} is set and overrides the current context`);
 }
@@ -52,10 +58,16 @@ export function ls({ env, output }: Context): void {
   output.result({ current, contexts: listed }, () => table(columns, rows));
 }
 
-export function rm(name: string, { env, output }: Context): void {
+export async function rm(
+  { name, yes }: { readonly name: string; readonly yes: boolean },
+  { env, output }: Context,
+): Promise<void> {
+  const saved = contextNamed(readContexts(env), name);
+  const files = usesImportedFiles(env, name, saved) ? " and its imported certificates" : "";
+  await confirmAtTerminal({ yes }, output, () => `Remove the context ${name}${files}?`);
   const all = readContexts(env);
-  contextNamed(all, name);
   const current = all.current === name ? null : all.current;
   writeContexts(env, { current, contexts: new Map([...all.contexts].filter(([other]) => other !== name)) });
+  removeImportedFiles(env, name, saved);
   output.confirmation({ removed: name, current }, `removed context ${name}`);
 }

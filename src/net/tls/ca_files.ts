@@ -108,15 +108,24 @@ export interface IssueOptions {
 
 /** Signs a certificate and writes it with its key. Existing files are replaced, and nodes reload them automatically. */
 export async function writeCertificate(signer: Signer, options: IssueOptions): Promise<CertificateFiles> {
-  const { directory, kind, file, subject, days } = options;
-  const until = new Date(Math.min(Date.now() + days * dayMs, signer.until.getTime()));
-  const validity = { from: new Date(Date.now() - skewMs), until };
-  const { cert, key } = await issueCertificate(signer.pair, { kind, subject, validity });
+  const { directory, file } = options;
+  const { cert, key, until } = await signCertificate(signer, options);
   const paths = { cert: join(directory, `${file}.crt`), key: join(directory, `${file}.key`) };
-  writeKeyPair(directory, paths, { key, cert: signer.isIntermediate ? cert + signer.pair.cert : cert });
+  writeKeyPair(directory, paths, { key, cert });
   const caPath = join(directory, "ca.crt");
   if (!existsSync(caPath)) replaceFile(caPath, splitPem(signer.trusted).join(""), 0o644);
   return { ...paths, until };
+}
+
+/** Creates a key and signs a certificate for it, which does not outlive the CA. Writes nothing. */
+export async function signCertificate(
+  signer: Signer,
+  { kind, subject, days }: Pick<IssueOptions, "kind" | "subject" | "days">,
+): Promise<KeyPair & { readonly until: Date }> {
+  const until = new Date(Math.min(Date.now() + days * dayMs, signer.until.getTime()));
+  const validity = { from: new Date(Date.now() - skewMs), until };
+  const { cert, key } = await issueCertificate(signer.pair, { kind, subject, validity });
+  return { key, cert: signer.isIntermediate ? cert + signer.pair.cert : cert, until };
 }
 
 function caPaths(directory: string): { readonly cert: string; readonly key: string } {

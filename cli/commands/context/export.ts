@@ -1,0 +1,170 @@
+/** `proa context export`: writes the connection file with which another machine reaches this cluster. */
+import { existsSync, fchmodSync, fstatSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { type Connection, connectionSummary, connectionText } from "./connection_file.ts";
+import { isContextName } from "./context_name.ts";
+import { adminOf } from "../../client/client.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import { tlsPathsOf } from "../../client/security.ts";
+import type { Context } from "../../context.ts";
+import { out, stdoutIsTerminal } from "../../output/output.ts";
+import { usageError } from "../../parser/usage_error.ts";
+import { AtomicFile } from "../../../src/host/atomic_file.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { errorCode } from "../../../src/lib/system_errors.ts";
+import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
+import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
+import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
+import { readPemFile } from "../../../src/net/tls/pem.ts";
+
+interface ExportRequest {
+  readonly file: string | undefined;
+  readonly for: string | undefined;
+  readonly caKey: string | undefined;
+  readonly days: number | undefined;
+  readonly withPassword: boolean;
+  readonly replace: boolean;
+}
+
+type Credentials = Pick<Connection, "user" | "password" | "cert" | "key">;
+
+const daysDefault = 365;
+
+export async function exportContext(request: ExportRequest, context: Context): Promise<void> {
+  const { for: user } = request;
+  if (user === undefined && (request.caKey ?? request.days) !== undefined)
+    throw usageError("context export", "--ca-key and --days require --for");
+  if (user !== undefined && request.withPassword)
+    throw usageError("context export", "--for and --with-password are mutually exclusive");
+  const given = tlsPathsOf(context);
+  const tls = given && completePaths(given);
+  const admin = adminOf(context);
+  const { servers } = await admin.members().catch((error: unknown) => {
+    throw withSystemdHint(error, context);
+  });
+  const { cluster } = await admin.status();
+  const name = [user, context.globals.context ?? cluster].filter(Boolean).join("@");
+  const addresses = publicEndpoints(
+    servers.map(({ service }) => service),
+    context,
+  );
+  const connection = {
+    name: isContextName(name) ? name : "proa",
+    endpoints: addresses.map((address) => (tls === null ? address : `https://${address}`)),
+    space: context.globals.space ?? undefined,
+    ca: tls?.ca ? readPemFile(tls.ca).certificates.join("") : undefined,
+    ...(await (user === undefined
+      ? ownCredentials(request, tls, context)
+      : credentialsFor({ ...request, user }, tls, context))),
+  };
+  write(connection, request, context);
+}
+
+/** The data directory of deploy/systemd/proa.service, which is also the home directory of the user proa. */
+const systemdHome = "/var/lib/proa";
+
+function withSystemdHint(error: unknown, { globals, env }: Context): unknown {
+  const isOtherUser = globals.endpoints === null && env["HOME"] !== systemdHome && existsSync(systemdHome);
+  if (!isOtherUser || !(error instanceof ProaError)) return error;
+  const hint =
+    "the node's context belongs to the user proa: (umask 077; sudo -Hu proa proa context export > proa.json)";
+  return error.with({ hint, reason: undefined });
+}
+
+/**
+ * The advertised addresses of the members, after any reverse proxy that this command uses. Members that advertise
+ * loopback are usually behind a port mapping, so the command's own endpoints come first in that case too.
+ */
+function publicEndpoints(advertised: readonly string[], context: Context): readonly string[] {
+  const isLoopback = (address: string): boolean => isLoopbackName(parseHost(address.split("/")[0] ?? "")?.name ?? "");
+  const isLocalCluster = advertised.every(isLoopback);
+  const own = endpointsOf(context).filter((each) => !isLoopback(each) && (isLocalCluster || each.includes("/")));
+  if (isLocalCluster && own.length === 0)
+    context.output.note("proa: warning: the members advertise loopback addresses, which other hosts cannot reach");
+  return [...new Set([...own, ...advertised])];
+}
+
+/** An access token is never exported, because it expires within a day. The file names its user instead. */
+async function ownCredentials(
+  { withPassword }: ExportRequest,
+  tls: TlsPaths | null,
+  context: Context,
+): Promise<Credentials> {
+  const { cert, key } = tls === null ? {} : readMaterial(tls);
+  const [scheme, secret = ""] = context.authorization?.split(" ") ?? [];
+  if (scheme === "Basic") {
+    const [user, ...password] = Buffer.from(secret, "base64").toString().split(":");
+    return { cert, key, user, password: withPassword ? password.join(":") : undefined };
+  }
+  if (withPassword) throw usageError("context export", "--with-password requires a user with a password");
+  return { cert, key, user: scheme === undefined ? undefined : ((await adminOf(context).auth()).user ?? undefined) };
+}
+
+/** A new certificate if the CA's key is available. Otherwise only the name, and commands ask for the password. */
+async function credentialsFor(
+  { user, caKey, days }: ExportRequest & { readonly user: string },
+  tls: TlsPaths | null,
+  context: Context,
+): Promise<Credentials> {
+  const ca = tls?.ca ?? null;
+  const canSign = ca !== null && (caKey !== undefined || existsSync(join(dirname(ca), "ca.key")));
+  const admin = adminOf(context);
+  // Without authentication, a certificate only has to be signed by the CA.
+  if (!canSign || (await admin.auth()).enabled) {
+    const { password } = await admin.user(user).catch((error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
+      throw error.with({
+        hint: `add the user first: proa user add ${quoteWord(user)}${canSign ? " --no-password" : ""}`,
+      });
+    });
+    if (!canSign && password && (caKey ?? days) === undefined) return { user };
+  }
+  if (!canSign) {
+    const reason = ca === null ? "this connection has no CA file" : `there is no ca.key next to ${ca}`;
+    const withPassword = `omit --ca-key and --days, and set a password: proa user passwd ${quoteWord(user)}`;
+    throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: ${reason}`, {
+      hint: ca === null ? withPassword : `specify the CA's key with --ca-key, or ${withPassword}`,
+    });
+  }
+  const signer = readSigner(dirname(ca), { ca, key: caKey ?? null });
+  const { cert, key } = await signCertificate(signer, {
+    kind: "client",
+    subject: { commonName: user },
+    days: days ?? daysDefault,
+  });
+  return { cert, key };
+}
+
+function write(connection: Connection, request: ExportRequest, { output }: Context): void {
+  const { name, endpoints } = connection;
+  const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
+  const text = connectionText(connection);
+  const summary = connectionSummary(connection);
+  if (file === "-") {
+    if (!restrictStdout() && (connection.key ?? connection.password) !== undefined)
+      output.note("proa: warning: other users can read the output file; restrict it with chmod 600");
+    out(text);
+    return output.note(`exported ${name}: ${summary}`);
+  }
+  if (!request.replace && existsSync(file))
+    throw new ProaError("ALREADY_EXISTS", `The file ${file} already exists`, { hint: "--replace overwrites it" });
+  const target = new AtomicFile(file);
+  target.append(Buffer.from(text));
+  target.commit();
+  const next = `copy it to the other machine, and run there: proa context import ${quoteWord(file)}`;
+  output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
+}
+
+/** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
+function restrictStdout(): boolean {
+  const status = fstatSync(1);
+  try {
+    if (status.isFile() && (status.mode & 0o077) !== 0) fchmodSync(1, 0o600);
+    return true;
+  } catch (error) {
+    if (errorCode(error) === null) throw error;
+    return false; // under sudo, the file belongs to another user
+  }
+}

@@ -1,0 +1,48 @@
+/** `proa context import`: saves a connection file as a context, and selects it. Contacts no cluster. */
+import { connectionSummary, parseConnection } from "./connection_file.ts";
+import { warnIfOverridden } from "./subcommands.ts";
+import { saveContext } from "../../client/contexts.ts";
+import { writeImportedFiles } from "../../client/imported_files.ts";
+import type { Context } from "../../context.ts";
+import { readText } from "../../input/text_file.ts";
+import { escapeControls } from "../../output/escape.ts";
+import { readContexts } from "../../../src/client/contexts.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteLine } from "../../../src/lib/shell_quote.ts";
+
+interface ImportRequest {
+  readonly file: string;
+  readonly name: string | undefined;
+  readonly replace: boolean;
+}
+
+/** A CA file may be a whole trust store. Bytes. */
+const fileBytesMax = 8 * 1024 * 1024;
+
+export function importContext({ file, replace, ...request }: ImportRequest, context: Context): void {
+  const { env, output } = context;
+  const text = readText(file, { what: "the connection file", bytesMax: fileBytesMax });
+  const connection = parseConnection(text, file === "-" ? "stdin" : file);
+  const { name = connection.name } = request;
+  if (!replace && readContexts(env).contexts.has(name)) {
+    const command = quoteLine([
+      "proa",
+      "context",
+      "import",
+      file,
+      ...(request.name ? ["--name", name] : []),
+      "--replace",
+    ]);
+    throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, {
+      hint: `choose another name with --name, or overwrite it${file === "-" ? " with --replace" : `: ${command}`}`,
+    });
+  }
+  const { endpoints, space, user, password } = connection;
+  const files = writeImportedFiles(env, name, connection);
+  saveContext(env, name, { endpoints, space, user, password, ...files }, { use: true });
+  output.confirmation(
+    { name, current: true, endpoints, has_password: password !== undefined },
+    `imported context ${name} (current): ${escapeControls(connectionSummary(connection))}`,
+  );
+  warnIfOverridden(context);
+}

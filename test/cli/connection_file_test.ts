@@ -1,0 +1,56 @@
+/** The connection file: the sample of version 1, the forms in which people save it, and invalid files. */
+import { expect, test } from "bun:test";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { connectionText, parseConnection } from "../../cli/commands/context/connection_file.ts";
+import { readContexts } from "../../src/client/contexts.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { proa } from "./proa.ts";
+
+/** Its key belongs to no cluster. */
+const sample = readFileSync(fileURLToPath(new URL("../released/connection_1.json", import.meta.url)), "utf8");
+const connection = parseConnection(sample, "the sample");
+
+test("reads version 1, and writes the same text", () => {
+  expect(connection).toMatchObject({ name: "ada@proa", endpoints: ["https://127.0.0.1:24002"], space: "sp" });
+  expect(connectionText(connection)).toBe(sample);
+});
+
+test("imports UTF-16 with CRLF, keeps the key private, and deletes it with the context", () =>
+  inTempDirectory(async (HOME) => {
+    const env = { HOME };
+    const file = join(HOME, "saved.json");
+    writeFileSync(file, Buffer.from(`\uFEFF\r\n ${sample.replaceAll("\n", "\r\n")} \r\n`, "utf16le"));
+    expect((await proa(["context", "import", file], { env })).status).toBe(0);
+    const { key = "" } = readContexts(env).contexts.get("ada@proa") ?? {};
+    expect([readFileSync(key, "utf8"), statSync(key).mode & 0o777]).toEqual([connection.key, 0o600]);
+
+    const plain = connectionText({ name: "ada@proa", endpoints: ["other:1"] });
+    expect((await proa(["context", "import", "-"], { env, stdin: plain })).status).toBe(6);
+    expect((await proa(["context", "import", "-", "--name", "Other"], { env, stdin: sample })).status).toBe(0);
+    expect(readContexts(env).current).toBe("Other");
+    expect((await proa(["context", "import", "-", "--replace"], { env, stdin: plain })).status).toBe(0);
+    expect(existsSync(key)).toBe(false);
+    expect((await proa(["context", "rm", "Other"], { env })).status).toBe(0);
+    expect(readdirSync(join(HOME, ".config/proa/contexts"))).toEqual([]);
+  }));
+
+test("rejects an invalid file with the reason", () => {
+  const changed = (fields: object): string => JSON.stringify({ ...(JSON.parse(sample) as object), ...fields });
+  for (const [text, reason] of [
+    [" \n", "it is empty"],
+    [sample.slice(0, -40), "it is not valid JSON"],
+    ['{"version":1,"contexts":{}}', "it is not a connection file"],
+    [changed({ version: 2 }), "it has version 2"],
+    [changed({ name: "../outside" }), '"name" must be'],
+    [changed({ name: ".." }), '"name" must be'],
+    [changed({ endpoints: [] }), '"endpoints" must be'],
+    [changed({ endpoints: ["https://a:1", "b:1"] }), "on all endpoints or on none"],
+    [changed({ key: "tls/ada.key" }), '"key" must be PEM text'],
+    [changed({ key: null }), 'both "cert" and "key"'],
+    [changed({ cert: connection.ca }), "its key does not match"],
+  ] as const)
+    expect(() => parseConnection(text, "file")).toThrow(reason);
+  expect(parseConnection(changed({ later: true }), "file")).toEqual(connection);
+});

@@ -1,0 +1,75 @@
+/** Connecting from another machine with `proa context export` and `import`, and the grants that denials suggest there. */
+import { expect, test } from "bun:test";
+import { type Host, pki, withHosts } from "./host.ts";
+
+/** Runs the grant that the denial of `line` suggests as root on `host`, after which `line` must succeed. */
+async function followGrant(user: Host, host: Host, line: string): Promise<string> {
+  const { status, stderr } = await user.run(line);
+  expect([line, status]).toEqual([line, 8]);
+  const grant = /^hint: .*: (proa role .*)/m.exec(stderr)?.[1] ?? `false ${stderr}`;
+  await host.ok(grant);
+  await user.ok(line);
+  return grant;
+}
+
+test(
+  "a user of an --init cluster connects with one file, and one suggested grant ends each denial",
+  withHosts(async (a, b, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    const join = `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at}`;
+    await b.start(join, "is a voter");
+    await b.fails("proa context export --for ada", 5, "proa user add ada --no-password");
+    await b.ok("proa role add app; proa user add ada --no-password --role app; proa space create shop");
+    expect(await b.ok("proa context export --for ada > ada.json; stat -c %a ada.json")).toBe("600");
+    await b.fails("proa context export ada.json", 6, "already exists");
+    expect(await laptop.ok(`proa context import - < ${b.home}/ada.json`)).toContain(
+      `imported context ada@proa (current): https://${a.service},https://${b.service}, certificate of ada until`,
+    );
+
+    const follow = (line: string): Promise<string> => followGrant(laptop, a, line);
+    expect(await follow("proa lock nightly -- true")).toBe("proa role grant app --lock nightly");
+    expect(await follow("proa lock 'a b.c' -n 2 --space shop -- true")).toContain("--lock 'a b.c' --space shop");
+    expect(await follow("proa locks other")).toBe("proa role grant app read --lock other");
+    await a.ok(
+      "proa lease grant 1h --id 71; proa lease grant 1h --id 72; proa put x 1 --lease 71; proa put y 1 --lease 72",
+    );
+    for (const line of [
+      "proa locks",
+      "proa put new 1 --if-absent",
+      "proa kv incr counter",
+      "seq 20 | sed 's|.*|then put many/& 1|' | proa kv txn -f -",
+      "seq 20 | sed 's|.*|K&=1|' | proa kv import - --from env --prefix imported/",
+      "proa lease ttl 71 --keys",
+      "proa lease keepalive 71 --once",
+      "proa lease revoke 72",
+    ])
+      await follow(line);
+    await laptop.ok("proa get x"); // the grant to renew has kept the grant to read
+    await a.ok("proa role revoke app --lock nightly");
+    await laptop.fails("proa lock nightly -- true", 8, "--lock nightly");
+
+    await a.ok("proa cert rotate");
+    await laptop.fails("proa get x", 8, "import the file with --replace");
+    await laptop.ok(`HOME=${a.home} proa context export --for ada | proa context import - --replace; proa get x`);
+
+    await b.ok(
+      `proa context add ada -e ${b.service} --ca ${pki}/ca.crt; mkdir own; cp ${pki}/ca.crt ${pki}/root.* own`,
+    );
+    await b.fails("proa context export --for ada --ca own/ca.crt", 2, "proa user passwd ada");
+    await b.ok("echo secret | proa user passwd ada");
+    const fields = async (flags: string): Promise<string> =>
+      Object.keys(JSON.parse(await b.ok(`proa context export ${flags}`)) as object)
+        .slice(4)
+        .join();
+    expect(await fields("--for ada --ca own/ca.crt")).toBe("user,ca");
+    expect(await fields("--context ada --user ada:secret")).toBe("user,ca");
+    expect(await fields("--context ada --user ada:secret --with-password")).toBe("user,password,ca");
+
+    await b.kill();
+    await b.ok(`mv "$(dirname ${pki})" moved`);
+    await b.start("proa node start --data moved");
+    await b.ok("proa get x; proa get x --context ada --user ada:secret");
+    expect(await b.ok("proa context ls")).not.toContain("proa-2");
+  }),
+  120_000,
+);
