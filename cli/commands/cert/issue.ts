@@ -1,4 +1,5 @@
 /** `proa cert ca`, `node` and `client`: sign certificates, write the files, and print how to use them. */
+import { isIP } from "node:net";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -126,7 +127,12 @@ function validateName(name: string): void {
 /** Validates a subject alternative name: a host name, `*.example.org` or an IP address. */
 function checkedHost(host: string): string {
   const bare = host.replace(/^\[(.*)\]$/, "$1");
-  if (/^[0-9a-f:]+$/i.test(bare) || /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare)) return bare;
+  if (
+    /^[0-9a-f:]+$/i.test(bare) ||
+    (isIP(bare) === 6 && !bare.includes("%")) ||
+    /^(?:\*\.)?[A-Za-z0-9]([A-Za-z0-9_.-]*[A-Za-z0-9])?$/.test(bare)
+  )
+    return bare;
   throw new ProaError(
     "USAGE",
     `Cannot use ${JSON.stringify(host)} in a certificate: it is not a host name or an IP address`,

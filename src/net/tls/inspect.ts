@@ -55,9 +55,9 @@ export function certificateDetails(certificate: X509Certificate): CertificateDet
   };
 }
 
-/** A distinguished name has one line for each part, such as `CN=ada`. */
+/** A distinguished name has one line for each part, such as `CN=ada`, with the escapes of RFC 4514. */
 function commonNameOf(name: string): string | null {
-  return /^CN=(.+)$/m.exec(name)?.[1] ?? null;
+  return /^CN=(.+)$/m.exec(name)?.[1]?.replaceAll(/\\([ #"+,;<=>\\])/g, "$1") ?? null;
 }
 
 function oneLine(name: string): string {

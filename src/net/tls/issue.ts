@@ -31,6 +31,7 @@ export interface Validity {
   readonly until: Date;
 }
 
+const utf8StringTag = 0x0c;
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /** Creates a self-signed CA. */
@@ -38,7 +39,7 @@ export async function createCa(name: string, validity: Validity): Promise<KeyPai
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerialNumber(),
-    name: [{ CN: [name] }],
+    name: [{ CN: [literal(name)] }],
     notBefore: validity.from,
     notAfter: validity.until,
     signingAlgorithm: signingAlgorithm,
@@ -110,11 +111,30 @@ export async function signPublicKey(
     await SubjectKeyIdentifierExtension.create(publicKey),
   ];
   if (hosts.length > 0) {
-    const names = hosts.map((host) => ({ type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const), value: host }));
+    const names = hosts.map((host) => ({
+      type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const),
+      value: withoutDottedQuad(host),
+    }));
     extensions.push(new SubjectAlternativeNameExtension(names));
   }
-  const name = [...organizations.map((organization) => ({ O: [organization] })), { CN: [commonName] }];
+  const name = [
+    ...organizations.map((organization) => ({ O: [literal(organization)] })),
+    { CN: [literal(commonName)] },
+  ];
   return sign(ca, { subject: name, publicKey, validity, extensions });
+}
+
+/** The library reads a leading `#` and quotes as the syntax of RFC 4514, so such a name is passed as hexadecimal DER. */
+function literal(text: string): string {
+  if (!/^#|"/.test(text)) return text;
+  const bytes = Buffer.from(text);
+  const length = bytes.length < 0x80 ? [bytes.length] : [0x81, bytes.length];
+  return `#${Buffer.from([utf8StringTag, ...length, ...bytes]).toString("hex")}`;
+}
+
+/** The library encodes an IPv6 address such as `::ffff:10.0.0.1` incorrectly, unless all groups are hexadecimal. */
+function withoutDottedQuad(host: string): string {
+  return isIP(host) === 6 && host.includes(".") ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;
 }
 
 interface UnsignedCertificate {
