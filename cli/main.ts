@@ -7,7 +7,7 @@ import { resolveGlobals } from "./parser/global_options.ts";
 import { globalsInContext, usesContext, withContextHint } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
-import { helpPage } from "./parser/help.ts";
+import { firstSteps, helpPage } from "./parser/help.ts";
 import { err, out } from "./output/output.ts";
 import { withEndpointSourceHint } from "./client/endpoints.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
@@ -116,6 +116,10 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       out(await requireHelpPage(invocation.path, processContext.env));
       return;
     case "missingVerb":
+      if (!processContext.json && invocation.path.length === 0) {
+        err(firstSteps((await import("./parser/terminal.ts")).terminalColumns(processContext.env)));
+        process.exit(missingSubcommandError([]).exit);
+      }
       if (!processContext.json) err(`${await requireHelpPage(invocation.path, processContext.env)}\n`);
       throw missingSubcommandError(invocation.path);
     default:

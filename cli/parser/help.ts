@@ -4,6 +4,9 @@ import { type Command, kebabCase } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
 import { columnsMax, pageText, type Part, type Row } from "./help_layout.ts";
+import { topicsOf } from "./help_topics.ts";
+
+const tagline = "proa: a distributed key-value store, replicated with Raft";
 
 /** What the groups of commands are for. A first word without an entry is a command of its own. */
 export const groupSummaries: Readonly<Record<string, string>> = {
@@ -56,16 +59,49 @@ export function usageLine(command: CommandOutline): string {
   return ["proa", ...command.path, ...args, ...options].join(" ");
 }
 
-function rootPage(table: readonly Command[]): readonly Part[] {
-  const words = [...new Set(table.map(({ path }) => path[0] ?? ""))];
-  const rows = words.map((word): Row => {
-    const standalone = table.find(({ path }) => path.join(" ") === word);
-    return [word, groupSummaries[word] ?? standalone?.summary ?? ""];
-  });
-  return [
-    "proa: a distributed key-value store, replicated with Raft",
-    { title: "Usage", rows: [["proa <command> [arguments] [options]", ""]] },
+/** The output of `proa` without a command. */
+export function firstSteps(columns: number): string {
+  const rows: readonly Row[] = [
+    ["proa demo up", "start a cluster of three nodes on this machine"],
+    ["proa put greeting hello", "write a key; proa get greeting reads it"],
+    ["proa ui", "open the dashboard"],
+  ];
+  const next: readonly Row[] = [
+    ["proa help", "all commands"],
+    ["proa help node start", "run a cluster on your own hosts"],
+  ];
+  return pageText(
+    [tagline, { title: "First steps", rows }, { title: "Next", rows: next }],
+    Math.min(columns, columnsMax),
+  );
+}
+
+/** The output of `help` in `proa shell`: one line for each topic. */
+export function shellHelp(table: readonly CommandOutline[], columns: number): string {
+  const rows = topicsOf(table).map(({ title, words }): Row => [title.toLowerCase(), words.join(", ")]);
+  const parts = [
+    "Type a command without the word proa: put a 1, get a, ls, status",
     { title: "Commands", rows },
+    "help <command> describes a command, and quit leaves the shell.",
+  ];
+  return pageText(parts, Math.min(columns, columnsMax));
+}
+
+/** What the commands that begin with `word` are for. */
+export function summaryOf(word: string, table: readonly CommandOutline[]): string {
+  return groupSummaries[word] ?? table.find(({ path }) => path.join(" ") === word)?.summary ?? "";
+}
+
+function rootPage(table: readonly Command[]): readonly Part[] {
+  const termColumns = Math.max(...table.map(({ path }) => path[0]?.length ?? 0));
+  const topics = topicsOf(table).map(({ title, words }) => ({
+    title,
+    rows: words.map((word): Row => [word.padEnd(termColumns), summaryOf(word, table)]),
+  }));
+  return [
+    tagline,
+    { title: "Usage", rows: [["proa <command> [arguments] [options]", ""]] },
+    ...topics,
     `Short forms: proa ${shortForms.join("|")} is proa kv ${shortForms.join("|")}`,
     { title: "Global options", rows: globalRows() },
     "Global options can appear before or after the command. Help for a command: proa help <command>",
@@ -85,7 +121,7 @@ function commandPage(command: Command, descendants: readonly Command[]): readonl
   const examples = command.examples.map((example): Row => [example.command, example.description]);
   return [
     command.summary,
-    command.description ?? "",
+    ...(command.description ?? "").split("\n\n"),
     { title: "Usage", rows: [[usageLine(command), ""]] },
     { title: "Arguments", rows: argumentRows(command) },
     { title: "Options", rows: optionRows(command.options) },

@@ -4,6 +4,8 @@ import { command, flag, option, optional, optionOr, optionWithBare, required, re
 import type { Command } from "../../cli/parser/command.ts";
 import { commands } from "../../cli/commands/index.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
+import { firstSteps } from "../../cli/parser/help.ts";
+import { topicsOf } from "../../cli/parser/help_topics.ts";
 import { keyOrPrefix } from "../../cli/parser/key_prefix.ts";
 import { duration, integer, text } from "../../cli/parser/values.ts";
 import { splitWords } from "../../cli/commands/shell/prompt.ts";
@@ -314,4 +316,20 @@ test("a repeated option accumulates, warns or fails, and only a single value or 
   expect(() => parsed("del --prefix a --prefix b")).toThrow("--prefix was given more than once");
   expect(() => parsed("kv revert --prefix a --prefix b")).toThrow("--prefix was given more than once");
   expect(parsed("del --prefix a --prefix a").options["prefix"]).toBe("a");
+});
+
+test("the overview lists every command once under a topic, and the first steps are valid commands", () => {
+  const topics = topicsOf(commands);
+  expect(topics.flatMap(({ words }) => words).sort()).toEqual(
+    [...new Set(commands.map(({ path }) => path[0] ?? ""))].sort(),
+  );
+  expect(topics.at(-1)?.words).toEqual(["completion", "man", "version"]);
+  const steps = [...firstSteps(100).matchAll(/^ {2}proa (.+?) {2}/gm)].map(([, line = ""]) => line);
+  expect(steps.map((line) => parseCommandLine(splitWords(line), commands).kind)).toEqual([
+    "run",
+    "run",
+    "run",
+    "help",
+    "help",
+  ]);
 });

@@ -5,6 +5,7 @@ import { createInterface, type Interface } from "node:readline";
 import type { CommandOutline } from "../../context.ts";
 import { errorReport } from "../../output/error_report.ts";
 import { err, out } from "../../output/output.ts";
+import { shellHelp } from "../../parser/help.ts";
 import { terminalColumns } from "../../parser/terminal.ts";
 import { complete } from "./completion.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
@@ -75,9 +76,10 @@ export class Prompt {
       const words = this.wordsOf(line.text);
       const [first] = words;
       if (first === "quit" || first === "exit") return "end";
-      if (first === "help" && words.length === 1 && directory !== null)
-        out(promptHelp(terminalColumns(this.options.env)));
-      else if (first !== undefined)
+      if (first === "help" && words.length === 1) {
+        const columns = terminalColumns(this.options.env);
+        out(directory === null ? shellHelp(this.options.commands, columns) : promptHelp(columns));
+      } else if (first !== undefined)
         await runWords(directory === null ? words : withCluster(words, directory), this.options, "inherit");
     }
   }
