@@ -1,6 +1,6 @@
-/** Detects a command that was sent to a node's replicate port instead of its service port. */
+/** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/client/endpoints.ts";
-import { exchange } from "../../src/client/http/exchange.ts";
+import { etcdPortError, etcdPortReason, exchange } from "../../src/client/http/exchange.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
@@ -19,17 +19,17 @@ const probeTimeoutMsMax = 5000;
 export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   if (!(error instanceof ProaError) || !["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code))
     return error;
+  const etcdLine = error.tried.find((line) => line.endsWith(`: ${etcdPortReason}`));
+  if (etcdLine !== undefined) {
+    const { hint } = etcdPortError(etcdLine.slice(0, etcdLine.indexOf(": ")));
+    return error.with({ reason: undefined, hint });
+  }
   const endpoints = new Set(error.tried.flatMap((line) => /^(\S+:\d+): /.exec(line)?.[1] ?? []));
   // These are service ports; the offset port may belong to another program.
   for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
   const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
-  if (first === undefined) {
-    const isEtcdPort = error.tried.some((line) => /^\S+:2379: not a proa node/.test(line));
-    return isEtcdPort
-      ? error.with({ hint: "2379 serves the etcd API; for proa etcd, use the peer port, usually 2380" })
-      : error;
-  }
+  if (first === undefined) return error;
   const reason = `${first.replicate} is the peer port of node ${first.id}, which is for peer traffic only`;
   return error.with({
     reason: undefined,

@@ -7,7 +7,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 
 /** The global flags. All but `--json`, `--version` and `--help` have an environment variable. */
 export const globalOptions = {
-  endpoints: option("list", serviceList, "client ports to connect to, as host:port,… or https://host:port,…", {
+  endpoints: option("list", serviceList, "client ports to connect to, as host[:5001],… or https://host:port,…", {
     short: "e",
     defaultText: "the context, a running demo, or 127.0.0.1:5001,:5002,:5003",
   }),

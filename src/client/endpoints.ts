@@ -27,6 +27,8 @@ export function hasSecureScheme(text: string): boolean | null {
   return isSecureScheme[scheme.toLowerCase()] ?? null;
 }
 
+const defaultClientPort = 5001;
+
 /** The elements of a list of endpoints, separated by commas, semicolons or white space. */
 export function splitEndpoints(list: string): readonly string[] {
   return list.replace(/^[,;\s]+|[,;\s]+$/g, "").split(/[,;\s]+/);
@@ -34,7 +36,7 @@ export function splitEndpoints(list: string): readonly string[] {
 
 /**
  * Like {@link readEndpoint}, but also accepts the URL of a reverse proxy: a path prefix is kept, as `host:port/prefix`, and
- * the port may be the default of the scheme.
+ * the port may be the default of the scheme. Otherwise a host without a port means port 5001.
  */
 export function readClientEndpoint(text: string): EndpointParseResult {
   const [, origin, path = ""] = /^((?:\w+:\/\/)?[^/]+)((?:\/[\w.~%-]+)*)\/*$/.exec(text.trim()) ?? [];
@@ -42,7 +44,9 @@ export function readClientEndpoint(text: string): EndpointParseResult {
   if (origin === undefined || isApiPath) return readEndpoint(text);
   const isSecure = hasSecureScheme(origin);
   const hasDefaultPort = !/:\d*$/.test(origin) && (isSecure === true || (isSecure === false && path !== ""));
-  const result = readEndpoint(hasDefaultPort ? `${origin}:${isSecure ? 443 : 80}` : origin);
+  const isBareHost = path === "" && /^(?:\w+:\/\/)?(?:(?!\d+$)[^:]+|\[.*\])$/.test(origin);
+  const port = hasDefaultPort ? (isSecure ? 443 : 80) : isBareHost ? defaultClientPort : null;
+  const result = readEndpoint(port === null ? origin : `${origin}:${port}`);
   return result.ok ? { ok: true, endpoint: result.endpoint + path } : result;
 }
 

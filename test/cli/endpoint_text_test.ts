@@ -3,7 +3,7 @@ import { report } from "./reports.ts";
 import { expect, test } from "bun:test";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { endpointList } from "../../cli/parser/values.ts";
+import { endpointList, serviceList } from "../../cli/parser/values.ts";
 import { withPortDiagnosis } from "../../cli/client/replicate_ports.ts";
 import { readEndpoint } from "../../src/client/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -50,6 +50,18 @@ test("an invalid endpoint is rejected with the reason", () => {
   for (const typed of ["", "a:0", "a:65536", "a b:1", ":5001", "1:2:3"]) {
     expect([typed, readEndpoint(typed).ok]).toEqual([typed, false]);
   }
+});
+
+test("a host without a port means the default client port", () => {
+  expect(serviceList("host-a, 10.0.0.1,[::1],http://b/,c:7")).toEqual([
+    "host-a:5001",
+    "10.0.0.1:5001",
+    "[::1]:5001",
+    "b:5001",
+    "c:7",
+  ]);
+  expect(serviceList("https://proxy")).toEqual(["https://proxy:443"]);
+  expect(() => serviceList("5001")).toThrow("the host is missing");
 });
 
 test("an endpoint list is deduplicated, with any separator", () => {

@@ -99,7 +99,7 @@ test("an invalid environment variable is reported by name", () => {
   for (const [name, value] of [
     ["PROA_TIMEOUT", "soon"],
     ["PROA_OUTPUT", "xml"],
-    ["PROA_ENDPOINTS", "a"],
+    ["PROA_ENDPOINTS", "a:b"],
     ["PROA_QUIET", "maybe"],
     ["PROA_COLOR", "red"],
   ] as const) {

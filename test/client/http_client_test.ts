@@ -100,6 +100,14 @@ describe("a read", () => {
     });
   });
 
+  test("reports the time of all attempts, not that of the last one", async () => {
+    const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader within 987654 ms" });
+    await withServers([foreignNode(() => leaderless)], async (node) => {
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 0 }).read(get));
+      expect(/^Cannot get: no leader within (?!987654)\d+ ms$/.test(error.message)).toBe(true);
+    });
+  });
+
   test("keeps the rejection reason when the last attempts get no response", async () => {
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(inTurn(leaderless, leaderless, leaderless, "hang"))], async (node) => {

@@ -16,6 +16,16 @@ async function withNode(use: (cluster: RealCluster, port: number) => Promise<voi
   await use(cluster, port).finally(() => cluster.stop());
 }
 
+test("a command that is sent to the etcd port fails at once, and names the client port", () =>
+  withNode(async (_, port) => {
+    for (const line of ["get a", "put a 1", "watch a", "cluster status", "lock a -- true"]) {
+      // Waiting for this timeout would time the test out.
+      const flags = ["-e", `127.0.0.1:${port}`, "--timeout", "1h"];
+      const { status, stderr } = await run(proaBinary(), [...flags, ...line.split(" ")]);
+      expect([line, status, /serves the etcd API.*\nhint: use the client port/.test(stderr)]).toEqual([line, 3, true]);
+    }
+  }));
+
 /** What is typed, what it reads, and what it prints. */
 const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
   ["put a 1", undefined, /^OK$/],

@@ -60,6 +60,7 @@ function certificatesIn(directory: string): readonly string[] {
 
 /** The `host:port` that `source` names, without the path prefix of a proxy; null for a file. */
 function endpointOf(source: string): string | null {
+  if (!source.includes(":")) return null; // a mistyped file name is not a host
   const parsed = readClientEndpoint(source);
   return parsed.ok && !existsSync(source) ? parsed.endpoint.replace(/\/.*/, "") : null;
 }

@@ -59,6 +59,7 @@ interface RequestState {
   id: string | null;
   /** The longest time that a node took to reject the request; null before the first rejection. */
   rejectionMs: number | null;
+  readonly startedAt: number;
 }
 
 /** How long a read waits for one endpoint before it tries the next, in milliseconds; doubles with each round. */
@@ -219,6 +220,7 @@ export class HttpClient {
       attempts: new Attempts(),
       id: request.once?.id ?? null,
       rejectionMs: null,
+      startedAt: this.platform.clock.now(),
     };
     await this.identifyClusters();
     const discovery = new Discovery(this.options.endpoints, this.platform.clock, this.options.closing);
@@ -339,7 +341,11 @@ export class HttpClient {
     // A node that waited for a leader used up the time that it was given, which says nothing about its speed.
     const tookMs = leaderWaitCodes.has(error.code) ? 0 : this.platform.clock.now() - sentAt;
     if (isTransient) state.rejectionMs = Math.max(state.rejectionMs ?? 0, tookMs);
-    return rejectionFailure(error);
+    // The node reports how long it held this attempt, but the caller has waited since the first one.
+    const waitedMs = Math.round(this.platform.clock.now() - state.startedAt);
+    return rejectionFailure(
+      error.with({ message: error.message.replace(/(?<= within )\d+(?= ms)/, String(waitedMs)) }),
+    );
   }
 }
 

@@ -51,6 +51,9 @@ export interface Sender {
   readonly closing?: AbortSignal;
 }
 
+/** The reason for the failure of an endpoint that belongs to etcd, or is the `--etcd-port` of a node. */
+export const etcdPortReason = "this port serves the etcd API";
+
 /** The time allowed for diagnosing a TLS failure on a fast network. */
 const diagnosisMsMin = 1500;
 
@@ -75,8 +78,9 @@ export async function exchange(
   closing?.addEventListener("abort", abort);
   try {
     const material = security.materialFor(endpoint);
+    const tls = material instanceof Promise ? await material : material;
     const response = await platform.fetch(`http://${endpoint}${request.path}`, {
-      tls: material instanceof Promise ? await material : material,
+      tls,
       method: request.method,
       headers: { ...authorizationHeaders(authorization), ...request.headers },
       ...(request.body === undefined ? {} : { body: request.body }),
@@ -90,6 +94,10 @@ export async function exchange(
     }
     const body = new Uint8Array(consumeBody === undefined ? await response.arrayBuffer() : []);
     if (!response.headers.get("X-Proa-Node")) {
+      const version = { tls, method: "GET", headers: {}, signal: controller.signal };
+      // The etcd API has no route that could have applied the request.
+      if (await servesEtcd(body, () => platform.fetch(`http://${endpoint}/version`, version)))
+        return { kind: "failed", sent: "no", reason: etcdPortReason, rejection: etcdPortError(endpoint) };
       return {
         kind: "failed",
         sent: "maybe",
@@ -112,6 +120,23 @@ export async function exchange(
     cancelHeadersTimer();
     cancelTotalTimer();
   }
+}
+
+/** The error for such an endpoint. Waiting does not help, so a call fails at once. */
+export function etcdPortError(endpoint: string): ProaError {
+  const host = endpoint.replace(/:\d+(?:\/.*)?$/, "");
+  return new ProaError("UNREACHABLE", `Cannot use ${endpoint}: ${etcdPortReason}`, {
+    hint: `use the client port, by default --endpoints ${host}:5001; for proa etcd, use the peer port, usually 2380`,
+  });
+}
+
+/** Asks for the version only if `body` is the response of the etcd API to an unknown path or to a health check. */
+async function servesEtcd(body: Uint8Array, fetchVersion: () => ReturnType<Platform["fetch"]>): Promise<boolean> {
+  const decoder = new TextDecoder();
+  if (!/^(?:404 page not found|ok)\n?$/.test(decoder.decode(body.subarray(0, 32)))) return false;
+  return fetchVersion()
+    .then(async (response) => decoder.decode(await response.arrayBuffer()).includes('"etcdserver"'))
+    .catch(() => false); // the first response is the one to report
 }
 
 /** Converts a failed exchange to a {@link EndpointFailure}. */
