@@ -44,8 +44,8 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
     reports.set(`${report.cluster_id}/${report.node_id}`, report);
     endpointOf.set(report, endpoint);
   }
-  const silent = all.flatMap(({ endpoint, report, reason, isDown = false }) =>
-    report === null ? [{ endpoint, reason, isDown }] : [],
+  const silent = all.flatMap(({ endpoint, report, reason, isDown = false, tlsError }) =>
+    report === null ? [{ endpoint, reason, isDown, ...(tlsError && { rejection: tlsError }) }] : [],
   );
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
 }
@@ -80,6 +80,8 @@ export interface Reply {
   /** Why there is no report. */
   readonly reason: string;
   readonly isDown?: boolean;
+  /** The error if the certificates of the node and the client do not match. */
+  readonly tlsError?: ProaError | undefined;
   /** The error if the node denied access to this user. */
   readonly rejection: ProaError | null;
 }
@@ -91,7 +93,14 @@ export async function queryAll(client: HttpClient, endpoints: readonly string[])
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {
   if (result.kind === "failed")
-    return { endpoint, report: null, reason: result.reason, isDown: result.sent === "no", rejection: null };
+    return {
+      endpoint,
+      report: null,
+      reason: result.reason,
+      isDown: result.sent === "no",
+      tlsError: result.rejection?.code === "TLS_FAILED" ? result.rejection : undefined,
+      rejection: null,
+    };
   const { status, body } = result.response;
   const report = parseNodeReport(body);
   const rejection = status === 401 || status === 403 ? parseServerError(body, status) : null;

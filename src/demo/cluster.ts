@@ -16,7 +16,7 @@ import { Layout } from "./layout.ts";
 import { LogFile } from "./log_file.ts";
 import type { NodeFile } from "../host/node_file.ts";
 import { findNode, killNode, stopNode, stopMs } from "../host/node_process.ts";
-import { nodeIsReady, nodeView, type NodeView } from "./node_view.ts";
+import { nodeIsSettled, nodeView, type NodeView } from "./node_view.ts";
 import { processIsPaused, signalProcess } from "../host/processes.ts";
 import { demoTlsPaths } from "./paths.ts";
 import { formatHostPort, formatServers, type ServerAddress } from "../api/server_list.ts";
@@ -187,7 +187,7 @@ export class LocalCluster {
   private async isReady({ id, service }: ServerAddress): Promise<boolean> {
     const endpoint = formatHostPort(service);
     const { security } = this;
-    if (!(await nodeIsReady(endpoint, security))) return false;
+    if (!(await nodeIsSettled(endpoint, security))) return false;
     const pid = this.children.get(id)?.pid ?? this.process(id)?.pid;
     return pid !== undefined && (await nodeView(endpoint, security))?.pid === pid;
   }
@@ -287,7 +287,7 @@ export class LocalCluster {
     const [late] = waiting.keys();
     if (late !== undefined) return this.failure(late, "did not respond in time");
     await waitUntil(Math.min(deadline, performance.now() + faultyQuorumTimeoutMs), async () => {
-      const ready = await Promise.all(servers.map(({ service }) => nodeIsReady(formatHostPort(service), security)));
+      const ready = await Promise.all(servers.map(({ service }) => nodeIsSettled(formatHostPort(service), security)));
       return ready.filter(Boolean).length > servers.length / 2;
     });
     return null;

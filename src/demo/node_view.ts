@@ -1,6 +1,7 @@
 /** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
 import { exchange, type HttpResponse } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
+import { isRecord, parseJson } from "../lib/json.ts";
 import { isPositiveInteger } from "../host/state_file.ts";
 import { type NodeReport, parseNodeReport } from "../api/node_status.ts";
 
@@ -28,6 +29,14 @@ function anonymousView(response: HttpResponse | null): NodeView | null {
 /** Whether the node can serve a linearizable request now. */
 export async function nodeIsReady(service: string, security?: Security): Promise<boolean> {
   return (await get(service, "/readyz", security))?.status === 200;
+}
+
+/** Whether the node is ready, or never will be because it was removed from the cluster. */
+export async function nodeIsSettled(service: string, security?: Security): Promise<boolean> {
+  const response = await get(service, "/readyz", security);
+  if (response === null) return false;
+  const body = parseJson(response.body);
+  return response.status === 200 || (isRecord(body) && Array.isArray(body["elsewhere"]));
 }
 
 async function get(service: string, path: string, security?: Security): Promise<HttpResponse | null> {

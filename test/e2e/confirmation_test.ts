@@ -43,6 +43,11 @@ test.skipIf(noTerminal !== null)(
       expect(await demo.proa("cluster set history_bytes=1MiB -q")).toMatchObject({ status: 0, stdout: "" });
       const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
       expect(afterPassword.output).toContain("ok deleted user ada");
+
+      // The removed nodes keep running, but doctor does not count them, and a start does not wait for them.
+      expect((await converse("cluster set 3", ["[y/N]", "y"])).status).toBe(0);
+      expect((await demo.proa("doctor")).stderr).not.toContain("3 of 1");
+      expect((await demo.proa("demo up")).status).toBe(0);
     }),
   60_000,
 );

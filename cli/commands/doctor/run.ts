@@ -40,7 +40,8 @@ export async function runDoctor(context: Context): Promise<void> {
       },
     );
   }
-  output.note(`healthy: ${reports.length} of ${view.nodes.length} nodes respond, node ${view.leader ?? "?"} leads`);
+  const responding = view.nodes.filter(({ id }) => reports.some(({ node_id }) => node_id === id));
+  output.note(`healthy: ${responding.length} of ${view.nodes.length} nodes respond, node ${view.leader ?? "?"} leads`);
 }
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };

@@ -1,5 +1,6 @@
 /** Whether the cluster has a quorum, and how many more failures it tolerates. */
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
+import type { ProaError } from "../../lib/errors.ts";
 import type { NodeRow } from "../../api/cluster_view.ts";
 import { type Examination, isReplica } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -29,7 +30,7 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
   const reasons = missing.map((node) => `node ${node.id} ${reasonOf(examination, node)}`).join("; ");
   const command = fixForMissing(examination, missing);
   if (active < quorum) {
-    const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}`;
+    const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}${recoveryAdvice(examination, missing)}`;
     return [{ ...common, severity: "critical", nodes, message, command }];
   }
   if (view.leader === null) {
@@ -42,6 +43,17 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
     return [{ ...common, severity: "warning", nodes, message: `${reasons}; ${next}`, command }];
   }
   return voters < 3 ? [tooFewVotersFinding(examination)] : [];
+}
+
+/** Only for nodes that may be gone: recovering while they still run would split the cluster. */
+function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): string {
+  const mayRun = (node: NodeRow): boolean => node.state === "cut_off" || tlsErrorOf(examination, node) !== undefined;
+  if (examination.isDemo || missing.every(mayRun)) return "";
+  return "; only if the majority is lost permanently, stop a surviving node and run proa node recover on its host";
+}
+
+function tlsErrorOf({ silent }: Examination, { service }: NodeRow): ProaError | undefined {
+  return silent.find(({ endpoint }) => endpoint === service)?.rejection;
 }
 
 /** Fewer than three voters are configured. One voter may be intended; two are less available than one. */
@@ -75,7 +87,10 @@ function isMissing(state: NodeRow["state"]): boolean {
   return state === "unreachable" || state === "cut_off";
 }
 
-function reasonOf({ silent }: Examination, { state, service }: NodeRow): string {
+function reasonOf(examination: Examination, node: NodeRow): string {
+  const [{ silent }, { state, service }] = [examination, node];
+  const tlsError = tlsErrorOf(examination, node);
+  if (tlsError !== undefined) return `runs, but fails the TLS handshake (${tlsError.message})`;
   if (state === "cut_off") return "responds to clients but not to the leader";
   const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
   return `does not respond at ${service}${reason === undefined ? "" : ` (${reason})`}`;
@@ -87,6 +102,8 @@ function missingLearnerFinding(examination: Examination, node: NodeRow): Finding
 }
 
 function fixForMissing(examination: Examination, missing: readonly NodeRow[]): string {
+  const untrusted = missing.find((node) => tlsErrorOf(examination, node) !== undefined);
+  if (untrusted !== undefined) return `proa cert show ${untrusted.service}`;
   const areAllCutOff = missing.every(({ state }) => state === "cut_off");
   if (examination.isDemo)
     return areAllCutOff || missing.some((node) => isUnresponsive(examination, node))
