@@ -151,16 +151,19 @@ export interface DirectoryFlags {
   readonly config: string | undefined;
 }
 
-/** The directory from `--data` or `--config`, with the other settings of that file. Throws USAGE without either. */
+/** The directory from `--data` or `--config`, with the other settings of that file. Without either, the default directory. */
 export async function nodeDirectoryOf(
   { data, config }: DirectoryFlags,
   env: Environment,
 ): Promise<Partial<NodeSettingValues> & { readonly data: string }> {
   const file = config === undefined ? null : (await import("./config_file.ts")).configFileOf({ config }, env);
   const values = file === null ? { data } : valuesOf(sourcedSettings({ typed: { data }, env, file }));
-  const directory = values.data ?? (file === null ? null : defaultDataDirectory(env));
-  if (directory !== null) return { ...values, data: directory };
-  throw new ProaError("USAGE", "--data is required", {
-    hint: "add --data <directory>, or --config with the node's file",
-  });
+  return { ...values, data: dataDirectoryOf(values.data, env) };
+}
+
+/** The data directory that `proa node start` would use. */
+export function dataDirectoryOf(given: string | undefined, env: Environment): string {
+  const data = given ?? (env["PROA_DATA"] || defaultDataDirectory(env));
+  if (data !== null) return data;
+  throw new ProaError("USAGE", "--data is required", { hint: "add --data <directory>" });
 }

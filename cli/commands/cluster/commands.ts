@@ -7,7 +7,7 @@ const status = command({
   inSpace: true,
   summary: "Show every node, and whether the cluster is healthy",
   description:
-    "Queries every node, so it works without a quorum; one reachable endpoint is enough. quorum 2/3 means that two " +
+    "Queries every node, so it works without a quorum; one reachable endpoint is enough. In piped output, quorum 2/3 means that two " +
     "of three voters are needed. The cluster is healthy if all members replicate, every space has a leader, and no " +
     "alarm is active. docs/operating/doctor.md explains the other results.",
   args: {},

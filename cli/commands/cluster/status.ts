@@ -34,13 +34,16 @@ export async function status(request: StatusRequest, context: Context): Promise<
 }
 
 /** The human-readable status: one line for the cluster, one per node, and one per problem. */
-export function statusText(view: ClusterView, output: Pick<Output, "paint">): string {
+export function statusText(view: ClusterView, output: Pick<Output, "paint">, isTerminal = stdoutIsTerminal()): string {
   const head = [
     `CLUSTER ${view.cluster ?? "–"}`,
     ...(view.space === "default" ? [] : [`space ${view.space}`]),
     `term ${view.term}`,
     `leader ${view.leader ?? "–"}`,
-    `quorum ${view.quorum}/${view.voters}`,
+    // Scripts may parse the short form, which readers mistake for the number of voters that are up.
+    isTerminal
+      ? `${view.voters_active} of ${view.voters} voters up, ${view.quorum} needed`
+      : `quorum ${view.quorum}/${view.voters}`,
     output.paint(styleOfHealth[view.health], humanize(view.health)),
   ].join("   ");
   const columns = [

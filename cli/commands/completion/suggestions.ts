@@ -93,12 +93,19 @@ async function valuesOf(
       slot.words.map((text) => ({ text, description: "" })),
     );
   }
+  if (slot.name === "settings") return { ...startingWith(prefix, await settingWords()), isPartial: true };
   const kind = kindOf(slot, line.path);
   if (kind === null) return noCompletions;
   if (kind === "files" || kind === "directories" || kind === "programs") return { ...noCompletions, kind };
   const found = await lookup(kind, prefix, line);
   const isOption = (text: string): boolean => text.startsWith("-") && line.takesOptions && !line.isOptionValue;
   return { ...found, words: found.words.filter(({ text }) => text.startsWith(prefix) && !isOption(text)) };
+}
+
+/** `NAME=` for each setting of `proa cluster set`. The schemas are slow to load. */
+export async function settingWords(): Promise<readonly Suggestion[]> {
+  const { settingsChange } = await import("../../../src/api/requests.ts");
+  return Object.keys(settingsChange.shape).map((name) => ({ text: `${name}=`, description: "" }));
 }
 
 /** The kind of value of each argument and option, by its placeholder in the help. */

@@ -61,10 +61,18 @@ export function printSchema({ output }: Context): void {
   output.result(schema, () => `${JSON.stringify(schema, null, 2)}\n`);
 }
 
-/** Prints a file with every setting, those with a default commented out. */
+const exampleHead = `# proa node configuration. Flags override variables, and variables override this file.
+#
+# As it is, this file starts the first host of a secure cluster: set advertise to the name of that host.
+# On each further host, remove init, and set advertise, join and token_file.
+# For a static cluster, remove init and advertise, and set id, servers and data.
+
+`;
+
+/** Prints the file of a cluster's first host, with every other setting commented out. */
 export function printExample({ output }: Context): void {
-  const head = "# proa node configuration. Flags override variables, and variables override this file.\n\n";
-  const toml = `${head}${tomlText(settingNames.map(exampleOf))}`;
+  const names = new Set<NodeSettingName>(["init", "advertise", "join", "tokenFile", "data", ...settingNames]);
+  const toml = `${exampleHead}${tomlText([...names].map(exampleOf))}`;
   output.result({ toml }, () => toml);
 }
 
@@ -93,9 +101,15 @@ function errorLine(path: string, { line, key, message }: LocatedConfigIssue): st
 }
 
 function exampleOf(name: NodeSettingName): TomlLine {
-  const { key, option, sample, isNeeded } = settingOf(name);
+  const { key, option, sample } = settingOf(name);
   const comments = [`${option.description}.`, `--${kebabCase(name)}, ${variableOf(name)}`];
-  return { key, value: sample, comments, trailingComment: null, isCommentedOut: !isNeeded };
+  return {
+    key,
+    value: typeof sample === "object" ? sample.join(";") : sample,
+    comments,
+    trailingComment: null,
+    isCommentedOut: name !== "init" && name !== "advertise",
+  };
 }
 
 interface TomlLine {

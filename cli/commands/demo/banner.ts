@@ -55,8 +55,8 @@ function bannerLines(
   return [
     `demo: ${count}${file.secure === true ? " with TLS" : ""}${leaderText}${originText}`,
     `dashboard  ${dashboard}`,
-    `service    ${servers.map(({ service }) => formatHostPort(service)).join(" ")}`,
-    `replicate  ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
+    `client     ${servers.map(({ service }) => formatHostPort(service)).join(" ")}`,
+    `peer       ${servers.map(({ replicate }) => formatHostPort(replicate)).join(" ")}`,
     ...(etcd.length === 0 ? [] : [`etcd       ${etcd.map((port) => `127.0.0.1:${port}`).join(" ")}`]),
     ...(portTaken === null ? [] : [`           not the default ports, because ${portTaken} is in use`]),
     `data       ${directory}/n1${servers.length === 1 ? "" : ` to n${servers.length}`}, logs ${file.secure === true ? "and certificates " : ""}in the same directory`,

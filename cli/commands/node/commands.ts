@@ -98,7 +98,8 @@ const status = command({
   path: ["node", "status"],
   inSpace: true,
   summary: "Show the status of one node",
-  description: "Queries only the first endpoint, or the node that uses a data directory. Needs no leader or quorum.",
+  description:
+    "Queries only the first endpoint, or the node that uses a data directory. Needs no leader or quorum. A terminal shows a summary; --json and a pipe get every field.",
   args: {},
   options: {
     data: option("directory", text, "ask the node that serves this data directory"),
@@ -121,7 +122,7 @@ const recover = command({
     "2. Add the other nodes with empty directories and new ids.",
   args: {},
   options: {
-    data: option("directory", pathText, "the data directory of the survivor"),
+    data,
     config: nodeConfig,
     servers: option(
       "list",
@@ -163,7 +164,7 @@ const repair = command({
     "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
     "Every other voter must respond. Start the node afterwards.",
   args: {},
-  options: { data: option("directory", pathText, "the data directory of the node to repair"), config: nodeConfig },
+  options: { data, config: nodeConfig },
   examples: [
     { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },
     {

@@ -7,7 +7,8 @@ import { digestOfPassword } from "../../../src/service/access/users.ts";
 import { wrapFileErrors } from "../../../src/storage/mod.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { newPassword } from "../../input/password.ts";
-import { dataDirectoryOf, nodeOf } from "./subcommands.ts";
+import { dataDirectoryOf } from "../../config/resolve.ts";
+import { nodeOf } from "./subcommands.ts";
 
 export async function resetPassword(options: { readonly data: string | undefined }, context: Context): Promise<void> {
   const data = dataDirectoryOf(options.data, context.env);

@@ -4,12 +4,13 @@ import type { Context } from "../../context.ts";
 import { clientOf } from "../../client/client.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { configureTls } from "../../client/security.ts";
-import { table } from "../../output/table.ts";
+import { dataDirectoryOf } from "../../config/resolve.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
+import { statusFields, statusSummary } from "./status_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";
 import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
 import { killNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
-import { defaultDataDirectory } from "../../../src/demo/paths.ts";
 import { directoryInUse } from "../../../src/storage/mod.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
@@ -49,7 +50,7 @@ export async function showNode({ data }: { readonly data: string | undefined }, 
   if (data !== undefined) await useAdministratorCertificate(data, context);
   const client = clientOf(context, { endpoints, deadline });
   const status = await new Admin(() => client).status();
-  output.result(status, () => statusTable(status));
+  output.result(status, () => (stdoutIsTerminal() ? statusSummary(status) : statusFields(status)));
 }
 
 /**
@@ -66,25 +67,9 @@ export async function useAdministratorCertificate(data: string, context: Context
   await configureTls({ ...context, globals: { ...globals, tls } });
 }
 
-/** One line for each status field, with nested values as JSON. No field is omitted. */
-function statusTable(status: Readonly<Record<string, unknown>>): string {
-  const rows = Object.entries(status).map(([name, value]) => [
-    name,
-    typeof value === "string" ? value : JSON.stringify(value),
-  ]);
-  return table([{ title: "FACT" }, { title: "VALUE" }], rows);
-}
-
 /** The service address at which this machine reaches the node. */
 function localAddressOf({ service, localService = service }: NodeFile): string {
   return localService;
-}
-
-/** The data directory that `proa node start` would use. */
-export function dataDirectoryOf(given: string | undefined, env: Context["env"]): string {
-  const data = given ?? env["PROA_DATA"] ?? defaultDataDirectory(env);
-  if (data !== null) return data;
-  throw new ProaError("USAGE", "--data is required", { hint: "add --data <directory>" });
 }
 
 /** The node that runs on a data directory. Throws NOT_FOUND if there is none. */

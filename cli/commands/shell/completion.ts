@@ -4,6 +4,7 @@ import type { CommandOutline } from "../../context.ts";
 import { kebabCase } from "../../parser/command.ts";
 import { fullPath } from "../../parser/command_line.ts";
 import { globalOptions } from "../../parser/global_options.ts";
+import { settingWords } from "../completion/suggestions.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 
 export interface CompletionOptions {
@@ -43,10 +44,15 @@ export async function complete(line: string, options: CompletionOptions): Promis
   if (currentWord.startsWith("-"))
     candidates.push(...Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`));
   else if (command?.path[0] === "demo" || words.at(-1) === "--to") candidates.push(...options.nodes.map(String));
+  else if (command?.path.join(" ") === "cluster set")
+    candidates.push(...(await settingWords()).map(({ text }) => text));
   else if (command?.path[0] === "kv" && subcommands.length === 0)
     candidates.push(...(await keysFrom(currentWord, options)));
   const matches = [...new Set(candidates)].filter((word) => word.startsWith(currentWord)).sort();
-  return [matches.length === 1 ? matches.map((word) => `${word} `) : matches, currentWord];
+  return [
+    matches.length === 1 ? matches.map((word) => (/^\w+=$/.test(word) ? word : `${word} `)) : matches,
+    currentWord,
+  ];
 }
 
 /** The keys that begin with `prefix`, in command-line form; none if the cluster does not respond in time. */

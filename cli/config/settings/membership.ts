@@ -57,7 +57,7 @@ export const membershipSettings = {
   join: setting({
     key: "join",
     shape: { kind: "list" },
-    sample: "127.0.0.1:5001",
+    sample: "host-a",
     option: option(
       "list",
       (value) =>

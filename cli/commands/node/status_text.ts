@@ -1,0 +1,56 @@
+/** The two text forms of `proa node status`: a summary for a terminal, and every field for a pipe. */
+import type { NodeReport } from "../../../src/api/node_status.ts";
+import { table } from "../../output/table.ts";
+
+/** One line for each fact that an operator looks for, and on a leader one for each peer. */
+export function statusSummary(status: NodeReport): string {
+  const { node_id: id, leader, members, health, level } = status;
+  const self = status.servers.find((server) => server.id === id);
+  const isLearner = members.learners.includes(id);
+  const role = status.removed ? "removed from the cluster" : isLearner ? "learner" : status.role;
+  const leaderText = leader === id ? "" : leader === null ? ", no leader" : `, node ${leader} leads`;
+  const learners = members.learners.length === 0 ? "" : `, learners ${members.learners.join(",")}`;
+  const rows: readonly (readonly [string, string | null])[] = [
+    ["node", `${id} of the cluster ${status.cluster}`],
+    ["role", `${role} in term ${status.term}${leaderText}`],
+    ["ports", self === undefined ? null : `client ${self.service}, peer ${self.replicate}`],
+    ["etcd API", status.etcd ?? null],
+    ["process", `pid ${status.pid}, up ${uptimeText(status.uptime_ms)}`],
+    ["version", `${status.version}${level === undefined ? "" : `, feature level ${level.agreed} of ${level.known}`}`],
+    ["data", status.revision === undefined ? null : `revision ${status.revision}, ${status.key_count ?? 0} keys`],
+    ["state", status.catching_up === true ? "catching up" : (status.unreadable ?? null)],
+    ["log", `last ${status.last_index}, committed ${status.commit_index}, applied ${status.applied_index}`],
+    ["snapshot", status.snapshot_index === 0 ? "none" : `at index ${status.snapshot_index}`],
+    ["members", `voters ${members.voters.join(",")}${learners}`],
+    ...status.peers.map((peer) => [`peer ${peer.id}`, peerText(peer)] as const),
+    ...(health?.alarms ?? []).map(
+      ({ kind, node, message }) => ["alarm", `${kind} on node ${node}: ${message}`] as const,
+    ),
+    ["unavailable", health?.unavailable_spaces.join(", ") || null],
+  ];
+  const shown = rows.filter(([, text]) => text !== null);
+  const width = Math.max(...shown.map(([name]) => name.length));
+  return shown.map(([name, text]) => `${name.padEnd(width)}  ${text}\n`).join("");
+}
+
+/** One line for each status field, with nested values as JSON. No field is omitted. */
+export function statusFields(status: Readonly<Record<string, unknown>>): string {
+  const rows = Object.entries(status).map(([name, value]) => [
+    name,
+    typeof value === "string" ? value : JSON.stringify(value),
+  ]);
+  return table([{ title: "FACT" }, { title: "VALUE" }], rows);
+}
+
+function peerText({ active, state, lag, rtt_ms: roundTripMs }: NodeReport["peers"][number]): string {
+  const roundTrip = roundTripMs === null ? "" : `, round trip ${roundTripMs.toFixed(1)}ms`;
+  return active ? `${state}, ${lag} entries behind${roundTrip}` : `silent, ${lag} entries behind`;
+}
+
+function uptimeText(millis: number): string {
+  const minutes = Math.floor(millis / 60_000);
+  if (minutes === 0) return `${Math.floor(millis / 1000)}s`;
+  const hours = Math.floor(minutes / 60);
+  if (hours === 0) return `${minutes}m`;
+  return hours < 24 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
+}
