@@ -1,9 +1,9 @@
 /** Reads the holders and waiters of locks. */
 import type { CallOptions } from "../calls.ts";
+import type { KeyStore } from "../keys/key_store.ts";
 import { utf8Text } from "../keys/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import type { LockKey } from "./lock_entries.ts";
-import type { LockClient } from "./lock_queue.ts";
 
 export interface LocksOptions extends CallOptions {
   /** Lists only this lock, which needs no permission on other locks. Default: all locks. */
@@ -12,7 +12,7 @@ export interface LocksOptions extends CallOptions {
 
 /** The keys under `prefix` at one revision. */
 export async function readLockKeys(
-  client: Pick<LockClient, "scan">,
+  client: Pick<KeyStore, "scan">,
   prefix: string,
   { timeoutMs, signal }: CallOptions,
 ): Promise<LockKey[]> {
