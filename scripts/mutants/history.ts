@@ -28,6 +28,21 @@ export const historyMutants: readonly Mutant[] = [
     find: "return { revision: Math.max(revision + 1, from.revision), skip: 0 };",
     replace: "return { revision: revision + 1 + 0 * from.revision, skip: 0 };",
   }),
+  mutant("time follows a leader's clock backwards", {
+    file: "src/store/revision_times.ts",
+    find: "(newest === null || second > newest)) return this.push(next, second);",
+    replace: "(newest === null || second !== newest)) return this.push(next, second);",
+  }),
+  mutant("a clock that is far behind keeps the latest time", {
+    file: "src/store/revision_times.ts",
+    find: "if (second === null || second < newest - clockSkewSecondsMax)",
+    replace: "if (second === null)",
+  }),
+  mutant("compaction drops the time of a readable revision", {
+    file: "src/store/revision_times.ts",
+    find: "if (this.revision(this.start + 1) > compactedRevision + (isBeforeGap ? 1 : 0)) break;",
+    replace: "if (this.revision(this.start) > compactedRevision) break;",
+  }),
   mutant("a watch skips the rest of a revision", {
     file: "src/store/changes.ts",
     find: "return skip === 0 ? first : Math.min(first + skip, history.firstFrom(revision + 1));",

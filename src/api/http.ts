@@ -11,6 +11,7 @@ export const statusOfCode: Partial<Record<ErrorCode, number>> = {
   LEASE_NOT_FOUND: 404,
   FUTURE_REVISION: 404,
   COMPACTED: 410,
+  TIME_UNKNOWN: 410,
   TRANSFER_REFUSED: 409,
   MEMBERSHIP_REFUSED: 409,
   LEASE_EXISTS: 409,

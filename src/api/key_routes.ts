@@ -10,6 +10,10 @@ const range = {
 };
 const limit: Parameter = { description: "the maximum number of results", schema: positive };
 const revision: Parameter = { description: "read at this revision", schema: positive };
+const at: Parameter = {
+  description: "instead of a revision: an RFC 3339 timestamp, or a duration before now such as 10m",
+  schema: { type: "string", examples: ["10m", "2026-03-01T14:30:00Z"] },
+};
 const entityTags: Parameter["schema"] = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
 const ifMatch: Parameter = {
   description: "only if the key has one of these mod revisions, each in double quotes; *: only if it exists",
@@ -31,7 +35,7 @@ export const keyRoutes = {
   "GET /v1/kv/{key}": {
     summary: "Read one key",
     needs: "keys",
-    query: { consistency: levels, revision },
+    query: { consistency: levels, revision, at },
     headers: conditions,
     response: "bytes",
     alternatives: { 304: "none" },
@@ -65,6 +69,7 @@ export const keyRoutes = {
       keys_only: { description: "without the values", schema: flag },
       consistency: levels,
       revision,
+      at,
     },
     headers: conditions,
     response: "page",
@@ -147,11 +152,12 @@ export const keyRoutes = {
     query: {
       key,
       below: { description: "only versions older than this revision", schema: positive },
+      at: { ...at, description: "instead of below: only versions up to this timestamp, or this duration before now" },
       limit,
       consistency: levels,
     },
     response: "history",
-    errors: [503],
+    errors: [410, 503],
   },
   "GET /v1/watch": {
     summary: "Every change once and in order, as server-sent events; the id of an event is its revision",

@@ -16,11 +16,14 @@ export const deleteResult = z.object({ revision: number, deleted: number });
 
 export const page = z.object({
   revision: number,
+  at_revision: number.optional().describe("with at: the revision that was read; pass it as revision for the next page"),
   applied: number,
   kvs: z.array(keyValue),
   more: z.boolean(),
   next: text.optional().describe("the percent-encoded start of the page that follows"),
 });
+
+const time = text.nullable().optional().describe("when the version was written, in RFC 3339; null if unknown");
 
 export const history = z.object({
   revision: number,
@@ -29,8 +32,8 @@ export const history = z.object({
   ...bytes("key"),
   versions: z.array(
     z.union([
-      z.object({ ...versionFields, ...bytes("value") }),
-      z.object({ mod_revision: number, deleted: z.literal(true) }),
+      z.object({ ...versionFields, ...bytes("value"), time }),
+      z.object({ mod_revision: number, deleted: z.literal(true), time }),
     ]),
   ),
   more: z.boolean(),

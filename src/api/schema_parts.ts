@@ -31,9 +31,12 @@ export const backupSettings = z
   })
   .partial();
 
-export const storeSettings = Object.fromEntries(
-  settingNames.map((name) => [name, z.int().min(settingBounds[name].min).max(settingBounds[name].max)]),
-) as Record<keyof Settings, z.ZodInt>;
+export const storeSettings = {
+  ...(Object.fromEntries(
+    settingNames.map((name) => [name, z.int().min(settingBounds[name].min).max(settingBounds[name].max)]),
+  ) as Record<Exclude<keyof Settings, "history_age">, z.ZodInt>),
+  history_age: text.optional().describe("a duration such as 24h or 7d, or none; omitted while it is off"),
+};
 
 export const access = z.enum(["read", "write", "readwrite"]);
 /** A key, all keys that begin with a prefix, or those from `start` up to `end`. */

@@ -67,6 +67,7 @@ function missingForCommand(cursor: CommandCursor, rights: Rights): MissingPermis
     case "rules":
     case "space":
     case "records":
+    case "time":
       return rights.isRoot ? null : { kind: "root" };
     default:
       return unreachable(cursor.kind);
@@ -112,6 +113,8 @@ export function missingForQuery(query: Query, rights: Rights): MissingPermission
     case "leases":
     case "aliases":
     case "settings":
+    case "revisionAt":
+    case "times":
       return null;
     default:
       return unreachable(query);

@@ -117,6 +117,7 @@ export class Group<M extends Machine = Machine> {
       now: ports.now,
       metrics: this.metrics,
       format: machine.format,
+      beforeWrite: (stamp) => machine.beforeWrite?.(stamp),
     });
     this.reads = new Reads(options.limits, {
       raft: this.raft,

@@ -46,6 +46,8 @@ export interface MachineHooks {
   onTurnStart?(groupCount: number): void;
   /** Called in every turn of the group, before commands are proposed. */
   tick?(now: Millis): void;
+  /** Called on a leader before commands with this stamp are queued. Commands that it proposes precede them. */
+  beforeWrite?(stamp: number): void;
   onLeadershipChange?(isLeader: boolean, now: Millis): void;
   /** Called after the leader's snapshot has replaced the state. */
   onSnapshotInstalled?(): void;

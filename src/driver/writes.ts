@@ -20,7 +20,7 @@ const immediateCheckBytesMax = 16 * 1024;
 export class Writes {
   private readonly admission: Admission;
   private readonly checks = new WriteChecks((request, part, error) => {
-    if (error === null) this.batcher.add(request, part);
+    if (error === null) this.enqueue(request, part);
     else part.done(this.rejection(error));
   });
   private readonly batcher: Batcher;
@@ -34,6 +34,7 @@ export class Writes {
       readonly now: () => Millis;
       readonly metrics: GroupMetrics;
       readonly format: PayloadFormat;
+      readonly beforeWrite: (stamp: number) => void;
     },
   ) {
     this.admission = new Admission(limits);
@@ -68,7 +69,7 @@ export class Writes {
         done(outcome);
       },
     };
-    if (isImmediate || (check === null && this.checks.isEmpty)) this.batcher.add(request, part);
+    if (isImmediate || (check === null && this.checks.isEmpty)) this.enqueue(request, part);
     else this.checks.add(request, part);
   }
 
@@ -92,7 +93,12 @@ export class Writes {
 
   /** Queues the leader's own commands, bypassing admission control. */
   add(request: WriteRequest, done: (outcome: WriteOutcome) => void): void {
-    this.batcher.add(request, { count: request.count, done });
+    this.enqueue(request, { count: request.count, done });
+  }
+
+  private enqueue(request: WriteRequest, part: BatchPart): void {
+    this.ports.beforeWrite(request.stamp ?? 0);
+    this.batcher.add(request, part);
   }
 
   /** Group commit: proposes the queued commands, unless the pipeline is full and they make only a small entry. */

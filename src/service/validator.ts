@@ -72,6 +72,7 @@ export class Validator {
         comparesRanges: level >= featureLevels.ranges,
         etcdCommands: level >= featureLevels.etcd,
         origins: level >= featureLevels.origins,
+        historyAge: level >= featureLevels.time,
       };
       this.byLevel[sizes][level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
     }

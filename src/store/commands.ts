@@ -18,6 +18,7 @@ import {
   decodeRecordChanges,
   decodeSettings,
   decodeSpaceChange,
+  decodeTime,
   decodeWithRights,
   defaultSpace,
   encodeGrantedLease,
@@ -108,13 +109,19 @@ function* applyCompoundCommand(
     }
     case "compact": {
       const retain = retainsChanges(command.body());
-      if (retain) raiseToEtcdLevel(state);
+      if (retain) raiseLevel(state, featureLevels.etcd);
       yield* keys.compact(decodeCompact(command.body()), budget, { retain });
       finish(result, 0);
       break;
     }
     case "set":
       state.settings = { ...state.settings, ...decodeSettings(command.body()) };
+      if (state.settings.history_age > 0) raiseLevel(state, featureLevels.time);
+      finish(result, 0);
+      break;
+    case "time":
+      raiseLevel(state, featureLevels.time);
+      keys.times.record(keys.revision + 1, decodeTime(command.body()));
       finish(result, 0);
       break;
     case "level":
@@ -164,7 +171,7 @@ function* applyCompoundCommand(
     }
     case "lease": {
       const request = decodeLease(command.body());
-      if (request.kind === "grant" && request.etcd !== undefined) raiseToEtcdLevel(state);
+      if (request.kind === "grant" && request.etcd !== undefined) raiseLevel(state, featureLevels.etcd);
       const forbidden =
         request.kind === "revoke" || request.kind === "renew" ? yield* forbiddenKey(state, request, context) : null;
       const outcome: LeaseOutcome =
@@ -199,8 +206,8 @@ function changeRecords(state: StoreState, body: Uint8Array, result: MutableResul
 }
 
 /** Levels are agreed in the `default` space. Another space needs the level too, because it selects the image format. */
-function raiseToEtcdLevel(state: StoreState): void {
-  state.level = Math.max(state.level, featureLevels.etcd);
+function raiseLevel(state: StoreState, level: number): void {
+  state.level = Math.max(state.level, level);
 }
 
 function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult): void {

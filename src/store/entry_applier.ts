@@ -51,7 +51,7 @@ function rejectAsOutdated(revision: number, result: MutableResult): void {
 
 /** Whether the leader generated the command itself. Such commands are not subject to authorization. */
 function isLeaderCommand(command: CommandCursor): boolean {
-  if (command.kind !== "lease") return command.kind === "compact" || command.kind === "level";
+  if (command.kind !== "lease") return ["compact", "level", "time"].includes(command.kind);
   const { kind } = decodeLease(command.body());
   return kind === "expire" || kind === "checkpoint";
 }

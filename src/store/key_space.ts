@@ -27,6 +27,7 @@ import {
   Versions,
 } from "./memory/mod.ts";
 import { Leases } from "./leases.ts";
+import { RevisionTimes } from "./revision_times.ts";
 import { recordHash, StateHash, type RecordHash } from "./state_hash.ts";
 import { inSteps, type WorkBudget, type Work } from "./work.ts";
 
@@ -41,6 +42,7 @@ export class KeySpace {
   readonly changeCounts = { puts: 0, deletes: 0 };
   readonly versions = new Versions();
   readonly history = new History(this.versions);
+  readonly times = new RevisionTimes();
   /** Invariant: a key is attached to the lease that its newest version names, which exists. */
   readonly leases = new Leases();
   compactedKeys = new CompactedKeys();
@@ -206,6 +208,7 @@ export class KeySpace {
     this.compactedKeys = new CompactedKeys();
     yield* inSteps((keysMax) => this.dropChanges(keysMax, retain), budget);
     yield* inSteps((keysMax) => this.leases.aliases.compact(target, keysMax), budget);
+    yield* inSteps((keysMax) => this.times.compact(target, keysMax), budget);
     this.versions.defragment();
   }
 

@@ -12,6 +12,7 @@
  *
  *     store_state.ts      the replicated state, which consists of:
  *     key_space.ts          keys with their versions; history.ts keeps the changes in order
+ *     revision_times.ts     the times of revisions
  *     leases.ts             leases with the keys attached to them
  *     sessions.ts           responses to requests with an id
  *     spaces.ts             the directory of spaces

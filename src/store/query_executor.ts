@@ -7,7 +7,9 @@ import {
   type RangeQuery,
   writeAliasesResponse,
   writeGetResponse,
+  writeRevisionAtResponse,
   writeSettingsResponse,
+  writeTimesResponse,
 } from "../wire/mod.ts";
 import { serveChanges } from "./changes.ts";
 import type { KeySpace } from "./key_space.ts";
@@ -134,6 +136,20 @@ export class QueryExecutor {
         writeAliasesResponse(
           responses,
           query.ids.map((id) => keys.aliasOf(id)),
+        );
+        break;
+      case "revisionAt": {
+        const { revision, history } = keys;
+        const result = state.keys.times.revisionAt(query, { revision, compactedRevision: history.compactedRevision });
+        writeRevisionAtResponse(responses, revision, result);
+        break;
+      }
+      case "times":
+        budget.spend(query.revisions.length);
+        writeTimesResponse(
+          responses,
+          keys.revision,
+          query.revisions.map((revision) => (revision > keys.revision ? null : state.keys.times.secondOf(revision))),
         );
         break;
       case "changes":

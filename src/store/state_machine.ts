@@ -9,6 +9,8 @@ import type { LongRead } from "./long_read.ts";
 import type { CursorRange, RangeCursor } from "./range_cursor.ts";
 import type { ReadStatus, ReadOptions } from "./query_executor.ts";
 import type { Records } from "./records.ts";
+import type { RevisionTimes } from "./revision_times.ts";
+import type { Settings } from "../wire/mod.ts";
 import type { Spaces } from "./spaces.ts";
 
 export type { ImageSink, ImageSource, ReadStatus, ReadOptions };
@@ -56,6 +58,10 @@ export interface StateMachine {
   readonly spaces: Spaces;
   /** The cluster records as of {@link appliedIndex}. Empty in all groups except that of `default`. */
   readonly records: Records;
+  /** The settings as of {@link appliedIndex}. */
+  readonly settings: Settings;
+  /** The times of revisions. Includes the effects of an entry that is partly applied. */
+  readonly times: Pick<RevisionTimes, "newestSecond" | "secondOf" | "writtenBy">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */
@@ -77,9 +83,10 @@ export interface StateMachine {
   readonly compactionDue: number | null;
   /**
    * Like {@link compactionDue}, while clients are reading at `heldRevision` and later revisions. Those revisions are retained
-   * until the history reaches four times its configured memory limit.
+   * until the history reaches four times its configured memory limit. Revisions after `expiredRevision` are retained
+   * until it reaches that limit.
    */
-  compactionDueBefore(heldRevision: number): number | null;
+  compactionDueBefore(heldRevision: number, age?: { readonly expiredRevision: number }): number | null;
   /** The revision to compact to if the history is larger than `bytesMax`; otherwise null. */
   compactionToFit(bytesMax: number): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */

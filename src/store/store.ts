@@ -97,6 +97,10 @@ export class Store implements StateMachine {
     return (this.summary ?? this.state).records;
   }
 
+  get times(): StateMachine["times"] {
+    return this.state.keys.times;
+  }
+
   get isApplying(): boolean {
     return this.summary !== null;
   }
@@ -127,6 +131,9 @@ export class Store implements StateMachine {
         if (!this.applyCommands(entry, results, keysMax)) return false;
         break;
       case "noop":
+        // A new leader may write before it knows the feature level. Such writes must not inherit an old time.
+        this.state.keys.times.record(this.state.keys.revision + 1, null);
+        break;
       case "membership":
         break; // only advances the applied index
       default:
@@ -188,6 +195,11 @@ export class Store implements StateMachine {
 
   /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */
   get compactionDue(): number | null {
+    return this.compactionDueUpTo(Infinity);
+  }
+
+  /** The limit on the number of revisions compacts no further than `expiredRevision`. The limit on bytes does. */
+  private compactionDueUpTo(expiredRevision: number): number | null {
     if (this.isApplying) return null;
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
@@ -196,16 +208,16 @@ export class Store implements StateMachine {
       keys.revision - compactedRevision > withSlack(retained, slackRevisionsMax) ? keys.revision - retained : 0;
     const bytesMax = settings.history_bytes;
     const byBytes = bytes > withSlack(bytesMax, slackBytesMax) ? keys.history.revisionToFit(bytesMax) : 0;
-    const due = Math.max(byCount, byBytes);
+    const due = Math.max(Math.min(byCount, expiredRevision), byBytes);
     return due > compactedRevision ? due : null;
   }
 
-  compactionDueBefore(heldRevision: number): number | null {
+  compactionDueBefore(heldRevision: number, { expiredRevision = Infinity } = {}): number | null {
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
     const isHeld = bytes <= heldBytesFactor * settings.history_bytes;
     if (isHeld && heldRevision <= compactedRevision) return null; // skips the costly computation of the due revision
-    const due = this.compactionDue;
+    const due = this.compactionDueUpTo(expiredRevision);
     return due === null || !isHeld ? due : Math.min(due, heldRevision);
   }
 

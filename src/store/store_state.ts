@@ -1,5 +1,5 @@
 /** The whole replicated state: what an image holds and the state hash covers. */
-import { type Settings, defaultSettings, settingNames } from "../wire/mod.ts";
+import { type Settings, defaultSettings, settingNames, storedSettings } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
 import { Records } from "./records.ts";
@@ -43,13 +43,15 @@ export class StoreState {
   /** The result outlives a released state, so no closure in this method may use `this`: they share one scope. */
   private digest(keys: StateHash, leases: readonly number[]): () => string {
     const { level, settings, rules, spaces, records } = this;
-    const first = [...settingNames.map((name) => settings[name]), ...this.sessions.hashNumbers(), ...leases];
+    const stored = storedSettings(settings);
+    const times = this.keys.times.hashNumbers();
+    const first = [...settingNames.flatMap((name) => stored[name] ?? []), ...this.sessions.hashNumbers(), ...leases];
     const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
     return () => {
       // State unknown to older builds is omitted while it is empty, so that they compute the same hash.
       const agreed =
         level === 0 ? [] : [level, ...rules.hashNumbers(), ...spaces.hashNumbers(), ...records.hashNumbers()];
-      return keys.with([...first, ...agreed, ...etcd]).digest();
+      return keys.with([...first, ...agreed, ...etcd, ...times]).digest();
     };
   }
 }

@@ -9,7 +9,7 @@
  *     delete of a range     u16 startLength, start, u16 endLength, end
  *
  * The bodies of the other kinds have their own codecs: settings_codec, txn_codec, once_codec, lease_codec,
- * level, rules_codec, as_codec, space_codec, records_codec.
+ * level, rules_codec, as_codec, space_codec, records_codec, time_codec.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
@@ -67,6 +67,8 @@ const bodyKinds = {
   20: "within",
   // Level 4.
   21: "records",
+  // Level 6.
+  22: "time",
 } as const;
 
 export type BodyKind = (typeof bodyKinds)[keyof typeof bodyKinds];
@@ -85,6 +87,7 @@ const numberOfBodyKind: Readonly<Record<BodyKind, number>> = {
   space: 19,
   within: 20,
   records: 21,
+  time: 22,
 };
 
 /** Puts only: equivalent to `ifRevision` 0, without encoding the number. */

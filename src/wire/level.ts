@@ -29,6 +29,8 @@ export const featureLevels = {
   encryption: 5,
   /** The records of a CA rotation. */
   rotation: 5,
+  /** The times of revisions, and the setting `history_age`. */
+  time: 6,
 } as const;
 
 /** The level of this build. */
@@ -41,6 +43,7 @@ const descriptions = [
   "transactions that compare ranges",
   "join tokens, scheduled backups, etcd's leases, compaction and member names, and request ids that belong to a user",
   "encrypted backups, daily and weekly retention, and CA rotation",
+  "times in the history, and the setting history_age",
 ];
 
 /** Describes the features above level `before`, up to level `after`. */

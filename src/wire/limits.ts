@@ -23,6 +23,8 @@ export interface CommandLimits {
   readonly checkRules?: (body: Uint8Array) => ValidationFailure | null;
   /** Whether commands of the feature level `etcd` are accepted. */
   readonly etcdCommands?: boolean;
+  /** Whether the setting `history_age` is accepted. */
+  readonly historyAge?: boolean;
   /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
   readonly txnOperationsMax?: number;
 }

@@ -24,4 +24,5 @@ export * from "./rpc_codec.ts";
 export * from "./rules_codec.ts";
 export * from "./settings_codec.ts";
 export * from "./space_codec.ts";
+export * from "./time_codec.ts";
 export * from "./txn_codec.ts";

@@ -21,6 +21,7 @@ import { decodeQuery, validateQuery } from "./query_codec.ts";
 import { checkRulesFormat, isStorableName } from "./rules_codec.ts";
 import { decodeCompact, decodeSettings, validateSettings } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
+import { decodeTime } from "./time_codec.ts";
 import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";
 import { decodeRecordChanges } from "./records_codec.ts";
 
@@ -99,7 +100,7 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
         validateBoundLength("delete", "end", cursor.restLength)
       );
     case "set":
-      return validateSettings(decodeSettings(cursor.body()));
+      return validateSet(cursor.body(), limits);
     case "txn":
       return validateTxnBody(cursor.body(), limits);
     case "once": {
@@ -144,9 +145,18 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
         "INVALID_REQUEST",
         "Cannot set the feature level: only the leader may issue this command",
       );
+    case "time":
+      return validationFailure("INVALID_REQUEST", "Cannot record the time: only the leader may issue this command");
     default:
       return unreachable(cursor.kind);
   }
+}
+
+function validateSet(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
+  const settings = decodeSettings(body);
+  const failure = validateSettings(settings);
+  if (failure !== null || settings.history_age === undefined || limits.historyAge === true) return failure;
+  return validationFailure("UPGRADE_NEEDED", "Cannot set history_age: the cluster has not agreed on feature level 6");
 }
 
 function validateSpaceChange(body: Uint8Array): ValidationFailure | null {
@@ -245,6 +255,9 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
       return;
     case "level":
       decodeLevel(cursor.body());
+      return;
+    case "time":
+      decodeTime(cursor.body());
       return;
     case "rules":
       checkRulesFormat(cursor.body());

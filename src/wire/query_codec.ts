@@ -11,6 +11,7 @@
  *     changes           see changes_codec
  *     count             see count_codec
  *     aliases           see lease_alias_codec
+ *     revisionAt, times see time_codec
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
@@ -23,6 +24,7 @@ import { decodeLeaseBody, decodeLeasesBody, writeLeaseBody, writeLeasesBody } fr
 import type { LeaseQuery, LeasesQuery } from "./lease_query_codec.ts";
 import { type ValidationFailure, validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
 import { type AliasesQuery, decodeAliasesBody } from "./lease_alias_codec.ts";
+import { decodeRevisionAtBody, decodeTimesBody, type RevisionAtQuery, type TimesQuery } from "./time_codec.ts";
 
 export type Query =
   | GetQuery
@@ -33,7 +35,9 @@ export type Query =
   | LeasesQuery
   | ChangesQuery
   | CountQuery
-  | AliasesQuery;
+  | AliasesQuery
+  | RevisionAtQuery
+  | TimesQuery;
 
 export interface GetQuery {
   readonly kind: "get";
@@ -77,6 +81,8 @@ const kindLeases = 7;
 const kindChanges = 16;
 const kindCount = 17;
 const kindAliases = 24;
+const kindRevisionAt = 25;
+const kindTimes = 26;
 const flagKeysOnly = 1;
 const flagRevision = 2;
 /** The size of the header that precedes the body. */
@@ -185,6 +191,19 @@ export function writeAliasesQuery(writer: ByteWriter, ids: readonly number[]): v
   for (const id of ids) writer.u53(id);
 }
 
+export function writeRevisionAtQuery(writer: ByteWriter, query: Omit<RevisionAtQuery, "kind">): void {
+  writer.u8(kindRevisionAt);
+  writer.u32(8 + 8);
+  writer.u53(query.second);
+  writer.u53(query.horizon);
+}
+
+export function writeTimesQuery(writer: ByteWriter, revisions: readonly number[]): void {
+  writer.u8(kindTimes);
+  writer.u32(8 * revisions.length);
+  for (const revision of revisions) writer.u53(revision);
+}
+
 /** Reads exactly one query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
 export function decodeQuery(query: Uint8Array): Query {
   if (queryEnd(query, 0) !== query.length) throw new CorruptError("unexpected trailing bytes");
@@ -215,6 +234,10 @@ export function decodeQuery(query: Uint8Array): Query {
       return decodeChangesBody(reader);
     case kindAliases:
       return decodeAliasesBody(reader);
+    case kindRevisionAt:
+      return decodeRevisionAtBody(reader);
+    case kindTimes:
+      return decodeTimesBody(reader);
     case kindCount:
       return decodeCountBody(reader);
     default:
@@ -269,6 +292,8 @@ export function validateQuery(query: Query): ValidationFailure | null {
     case "settings":
     case "leases":
     case "aliases":
+    case "revisionAt":
+    case "times":
       return null;
     case "changes":
       return validateChangesQuery(query);

@@ -12,7 +12,7 @@
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import { type Settings, decodeSettings, defaultSettings, writeSettings } from "./settings_codec.ts";
+import { type Settings, decodeSettings, defaultSettings, storedSettings, writeSettings } from "./settings_codec.ts";
 
 /** The state of one key in the store. */
 export interface KeyState {
@@ -167,7 +167,7 @@ export function writeSettingsResponse(writer: ByteWriter, response: { revision: 
   writer.u32(0); // patched when the length is known
   writer.u8(statusOk);
   writer.u53(response.revision);
-  writeSettings(writer, response.settings);
+  writeSettings(writer, storedSettings(response.settings));
   writer.patchU32(start, writer.length - start - 4);
 }
 

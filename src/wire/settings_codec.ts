@@ -21,6 +21,8 @@ export interface Settings {
   readonly request_answers: number;
   /** The memory limit for those responses. Bytes. */
   readonly request_bytes: number;
+  /** Revisions younger than this are kept beyond `history_revisions`; 0: none. Seconds. Feature level `time`. */
+  readonly history_age: number;
 }
 
 export type SettingName = keyof Settings;
@@ -31,6 +33,7 @@ export const settingNames: readonly SettingName[] = [
   "history_bytes",
   "request_answers",
   "request_bytes",
+  "history_age",
 ];
 
 export const defaultSettings: Settings = {
@@ -38,6 +41,7 @@ export const defaultSettings: Settings = {
   history_bytes: 256 * 1024 * 1024,
   request_answers: 100_000,
   request_bytes: 64 * 1024 * 1024,
+  history_age: 0,
 };
 
 /** The minimum and maximum of each setting. */
@@ -46,7 +50,14 @@ export const settingBounds: Readonly<Record<SettingName, { readonly min: number;
   history_bytes: { min: 1024, max: 2 ** 40 },
   request_answers: { min: 1, max: 100_000_000 },
   request_bytes: { min: 1024, max: 2 ** 40 },
+  history_age: { min: 0, max: 3650 * 86_400 },
 };
+
+/** The settings in snapshots, hashes and responses. `history_age` is omitted while it is off, for older builds. */
+export function storedSettings(settings: Settings): Partial<Settings> {
+  const { history_age, ...others } = settings;
+  return history_age === 0 ? others : settings;
+}
 
 /** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */
 export function writeSet(writer: ByteWriter, settings: Partial<Settings>): void {

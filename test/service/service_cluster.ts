@@ -201,6 +201,7 @@ export class ServiceCluster {
         snapshots: new MemorySnapshots(),
         transport: delivering(this.network, this.network.attach(id)),
         clock: this.clock,
+        wallTime: () => Date.now(),
         random: seededRandom(id),
         logger: silentLogger,
         newMachine: () => new Store(),

@@ -39,6 +39,7 @@ import {
   writePut,
   writeRange,
   writeSet,
+  writeTime,
   writeTxn,
   writeTxnQuery,
 } from "../../src/wire/mod.ts";
@@ -52,6 +53,7 @@ export type TestCommand =
   | { readonly kind: "compact"; readonly revision: number; readonly retain?: boolean }
   | { readonly kind: "set"; readonly settings: Partial<Settings> }
   | { readonly kind: "lease"; readonly command: LeaseCommand }
+  | { readonly kind: "time"; readonly second: number }
   | TestTxn
   | TestOnce;
 
@@ -133,6 +135,9 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
       return;
     case "set":
       writeSet(writer, command.settings);
+      return;
+    case "time":
+      writeTime(writer, command.second);
       return;
     case "lease":
       writeLease(writer, command.command);

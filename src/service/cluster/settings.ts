@@ -13,8 +13,12 @@ export const changeSettings = operation<Partial<Settings>>({
   need: "root",
   audit: (settings) => ({ event: "settings", settings }),
   async run(call, settings) {
+    const { history_age: age, ...others } = settings;
+    // Turning off an age that is not set must not raise the feature level.
+    const isAgeUnchanged = age === 0 && (await readSettings(call)).history_age === 0;
+    if (isAgeUnchanged && Object.keys(others).length === 0) return;
     const writer = new ByteWriter();
-    writeSet(writer, settings);
+    writeSet(writer, isAgeUnchanged ? others : settings);
     await submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.peek() }, readResult);
   },
 });

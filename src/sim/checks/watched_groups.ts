@@ -5,11 +5,13 @@ import { assert } from "../../lib/assert.ts";
 import type { GroupId, Membership } from "../../raft/mod.ts";
 import type { Reference } from "../model/reference.ts";
 import type { History } from "./history.ts";
+import type { RecordedTimes } from "./recorded_times.ts";
 import type { Safety } from "./safety.ts";
 
 export interface WatchedGroup {
   readonly group: GroupId;
   readonly safety: Safety;
+  readonly times: RecordedTimes;
   readonly reference: Reference;
   readonly history: History;
 }

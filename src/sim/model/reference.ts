@@ -237,7 +237,7 @@ export class Reference {
 
 /** Commands that a leader generates itself apply regardless of the access rules. */
 function isLeaderCommand(cursor: CommandCursor): boolean {
-  if (cursor.kind !== "lease") return cursor.kind === "compact" || cursor.kind === "level";
+  if (cursor.kind !== "lease") return ["compact", "level", "time"].includes(cursor.kind);
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
 }
 

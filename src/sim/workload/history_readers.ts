@@ -3,6 +3,7 @@
  * a watch does. They also cause the history to be compacted while they read.
  */
 import type { Random } from "../../lib/random.ts";
+import { featureLevels } from "../../wire/mod.ts";
 import { decodeResponses } from "./responses.ts";
 import { sendRead, sendWrite } from "./requests.ts";
 import { happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
@@ -16,12 +17,14 @@ import {
   type HistoricalQuery,
   type WatchQuery,
 } from "./historical_queries.ts";
+import { startWallClocks } from "./wall_clocks.ts";
 
 /** The first client number of history readers, above those of all other clients. */
 const firstNumber = 101;
 
 /** Starts the history readers of a run. They run until `isOver`. */
 export function startHistoryReaders(cluster: Cluster, isOver: () => boolean): void {
+  if (cluster.plan.historyReaders > 0) startWallClocks(cluster, isOver);
   for (let number = firstNumber; number < firstNumber + cluster.plan.historyReaders; number++)
     new HistoryReader(number, cluster, isOver).pause();
 }
@@ -102,7 +105,9 @@ class HistoryReader {
     const settings = happens(random, 0.2)
       ? { history_bytes: pick(random, [1024, 4096]) }
       : { history_revisions: pick(random, [1, 2, 5, 20, 100]) };
-    const commands: readonly Command[] = [{ kind: "set", settings }];
+    const hasTimes = (cluster.leader?.node?.view(0).level ?? 0) >= featureLevels.time;
+    const age = hasTimes && { history_age: pick(random, [0, 0, 0, 1]) };
+    const commands: readonly Command[] = [{ kind: "set", settings: { ...settings, ...age } }];
     const record = history.beginWrite(commands);
     sendWrite(cluster, {
       client: this.number,

@@ -84,6 +84,7 @@ export function simpleCommandAt(cursor: CommandCursor): SimpleCommand | null {
     case "as":
     case "space":
     case "records":
+    case "time":
     case "within":
       return null;
     default:

@@ -12,6 +12,7 @@ import { healthyConditions, SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
 import { isQuorum, isMajority } from "../checks/quorums.ts";
 import { Reference } from "../model/reference.ts";
+import { RecordedTimes } from "../checks/recorded_times.ts";
 import { Safety } from "../checks/safety.ts";
 import { type WatchedGroup, WatchedGroups } from "../checks/watched_groups.ts";
 import { Timeline } from "./timeline.ts";
@@ -113,7 +114,7 @@ export class Cluster {
       durableOf: (id) => this.host(id).disk.durableOf(group),
       everStored: (id, entry) => this.host(id).disks.everStored(group, entry),
     });
-    return { group, safety, reference, history: new History(reference, plan.keys) };
+    return { group, safety, reference, history: new History(reference, plan.keys), times: new RecordedTimes() };
   }
 
   /** The ids of the machines in service. */

@@ -42,10 +42,16 @@ class PowerCutError extends Error {
 /** Loading a snapshot is rare and short, so a power cut is this much more likely there than at a write. */
 const loadingFactor = 30;
 
+/** Wall clocks run fast, so that a short run records many seconds. */
+const wallRate = 20;
+const wallStartMs = 1e12;
+
 export class Host {
   readonly disks: MachineDisks;
   /** How fast the clock of this machine runs. */
   clockRate = 1;
+  /** The error of its wall clock. */
+  wallOffsetMs = 0;
   /** The probability of a power cut at each disk or network call. */
   powerCutProbability = 0;
   /** Multiplies the election timeout from the next start on. */
@@ -165,6 +171,7 @@ export class Host {
         timeoutFactor: this.timeoutFactor,
         owner: this,
         clock: { offsetMs: between(this.random, 0, 1e6), rate: this.clockRate },
+        wallTime: () => wallStartMs + wallRate * this.environment.timeline.now + this.wallOffsetMs,
         onLoading: () => this.maybeCutPower(loadingFactor),
         onSend: () => this.maybeCutPower(),
       },

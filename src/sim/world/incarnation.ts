@@ -41,6 +41,8 @@ export interface IncarnationOptions {
   readonly owner: ClockOwner;
   /** The clock's initial value and rate. */
   readonly clock: { readonly offsetMs: number; readonly rate: number };
+  /** The clock that the node records in the log. */
+  readonly wallTime: () => number;
   /** Called before each message is sent; may throw to end the incarnation at that point. */
   readonly onSend: () => void;
   /** Called before each slice of a snapshot that replaces a released state. */
@@ -94,6 +96,7 @@ export class Incarnation {
         transport: this.transport,
         clock: this.clock,
         timeOfDay: () => timeline.now,
+        wallTime: options.wallTime,
         random,
         logger: {
           log: (_level, event, fields) => trace.note(number, () => `n${id} ${event} ${JSON.stringify(fields)}`),
@@ -151,6 +154,7 @@ export class Incarnation {
         this.observe();
         this.environment.onApplied(watched, entry, store);
         watched.safety.applied.onApplied(entry, store.stateHash());
+        watched.times.onApplied(entry, store);
       },
       onLoading: () => this.options.onLoading(),
       onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),

@@ -221,7 +221,8 @@ export class HostedGroups {
 
   private make(id: GroupId, restored: Restored, now: Millis): HostedGroup<StoreMachine> {
     const { config, ports } = this;
-    const { storage, snapshots, transport, clock, timeOfDay } = ports;
+    const { storage, snapshots, transport, clock, timeOfDay, wallTime = timeOfDay } = ports;
+    const clusterLevel = (): number => this.zero.group.machine.store.level;
     const isZero = id === groupZero;
     const nameOf = (): string => this.directory.byId(id)?.name ?? `${id}`; // not known before the directory is replayed
     const { id: node } = config;
@@ -240,7 +241,8 @@ export class HostedGroups {
         restored,
         log: storage.reader(id),
         snapshots,
-        newMachine: (context) => new StoreMachine(ports.newMachine(id), config.limits, context),
+        newMachine: (context) =>
+          new StoreMachine(ports.newMachine(id), config.limits, { ...context, wallTime, clusterLevel }),
         random: ports.random,
         now: () => clock.now(),
         logger: isZero ? ports.logger : loggerOf(nameOf, ports.logger),

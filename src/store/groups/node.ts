@@ -446,6 +446,9 @@ export class Node implements NodeService {
     const { announced } = this;
     if (announced?.rules === rules && announced.records === records && announced.level === level) return;
     this.announced = { rules, records, level };
+    // The spaces that this node leads record their first time.
+    if (level > (announced?.level ?? level))
+      for (const group of this.ledGroups) if (group !== groupZero) this.compactIfDue(group);
     if (announced !== null || level > 0) this.notify(groupZero);
   }
 

@@ -1,4 +1,4 @@
-/** Adapts the key-value store to the driver, and adds the leader's background work: lease expiry and compaction. */
+/** Adapts the key-value store to the driver, and adds the leader's own work: lease expiry, compaction and times. */
 import {
   type CursorRange,
   type LongRead,
@@ -30,9 +30,11 @@ import {
   writeCompact,
   featureLevels,
 } from "../../wire/mod.ts";
+import { HistoryAge } from "./history_age.ts";
 import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
 import { PageHolds } from "./page_holds.ts";
+import { TimeRecorder } from "./time_recorder.ts";
 
 /** The layout of the store's log entries. */
 export const storeFormat: PayloadFormat = {
@@ -51,6 +53,13 @@ export interface PolicyFloor {
   readonly revision: number | null;
 }
 
+export interface StoreMachineContext extends MachineContext {
+  /** Milliseconds since 1970. It reaches the state only through the log. */
+  readonly wallTime: () => number;
+  /** The feature level that this node has applied in `default`. */
+  readonly clusterLevel: () => number;
+}
+
 export class StoreMachine implements Machine {
   readonly format = storeFormat;
   readonly leases: LeaseExpiryManager;
@@ -67,6 +76,8 @@ export class StoreMachine implements Machine {
   historyBytesMax: () => number = () => Infinity;
   policyFloor: PolicyFloor = { revision: 0 };
   private readonly compactor: AutoCompactor;
+  private readonly age: HistoryAge;
+  private readonly timeRecorder: TimeRecorder;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
   /** This group's budget in the current turn, for applying and for each of the two kinds of reads. Keys. */
@@ -78,13 +89,18 @@ export class StoreMachine implements Machine {
   constructor(
     readonly store: StateMachine,
     private readonly limits: NodeLimits,
-    context: MachineContext,
+    context: StoreMachineContext,
   ) {
     assert(limits.applyKeysMax > 0, "applyKeysMax must be positive");
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
     const holds = new PageHolds(limits.pageHoldMs);
+    this.age = new HistoryAge(store, context.wallTime);
     this.compactor = new AutoCompactor(store, { propose, holds });
+    this.timeRecorder = new TimeRecorder({
+      ...context,
+      isAgreed: () => Math.max(store.level, context.clusterLevel()) >= featureLevels.time,
+    });
     this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
       holds.renew(revision, context.now());
@@ -179,16 +195,29 @@ export class StoreMachine implements Machine {
     this.leases.run(now);
   }
 
+  beforeWrite(stamp: number): void {
+    this.timeRecorder.beforeWrite(stamp);
+  }
+
   onLeadershipChange(isLeader: boolean, now: Millis): void {
     this.leases.onLeadershipChange(isLeader);
-    if (isLeader) this.compactor.onLeadershipWon(now + this.limits.firstPageHoldMs);
+    this.timeRecorder.reset();
+    if (!isLeader) return;
+    this.compactor.onLeadershipWon(now + this.limits.firstPageHoldMs);
+    this.age.onLeadershipWon();
   }
 
   onAppliedAsLeader(now: Millis): void {
-    if (this.limits.autoCompaction !== false) this.compactor.run(now, this.historyBytesMax());
+    const { store } = this;
+    // One time without a write, after an upgrade: otherwise the state before the next write could not be read by time.
+    if (store.times.newestSecond === null && store.revision > 1 && !store.isApplying)
+      this.beforeWrite(store.rules.stamp);
+    if (this.limits.autoCompaction === false) return;
+    this.compactor.run(now, { historyBytesMax: this.historyBytesMax(), expiredRevision: this.age.newestExpired(now) });
   }
 
   onTurnEnd(): void {
+    this.timeRecorder.onTurnEnd();
     if (this.revision === this.announcedRevision) return;
     this.announcedRevision = this.revision;
     for (const listener of [...this.revisionListeners]) listener();
@@ -218,10 +247,12 @@ export class AutoCompactor {
   }
 
   /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
-  run(now: Millis, historyBytesMax = Infinity): void {
+  run(now: Millis, { historyBytesMax = Infinity, expiredRevision = Infinity } = {}): void {
     if (this.compacting) return;
     const heldRevision = now < this.postponedUntil ? 0 : this.holds.oldest(now);
-    const revision = this.machine.compactionToFit(historyBytesMax) ?? this.machine.compactionDueBefore(heldRevision);
+    const revision =
+      this.machine.compactionToFit(historyBytesMax) ??
+      this.machine.compactionDueBefore(heldRevision, { expiredRevision });
     if (revision === null) return;
     this.compacting = true;
     const command = new ByteWriter(16);

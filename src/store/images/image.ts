@@ -3,7 +3,7 @@ import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import type { Index } from "../../raft/mod.ts";
-import { settingNames, writeSettings, keyBytes } from "../../wire/mod.ts";
+import { storedSettings, writeSettings, keyBytes } from "../../wire/mod.ts";
 import {
   responsesSection,
   changesSection,
@@ -25,6 +25,7 @@ import {
   writeVersion,
   aliasesSection,
   compactedKeysSection,
+  timesSection,
   writeLeaseAlias,
 } from "./image_codec.ts";
 import type { ImageSource } from "../state_machine.ts";
@@ -69,6 +70,7 @@ export class StoreImage implements ImageSource {
       recordsOf,
       aliasesOf,
       compactedKeysOf,
+      timesOf,
     ]
       .slice(0, sectionCountOf(format))
       .map((sectionOf) => sectionOf(state));
@@ -133,11 +135,12 @@ export class StoreImage implements ImageSource {
 }
 
 function settingsOf({ settings }: StoreState): Section {
+  const stored = storedSettings(settings);
   const write = (writer: ByteWriter): boolean => {
-    writeSettings(writer, settings);
+    writeSettings(writer, stored);
     return true;
   };
-  return { tag: settingsSection, count: settingNames.length, write, close: () => undefined };
+  return { tag: settingsSection, count: Object.keys(stored).length, write, close: () => undefined };
 }
 
 function keysOf({ keys }: StoreState): Section {
@@ -205,6 +208,11 @@ function compactedKeysOf({ keys }: StoreState): Section {
   );
 }
 
+function timesOf({ keys }: StoreState): Section {
+  const numbers = keys.times.copy();
+  return { ...listSection(timesSection, numbers, (writer, number) => writer.u53(number)), count: numbers.length / 2 };
+}
+
 function writeLengthPrefixed(writer: ByteWriter, bytes: Uint8Array): void {
   writer.u32(bytes.length);
   writer.bytes(bytes);
@@ -213,7 +221,7 @@ function writeLengthPrefixed(writer: ByteWriter, bytes: Uint8Array): void {
 /** A section of immutable items. */
 function listSection<Item>(
   tag: number,
-  items: readonly Item[],
+  items: ArrayLike<Item>,
   writeItem: (writer: ByteWriter, item: Item) => void,
 ): Section {
   let next = 0;

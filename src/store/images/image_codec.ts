@@ -7,7 +7,7 @@
  *     header       u32 magic, u32 format, u53 appliedIndex, u53 revision, u53 compactedRevision,
  *                  u53 session floor, u53 number of responses ever saved, u53 number of lease grants and renewals
  *     section      u8 tag, u53 number of items, items
- *     1 settings   u8 number, u53 value, in the order of their numbers
+ *     1 settings   u8 number, u53 value, in the order of their numbers; history_age only if it is set
  *     2 keys       the live keys, in byte order: stamp, key, value
  *     3 changes    since the compacted revision, from the newest to the oldest, each with the version that it replaced:
  *                  u8 flags (1: a delete, 2: it replaced nothing), u53 revision, stamp of the replaced version, key,
@@ -22,6 +22,7 @@
  *     9 records    u32 length, the encoding of src/store/records.ts. Only from format 18 on
  *    10 aliases    of leases: u53 id, i64 alias, u8 used, u53 end revision
  *    11 compacted  the keys that the compacted revision changed: u32 length, key
+ *    12 times      oldest first: u53 revision, u53 second (0: unknown). Only from format 19 on
  *     stamp        u16 keyLength, u32 valueLength, u53 createRevision, u53 modRevision, u53 version, u53 lease
  *     end          u8 255, u53 number of items in all sections, u64 state hash, u32 CRC-32 of everything before it
  */
@@ -91,6 +92,7 @@ export const spacesSection = 8;
 export const recordsSection = 9;
 export const aliasesSection = 10;
 export const compactedKeysSection = 11;
+export const timesSection = 12;
 /** In encoding order. Each format contains a prefix of this list. */
 export const sections = [
   settingsSection,
@@ -104,6 +106,7 @@ export const sections = [
   recordsSection,
   aliasesSection,
   compactedKeysSection,
+  timesSection,
 ] as const;
 export const endSection = 255;
 
@@ -116,6 +119,7 @@ export const responseHeadBytes = 1 + 4 + 3 * 8;
 export const leaseBytes = 5 * 8 + 1;
 export const leaseAliasBytes = 3 * 8 + 1;
 export const levelBytes = 8;
+export const timeMarkBytes = 2 * 8;
 /** The length prefix of a variable-length item, such as the rules or the space directory. */
 export const lengthHeadBytes = 4;
 /** Between the tag and the checksum. */
@@ -133,6 +137,7 @@ const formats = [
   { level: featureLevels.users, format: 16, sectionCount: 7 },
   { level: featureLevels.spaces, format: 17, sectionCount: 8 },
   { level: featureLevels.records, format: 18, sectionCount: 11 },
+  { level: featureLevels.time, format: 19, sectionCount: 12 },
 ] as const;
 
 /** The oldest format that supports the cluster's agreed feature level. */

@@ -44,6 +44,8 @@ import {
   compactedKeysSection,
   leaseAliasBytes,
   readLeaseAlias,
+  timeMarkBytes,
+  timesSection,
 } from "./image_codec.ts";
 import { RestoredVersions, type VersionSink } from "./restored_versions.ts";
 import { Records } from "../records.ts";
@@ -162,11 +164,15 @@ export class ImageRestorer {
         return this.decodeItems(reader, this.aliases(), count, null);
       case compactedKeysSection:
         return this.decodeItems(reader, this.compactedKeys(), count, null);
+      case timesSection:
+        return this.decodeItems(reader, this.times(), count, null);
     }
   }
 
   private settings(count: number): DecodeStep {
-    if (count !== settingNames.length) throw new CorruptError(`${count} settings, not ${settingNames.length}`);
+    const isComplete = count === settingNames.length || count === settingNames.length - 1; // history_age is optional
+    if (!isComplete)
+      throw new CorruptError(`${count} settings, not ${settingNames.length - 1} or ${settingNames.length}`);
     return {
       bytes: count * settingBytes,
       decode: (reader) => {
@@ -315,6 +321,20 @@ export class ImageRestorer {
 
   private compactedKeys(): ItemDecoder {
     return lengthPrefixedDecoder((reader, length) => this.state.keys.compactedKeys.add(reader.bytes(length)));
+  }
+
+  private times(): ItemDecoder {
+    const { keys } = this.state;
+    return {
+      headBytes: 0,
+      decodeHead: () => timeMarkBytes,
+      decodeBody: (reader) => {
+        const mark = { revision: reader.u53(), second: reader.u53() };
+        if (mark.revision > keys.revision + 1 || !keys.times.restore(mark))
+          throw new CorruptError("the times in the snapshot are out of order");
+      },
+      end: () => undefined,
+    };
   }
 
   private decodeTrailer(reader: ByteReader): null {

@@ -266,6 +266,12 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   }
   expect((await ask("GET /v1/watch?from=9999")).status).toBe(404);
   await ask("POST /v1/level", json({ level: 1 }));
+  expect((await ask("GET /v1/history?key=a&at=1h")).status).toBe(410);
+  for (const age of ["1h", "none"]) {
+    await ask("PATCH /v1/settings", json({ history_age: age }));
+    await ask("GET /v1/settings");
+  }
+  expect((await ask("GET /v1/kv?at=0s")).status).toBe(200);
   for (const [revision, status] of [
     [3, 200],
     [3, 410],

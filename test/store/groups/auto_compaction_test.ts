@@ -13,7 +13,7 @@ test("a leader proposes a compaction only if automatic compaction is on", () => 
     const machine = new StoreMachine(
       store,
       { ...defaultLimits, autoCompaction },
-      { now: () => 0, propose: (request) => void proposed.push(request) },
+      { now: () => 0, wallTime: () => 0, clusterLevel: () => 0, propose: (request) => void proposed.push(request) },
     );
     machine.onAppliedAsLeader(0);
     expect(proposed).toHaveLength(autoCompaction ? 1 : 0);

@@ -1,6 +1,8 @@
 /** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
 import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { invalidRequestTo } from "../../../lib/errors.ts";
+import { durationText } from "../../../lib/duration.ts";
+import { spanMs } from "../../../lib/moment.ts";
+import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import {
   backupSettingNames,
@@ -10,7 +12,7 @@ import {
 } from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
-import { settingNames, type Settings, writeSet } from "../../../wire/mod.ts";
+import { settingBounds, settingNames, type Settings, writeSet } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -25,11 +27,9 @@ const bodyBytesMax = 64 * 1024;
 
 export const getSettings: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  return jsonResponse(
-    exchange.context,
-    { status: 200 },
-    { ...(await readSettings(exchange)), ...readBackupSettings(exchange) },
-  );
+  const { history_age: ageSeconds, ...others } = await readSettings(exchange);
+  const age = ageSeconds > 0 && { history_age: durationText(1000 * ageSeconds) };
+  return jsonResponse(exchange.context, { status: 200 }, { ...others, ...age, ...readBackupSettings(exchange) });
 };
 
 /** Responds with all settings after the change. */
@@ -54,8 +54,20 @@ function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> 
     if (backupSettingNames.some((known) => known === key)) continue;
     const name = settingNames.find((known) => known === key);
     if (name === undefined) throw invalid(`there is no setting ${JSON.stringify(key)}`);
-    if (typeof value !== "number") throw invalid(`${name} is not a number`);
-    settings[name] = value;
+    if (name === "history_age") settings[name] = ageSecondsOf(value);
+    else if (typeof value === "number") settings[name] = value;
+    else throw invalid(`${name} is not a number`);
   }
   return settings;
+}
+
+function ageSecondsOf(value: unknown): number {
+  const text = String(value).trim().toLowerCase();
+  const ageMs = ["none", "off", "0"].includes(text) ? 0 : typeof value === "string" ? spanMs(text) : null;
+  if (ageMs !== null && ageMs <= 1000 * settingBounds.history_age.max) return Math.ceil(ageMs / 1000);
+  throw invalidRequest(
+    "change settings",
+    "history_age must be a duration of up to 3650d, or none",
+    "proa cluster set history_age=24h",
+  );
 }

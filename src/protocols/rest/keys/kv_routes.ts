@@ -18,6 +18,7 @@ import {
   type Query,
   revisionParameter,
 } from "../request/target.ts";
+import { revisionAtParameter } from "./at_parameter.ts";
 import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
 import { largeJsonResponse } from "./large_json.ts";
@@ -35,7 +36,7 @@ const limitMax = 0xffff_ffff;
 
 /** `GET|PUT|DELETE /v1/kv/{key}`: the key is in the path. */
 export const getKeyInPath: Handler = (exchange) =>
-  getKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, ["consistency", "revision"]));
+  getKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, ["consistency", "revision", "at"]));
 export const putKeyInPath: Handler = (exchange) =>
   putKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, leaseParameters));
 export const deleteKeyInPath: Handler = (exchange) => deleteKey(exchange, keyInPath(exchange, []));
@@ -49,6 +50,7 @@ export const getInQuery: Handler = (exchange) => {
     "keys_only",
     "consistency",
     "revision",
+    "at",
   ]);
   const key = keyInQuery(query);
   return key === null ? listRange(exchange, query) : getKey(exchange, key, query);
@@ -72,8 +74,11 @@ export const deleteInQuery: Handler = (exchange) => {
 async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
   const conditions = readConditions(exchange.request.headers, "get");
 
-  const revision = revisionParameter(query, "revision");
-  const state = await readKey(exchange, { key, revision, consistency: consistencyOf(query) });
+  const consistency = consistencyOf(query);
+  const revision = query.has("at")
+    ? await revisionAtParameter(exchange, query, { replaces: "revision", consistency })
+    : revisionParameter(query, "revision");
+  const state = await readKey(exchange, { key, revision, consistency });
   if (state === null) {
     const atRevision = revision === null ? "" : ` at revision ${revision}`;
     throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${atRevision}`, {
@@ -137,15 +142,12 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
   const limit = integerParameter(query, "limit", limitMax);
   const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
-  const rangeQuery = {
-    ...range,
-    limit,
-    keysOnly,
-    revision: revisionParameter(query, "revision"),
-    consistency: consistencyOf(query),
-  };
-  const page = await listKeys(exchange, rangeQuery);
-  return largeJsonResponse(exchange, await rangePage(page, { applied: page.applied, keysOnly }));
+  const consistency = consistencyOf(query);
+  const at = query.has("at") ? await revisionAtParameter(exchange, query, { replaces: "revision", consistency }) : null;
+  const revision = at ?? revisionParameter(query, "revision");
+  const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
+  const json = await rangePage(page, { applied: page.applied, keysOnly });
+  return largeJsonResponse(exchange, at === null ? json : { at_revision: at, ...json });
 }
 
 async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResponse> {

@@ -76,11 +76,12 @@ export class WholeNode {
     const transport = new GuardedTransport(peerPort);
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
     const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
-    const node = (this.node = new Node({ ...config, ...own }, { ...ports, transport }));
     const base = simPlatform(sockets, this.process, clock, random);
+    const wallTime = (): number => base.wallTime() + machine.wallOffsetMs;
+    const node = (this.node = new Node({ ...config, ...own }, { ...ports, transport, wallTime }));
     const platform: ServicePlatform = {
       ...base,
-      wallTime: () => base.wallTime() + machine.wallOffsetMs,
+      wallTime,
       passwords: simHasher(clock),
       residentBytes: () => (machine.isMemoryFull ? gibibyte : 0),
       resolveHost: (name) => Promise.resolve([sockets.names.get(name) ?? []].flat()),

@@ -1,0 +1,103 @@
+/** Maps times to revisions and revisions to times, in the space of the call. */
+import { unreachable } from "../../lib/assert.ts";
+import { durationText } from "../../lib/duration.ts";
+import { ProaError } from "../../lib/errors.ts";
+import { type Moment, timeText } from "../../lib/moment.ts";
+import type { Consistency } from "../../store/groups/mod.ts";
+import {
+  clockSkewSecondsMax,
+  featureLevels,
+  readRevisionAtResponse,
+  readSettingsResponse,
+  readTimesResponse,
+  secondOf,
+  timesPerQueryMax,
+  writeRevisionAtQuery,
+  writeSettingsQuery,
+  writeTimesQuery,
+} from "../../wire/mod.ts";
+import { authorize, awaitApplied, type Call, inDefaultSpace, query } from "../call.ts";
+import { groupZero } from "../group.ts";
+
+/**
+ * The newest revision that was written in or before the second of `moment`. A duration counts from this node's clock.
+ * Rejects with TIME_UNKNOWN.
+ */
+export async function revisionAt(call: Call, moment: Moment, consistency: Consistency): Promise<number> {
+  const nowMs = call.context.platform.wallTime();
+  const second = secondOf(moment.kind === "ago" ? nowMs - moment.agoMs : moment.timeMs);
+  const horizon = secondOf(nowMs) + clockSkewSecondsMax;
+  const unknown = (reason: string, hint: string, revision?: number): ProaError =>
+    new ProaError("TIME_UNKNOWN", `Cannot read at ${timeText(1000 * second)}: ${reason}`, { hint, revision });
+  if (!recordsTimes(call)) {
+    await authorize(call, "user");
+    if (consistency !== "stale") await awaitApplied(inDefaultSpace(call));
+    if (!recordsTimes(call))
+      throw unknown(
+        `the cluster records times only from feature level ${featureLevels.time} on`,
+        "to record them from now on: proa cluster upgrade",
+      );
+  }
+  if (second > horizon)
+    throw unknown(
+      `that time is in the future; the node's clock shows ${timeText(nowMs)}`,
+      "omit the time to read the current state",
+    ).with({ reason: "future_time" });
+  const result = await query(
+    call,
+    consistency,
+    (writer) => writeRevisionAtQuery(writer, { second, horizon }),
+    readRevisionAtResponse,
+  );
+  const { outcome, revision } = result;
+  const recorded = result.second === null ? null : timeText(1000 * result.second);
+  const hint = `read at revision ${revision} instead`;
+  switch (outcome) {
+    case "found":
+      return revision;
+    case "tooOld": {
+      const { history_age: age } = await query(call, consistency, writeSettingsQuery, readSettingsResponse);
+      const start = recorded === null ? "the history has no times" : `the times in the history begin at ${recorded}`;
+      const cause =
+        age > 0 && second >= secondOf(nowMs) - age
+          ? `history_age is ${durationText(1000 * age)}, but it was set later, or history_bytes, low memory or a manual compaction overrode it`
+          : "earlier revisions are compacted or have no time";
+      throw unknown(`${start}; ${cause}`, hint, revision);
+    }
+    case "unrecorded":
+      throw unknown(
+        `the revisions after ${revision} have no time, as happens if the leader's clock is behind an earlier recorded time`,
+        hint,
+        revision,
+      );
+    case "ahead":
+      throw unknown(
+        `revision ${revision + 1} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
+        hint,
+        revision,
+      );
+    default:
+      return unreachable(outcome);
+  }
+}
+
+/** When each of `revisions` was written, in milliseconds since 1970; null if that is unknown. */
+export async function timesOf(
+  call: Call,
+  revisions: readonly number[],
+  consistency: Consistency,
+): Promise<readonly (number | null)[]> {
+  if (!recordsTimes(call)) return revisions.map(() => null);
+  const times: (number | null)[] = [];
+  for (let start = 0; start < revisions.length; start += timesPerQueryMax) {
+    const part = revisions.slice(start, start + timesPerQueryMax);
+    const seconds = await query(call, consistency, (writer) => writeTimesQuery(writer, part), readTimesResponse);
+    times.push(...seconds.map((second) => (second === null ? null : 1000 * second)));
+  }
+  return times;
+}
+
+/** Below this level, a query may be forwarded to a node that cannot decode it. */
+function recordsTimes({ context }: Call): boolean {
+  return context.node.view(groupZero).level >= featureLevels.time;
+}

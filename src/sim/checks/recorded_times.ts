@@ -1,0 +1,107 @@
+/** Checks the times of revisions against the "time" commands in the log, on every node that applies an entry (I13). */
+import { ByteReader } from "../../lib/byte_reader.ts";
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { Entry, Index } from "../../raft/mod.ts";
+import type { Store } from "../../store/mod.ts";
+import {
+  clockSkewSecondsMax,
+  decodeTime,
+  payloadCursor,
+  readHistoryResponse,
+  readRevisionAtResponse,
+  writeHistory,
+  writeRevisionAtQuery,
+} from "../../wire/mod.ts";
+import { check } from "../run/violation.ts";
+
+/** How many of the newest and of the oldest readable revisions are compared after each entry. */
+const checkedRevisions = 8;
+
+export class RecordedTimes {
+  private appliedIndex: Index = 0;
+  /** The time of each revision when it was first applied. */
+  private readonly seconds: (number | null)[] = [null, null];
+  /** The last reading of the current leader's clock; null before its first. */
+  private reading: number | null = null;
+  /** The latest reading of any leader, and the latest one before {@link reading}. */
+  private latest = 0;
+  private latestBefore = 0;
+
+  onApplied(entry: Entry, store: Store): void {
+    if (entry.index > this.appliedIndex) this.onFirstApplied(entry, store);
+    if (this.latest === 0) return;
+    const { revision } = store;
+    const first = compactedRevisionOf(store) + 1;
+    for (let offset = 0; offset < checkedRevisions && first + offset <= revision; offset++) {
+      for (const each of [first + offset, revision - offset]) {
+        const [now, before] = [store.times.secondOf(each), this.seconds[each]];
+        check(now === before, "I13", () => `the time of revision ${each} changed from ${before} to ${now} (I13)`);
+      }
+    }
+    if (first <= revision) this.checkQuery(store, first + (entry.index % (revision - first + 1)));
+  }
+
+  private onFirstApplied(entry: Entry, store: Store): void {
+    this.appliedIndex = entry.index;
+    if (entry.kind === "noop") this.reading = null;
+    if (entry.kind !== "commands") return;
+    const readings = [this.reading];
+    // A reading that is later than all earlier ones always dates its revisions.
+    let mustBeDated = this.reading !== null && this.reading > this.latestBefore;
+    for (let cursor = payloadCursor(entry.payload), position = 0; cursor.next(); position++) {
+      if (cursor.kind !== "time") continue;
+      this.reading = decodeTime(cursor.body());
+      this.latestBefore = this.latest;
+      this.latest = Math.max(this.latest, this.reading);
+      if (position === 0) readings.pop();
+      mustBeDated = (position === 0 || mustBeDated) && this.reading > this.latestBefore;
+      readings.push(this.reading);
+    }
+    for (let revision = this.seconds.length; revision <= store.revision; revision++) {
+      const second = store.times.secondOf(revision);
+      this.seconds.push(second);
+      if (second !== null) this.checkNewTime(store, revision, readings);
+      else if (mustBeDated)
+        check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time (I13)`);
+    }
+  }
+
+  /** A time is close to a reading of the leader that wrote the revision, and never precedes a readable earlier time. */
+  private checkNewTime(store: Store, revision: number, readings: readonly (number | null)[]): void {
+    const second = this.seconds[revision] ?? 0;
+    const isNear = readings.some((one) => one !== null && second >= one && second <= one + clockSkewSecondsMax);
+    check(isNear, "I13", () => `revision ${revision} has time ${second}, but the leader read ${readings.join()} (I13)`);
+    const earlier = this.seconds.findLastIndex((one, at) => at < revision && one !== null);
+    check(
+      earlier <= compactedRevisionOf(store) || (this.seconds[earlier] ?? 0) <= second,
+      "I13",
+      () => `time goes backwards from revision ${earlier} to ${revision} (I13)`,
+    );
+  }
+
+  /** The time of a readable revision must select the last revision of that second, unless undated revisions follow. */
+  private checkQuery(store: Store, revision: number): void {
+    const second = this.seconds[revision] ?? null;
+    if (second === null) return;
+    let last = revision;
+    while (last < store.revision && this.seconds[last + 1] === second) last++;
+    const expected = `${last < store.revision && this.seconds[last + 1] === null ? "unrecorded" : "found"} ${last}`;
+    const result = readRevisionAtResponse(
+      read(store, (writer) => writeRevisionAtQuery(writer, { second, horizon: Number.MAX_SAFE_INTEGER })),
+    );
+    const actual = `${result.outcome} ${result.revision}`;
+    check(actual === expected, "I13", () => `time ${second} gives "${actual}" instead of "${expected}" (I13)`);
+  }
+}
+
+function compactedRevisionOf(store: Store): number {
+  const query = { key: Uint8Array.of(0), below: null, limit: 1 };
+  return readHistoryResponse(read(store, (writer) => writeHistory(writer, query))).compactedRevision;
+}
+
+function read(store: Store, write: (writer: ByteWriter) => void): ByteReader {
+  const [query, response] = [new ByteWriter(32), new ByteWriter(64)];
+  write(query);
+  store.read(query.peek(), response, { clock: null, responsesBytesMax: Infinity });
+  return new ByteReader(response.peek());
+}

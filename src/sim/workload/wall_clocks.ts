@@ -1,0 +1,28 @@
+/** Makes the leaders of a run record times, from wall clocks that are skewed and jump in both directions. */
+import { ByteWriter } from "../../lib/byte_writer.ts";
+import { featureLevels, writeLevel } from "../../wire/mod.ts";
+import { between, happens, pick, streamOf, waitMs } from "../run/random_draws.ts";
+import type { Cluster } from "../world/cluster.ts";
+
+/** Runs until `isOver`. The level rises in the middle of the run, so the first revisions have no time. */
+export function startWallClocks(cluster: Cluster, isOver: () => boolean): void {
+  const random = streamOf(cluster.plan.seed, "wall clocks");
+  if (happens(random, 0.3)) return;
+  const errorsMs = happens(random, 0.5) ? [0, 3000] : [0, 3000, 20_000, 1e10];
+  const step = (): void => {
+    if (isOver()) return;
+    const host = happens(random, 0.5) ? cluster.leader : pick(random, cluster.hosts);
+    if (host !== null) host.wallOffsetMs = pick(random, errorsMs) * between(random, -1, 1);
+    cluster.leader?.request(
+      (node, onResponse) => {
+        if (node.view(0).level >= featureLevels.time) return onResponse();
+        const writer = new ByteWriter(16);
+        writeLevel(writer, featureLevels.time);
+        node.write(0, { commands: writer.take(), count: 1, stamp: node.rules(0).stamp }, onResponse);
+      },
+      () => undefined,
+    );
+    cluster.timeline.after(waitMs(random, cluster.plan.limits.electionTimeoutMs), step);
+  };
+  step();
+}
