@@ -34,9 +34,9 @@ export const shapes = {
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
   put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number" },
   delete: { ...call, ifRevision: "number" },
-  get: { ...read, revision: "number" },
-  range: { ...read, revision: "number", limit: "number", keysOnly: "boolean" },
-  history: { ...read, below: "number", limit: "number" },
+  get: { ...read, revision: "number", at: "checked" },
+  range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean" },
+  history: { ...read, below: "number", limit: "number", times: "boolean" },
   watch: {
     ...call,
     from: "number",

@@ -48,6 +48,11 @@ export interface ReadOptions extends CallOptions {
   readonly consistency?: Consistency | undefined;
   /** Reads at this revision, or rejects with `COMPACTED` if it is compacted. Default: the current revision. */
   readonly revision?: number | undefined;
+  /**
+   * Instead of `revision`: reads the state at the end of this second. A string is a duration ago, such as `10m`, or a
+   * timestamp, by default in local time. Rejects with `TIME_UNKNOWN` if the history does not cover the time.
+   */
+  readonly at?: Date | string | undefined;
 }
 
 /** The precondition of a write. */
@@ -108,6 +113,8 @@ export interface HistoryOptions extends CallOptions {
   readonly below?: number | undefined;
   /** The maximum number of versions in a page. Default: as many as fit in an 8 MiB response. */
   readonly limit?: number | undefined;
+  /** Adds `timeMs` to each version. */
+  readonly times?: boolean | undefined;
 }
 
 /** What to watch: one key, or a range. */

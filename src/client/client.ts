@@ -34,6 +34,7 @@ import {
   type RangePage,
 } from "./keys/operations.ts";
 import { rangeOf, rangeToDelete, rangeToWatch, type Selection } from "./keys/selection.ts";
+import { historyPageOf, momentOf } from "./keys/times.ts";
 import { txnOperation, type Txn, type TxnOutcome } from "./keys/txn.ts";
 import { ClientLeases } from "./leases/leases.ts";
 import { acquireLock, type Lock, lockKeyPrefix, type LockOptions } from "./leases/lock.ts";
@@ -55,7 +56,8 @@ import { type Update, View } from "./views/view.ts";
 import { Admin } from "./admin.ts";
 import { ClusterChoice } from "./cluster_choice.ts";
 import { closedError } from "./call_errors.ts";
-import { HttpClient } from "./http/client.ts";
+import { HttpClient, type HttpClientOptions } from "./http/client.ts";
+import { keyHistory, revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
 
 const timeoutMsDefault = 5000;
@@ -79,6 +81,7 @@ export class Client {
   private readonly pipeline: Pipeline;
   private readonly updater: Updater;
   private readonly root: View<string>;
+  private readonly httpOptions: Omit<HttpClientOptions, "deadline"> & { readonly platform: Platform };
 
   /** Use `connect`, which supplies the platform. Throws a `NotAppliedError` for a malformed endpoint. */
   constructor(options: ConnectOptions, platform: Platform, choice?: ClusterChoice) {
@@ -105,6 +108,7 @@ export class Client {
       space: checkedSpace(options.space),
       closing: this.closing.signal,
     };
+    this.httpOptions = target;
     this.router = new Router({ ...target, clock });
     this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
       if (this.closing.signal.aborted) throw outcomeError(closedError("administer the cluster"));
@@ -150,6 +154,7 @@ export class Client {
   /** Reads a key. Returns null if the key does not exist. */
   async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | null> {
     checkFields(options, shapes.get, "get options");
+    if (options.at !== undefined) return this.get(key, await this.pinned(options));
     const { consistency = "linearizable", revision } = options;
     return await this.run(getOperation(bytesOf(key), { consistency, revision: checkedRevision(revision) }), options);
   }
@@ -188,12 +193,17 @@ export class Client {
     checkFields(options, shapes.history, "history options");
     const { consistency = "linearizable", limit } = options;
     const query = { key: bytesOf(key), below: checkedRevision(options.below), limit: checkedLimit(limit) };
-    return this.run(historyOperation(query, consistency), options);
+    const operation = historyOperation(query, consistency);
+    if (options.times !== true) return this.run(operation, options);
+    return this.overHttp(options, async (http) =>
+      historyPageOf(query.key, await keyHistory(http, { ...query, consistency })),
+    );
   }
 
   /** Reads one page of a range, with keys in byte order. */
   async range(selection: Selection, options: RangeOptions = {}): Promise<RangePage> {
     checkFields(options, shapes.range, "range options");
+    if (options.at !== undefined) return this.range(selection, await this.pinned(options));
     const { keysOnly = false, consistency = "linearizable" } = options;
     const revision = checkedRevision(options.revision);
     const limit = checkedLimit(options.limit);
@@ -205,7 +215,7 @@ export class Client {
     checkFields(options, shapes.range, "scan options");
     const { end } = rangeOf(selection);
     const { timeoutMs, signal, consistency, keysOnly, limit = pageKeysMax } = options;
-    let { revision } = options;
+    let { revision } = options.at === undefined ? options : await this.pinned(options);
     for (let rest: Selection | null = selection; rest !== null;) {
       const page: RangePage = await this.range(rest, { timeoutMs, signal, consistency, keysOnly, limit, revision });
       const pacer = new Pacer(this.clock);
@@ -311,8 +321,9 @@ export class Client {
     return this.updater.add(bytesOf(key), { by }, options);
   }
 
-  /** Returns the store's current revision, by a linearizable read. */
-  async revision({ timeoutMs, signal }: CallOptions = {}): Promise<number> {
+  /** Returns the store's current revision, or its revision at the time `at`, by a linearizable read. */
+  async revision({ timeoutMs, signal, at }: CallOptions & Pick<ReadOptions, "at"> = {}): Promise<number> {
+    if (at !== undefined) return this.revisionAt(at, { timeoutMs, signal });
     return (await this.range(emptyRange, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
   }
 
@@ -330,6 +341,37 @@ export class Client {
   /** Runs an operation that has no method of its own. Rejects as all calls do. */
   run<T>(operation: Operation<T>, { timeoutMs = this.timeoutMs, signal }: CallOptions = {}): Promise<T> {
     return this.pipeline.run(operation, { timeoutMs: checkedTimeout(timeoutMs), signal: signal ?? null });
+  }
+
+  /** Replaces `at` by its revision, and the timeout by the time that is left. */
+  private async pinned<Options extends ReadOptions>(options: Options): Promise<Options> {
+    const { at, timeoutMs = this.timeoutMs } = options;
+    if (at === undefined) return options;
+    if (options.revision !== undefined) throw invalidCall("Cannot read: at and revision are mutually exclusive");
+    const deadline = this.clock.now() + timeoutMs;
+    const revision = await this.revisionAt(at, options);
+    return { ...options, at: undefined, revision, timeoutMs: Math.max(1, deadline - this.clock.now()) };
+  }
+
+  private revisionAt(at: Date | string, options: ReadOptions): Promise<number> {
+    const { consistency = "linearizable" } = options;
+    const moment = momentOf(at, this.httpOptions.platform.wallTime());
+    return this.overHttp(options, (http) => revisionAt(http, { moment, consistency }));
+  }
+
+  /** Runs a read over HTTP. Rejects as all calls do. */
+  private async overHttp<T>(options: CallOptions, read: (http: HttpClient) => Promise<T>): Promise<T> {
+    const { timeoutMs = this.timeoutMs, signal } = options;
+    const closing = AbortSignal.any([this.closing.signal, ...(signal ? [signal] : [])]);
+    const deadline = this.clock.now() + checkedTimeout(timeoutMs);
+    try {
+      closing.throwIfAborted();
+      return await read(new HttpClient({ ...this.httpOptions, closing, deadline }));
+    } catch (error) {
+      signal?.throwIfAborted();
+      if (closing.aborted) throw outcomeError(closedError("read"));
+      throw error instanceof ProaError ? outcomeError(error) : error;
+    }
   }
 }
 

@@ -119,7 +119,11 @@ describe("kv", () => {
     const missing = refusal(404, { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key" });
     await withServers([foreignNode(() => missing)], async ({ endpoint }) => {
       const { status, stdout, stderr } = await proa(["kv", "get", "a", "-e", endpoint]);
-      expect([status, stdout, stderr]).toEqual([5, "", "proa: error: Cannot get: there is no such key\n"]);
+      expect([status, stdout, stderr]).toEqual([
+        5,
+        "",
+        "proa: error: Cannot get a: there is no such key\nhint: list the keys: proa kv ls\n",
+      ]);
     });
   });
 

@@ -59,9 +59,10 @@ test("only a lower retention needs confirmation", () => {
     { backup_keep_daily: 7 },
     { request_answers: 5 },
     { history_age: "none" },
+    { history_age: "1h" },
   ])
     expect(retentionQuestion(current, changes)).toBe(null);
-  expect(retentionQuestion(current, { backup_keep: 2, history_age: "1h" })).toBe(
-    "Lower history_age from none to 1h and backup_keep from 24 to 2, and discard the history and backups beyond that?",
+  expect(retentionQuestion({ ...current, history_age: "1h" }, { backup_keep: 2, history_age: "none" })).toBe(
+    "Lower history_age from 1h to none and backup_keep from 24 to 2, and discard the history and backups beyond that?",
   );
 });

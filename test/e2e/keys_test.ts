@@ -67,7 +67,9 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
     await client.put("apple", "1");
     const { revision } = await client.put("app/a", "1");
     expect(await sh("echo a=1 | proa kv import --prefix app --delete")).toMatch(/use --prefix app\/.*\nexit 2$/);
-    expect(await sh("proa kv revert app/ --rev 1")).toMatch(/hint: add --prefix\nexit 5$/);
+    expect(await sh("proa kv revert app/ --rev 1")).toMatch(
+      /hint: add --prefix: proa .*kv revert --prefix app\/ --rev 1\nexit 5$/,
+    );
     expect(await client.revision()).toBe(revision);
     expect(await sh("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
   }));

@@ -145,7 +145,8 @@ const set = command({
   description:
     "Without arguments, shows the settings, which are replicated to all nodes. " +
     "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
-    "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. backup_to: an " +
+    "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. history_age: a duration such as 7d, or none; " +
+    "younger revisions are retained beyond history_revisions, but not beyond history_bytes. backup_to: an " +
     "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
     "them (1h). backup_keep: how many to keep (24). backup_keep_daily, backup_keep_weekly: for how many days and weeks " +
     "to keep one more (0). backup_recipients: the public keys of age that all backups are encrypted to, or none.",
@@ -156,6 +157,7 @@ const set = command({
   examples: [
     { command: "proa cluster set", description: "shows all settings" },
     { command: "proa cluster set history_revisions=1000", description: "keeps a thousand revisions" },
+    { command: "proa cluster set history_age=7d", description: "keeps at least a week of history" },
     { command: "proa cluster set history_bytes=1GiB history_revisions=1000000", description: "two at once" },
     { command: "proa cluster set backup_to=/mnt/backups backup_interval=6h", description: "schedules backups" },
   ],

@@ -1,5 +1,5 @@
 /** Describes cluster settings at a terminal: their values, and the changes that discard data. */
-import { durationMs } from "../../../src/lib/duration.ts";
+import { spanMs } from "../../../src/lib/moment.ts";
 
 type Settings = Readonly<Record<string, unknown>>;
 
@@ -33,8 +33,8 @@ export function retentionQuestion(current: Settings, changes: Settings): string 
   return `Lower ${steps.join(" and ")}, and discard the ${data} beyond that?`;
 }
 
-/** An age that is not set limits nothing. Any other setting that is absent retains nothing. */
+/** A setting that is absent retains nothing. */
 function limitOf(name: string, value: unknown): number {
-  if (name === "history_age") return durationMs(String(value)) ?? Infinity;
+  if (name === "history_age") return spanMs(String(value).toLowerCase()) ?? 0;
   return typeof value === "number" ? value : 0;
 }

@@ -27,12 +27,18 @@ export async function set(
   );
   if (isChange) output.confirmation(settings, lines.join("\n"));
   else output.result(settings, () => `${lines.join("\n")}\n`);
+  if ("history_age" in changes && settings.history_age !== undefined) {
+    const bytes = settingText("history_bytes", settings.history_bytes);
+    output.note(
+      `history is kept for at least ${settings.history_age}, as long as it fits in history_bytes (${bytes}) and in memory`,
+    );
+  }
   if ("backup_to" in changes && "backup_to" in settings)
     context.output.note("the first backup starts now; see its result with proa backup status");
 }
 
 function parseAssignment(text: string): readonly [string, number | string] {
-  const [, textual, value = ""] = /^(backup_to|backup_interval|backup_recipients)=(.*)$/s.exec(text) ?? [];
+  const [, textual, value = ""] = /^(history_age|backup_to|backup_interval|backup_recipients)=(.*)$/s.exec(text) ?? [];
   if (textual !== undefined) return [textual, value];
   const [, name, digits, unit] = /^([a-z_]+)=(\d{1,15})(|KiB|MiB|GiB)$/.exec(text) ?? [];
   const factor = bytesOfUnit[unit ?? ""];

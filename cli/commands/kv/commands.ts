@@ -5,6 +5,7 @@ import { keyEncoding } from "../../input/key_encoding.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
 import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
 import { kvEditCommands } from "./edit_commands.ts";
+import { atOption } from "./time_options.ts";
 
 const consistency = optionOr(
   "level",
@@ -65,6 +66,7 @@ const get = command({
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
     raw: flag("write raw bytes even to a terminal"),
     rev: option("revision", integer(1), "the value that the key had at this revision"),
+    at: atOption("the value at this time"),
     default: option("text", text, "print this if the key does not exist, and exit with 0"),
     consistency,
     keyEncoding,
@@ -74,6 +76,7 @@ const get = command({
     { command: "proa kv get greeting --json", description: "with its revisions" },
     { command: "proa kv get config/ --prefix", description: "all keys below config/, with their values" },
     { command: "proa kv get greeting --rev 41", description: "an earlier value; exit 5 if it is compacted" },
+    { command: "proa kv get greeting --at 10m", description: "the value ten minutes ago" },
     { command: "proa kv get image > image.png", description: "any bytes" },
     { command: "proa kv get workers --default 4", description: "the value, or 4 if the key is missing" },
     {
@@ -166,6 +169,7 @@ const ls = command({
     keysOnly: flag("leave values out of JSON"),
     count: flag("print only how many keys there are"),
     rev: option("revision", integer(1), "the keys as they were at this revision"),
+    at: atOption("the keys at this time"),
     consistency,
     keyEncoding,
   },
@@ -173,6 +177,7 @@ const ls = command({
     { command: "proa kv ls", description: "every key" },
     { command: "proa kv ls app/ --depth 1", description: "one level, like a directory" },
     { command: "proa kv ls session/ --values", description: "keys below session/, with their values" },
+    { command: "proa kv ls app/ --values --at 09:00", description: "app/ at nine o'clock today, in local time" },
     { command: "proa kv ls session/ --count", description: "how many keys are below session/" },
     {
       command: "proa kv ls --limit 100 --json",
@@ -225,7 +230,8 @@ const history = command({
   inSpace: true,
   summary: "Show the versions of a key",
   description:
-    "Prints the revision, put or del, and the value of each retained version, newest first. Cluster settings " +
+    "Prints the revision, put or del, and the value of each retained version, newest first. A terminal and " +
+    "--json also show the second of each write, if it is known. Cluster settings " +
     "control how much history is retained (proa cluster set). Exits with 5 if there is none.",
   args: { key: required(text, "the key") },
   options: {
@@ -237,7 +243,7 @@ const history = command({
   examples: [
     { command: "proa kv history greeting", description: "all retained versions" },
     { command: "proa kv history greeting --limit 1", description: "the latest put or delete" },
-    { command: "proa kv history greeting --json", description: "with values, versions and revisions" },
+    { command: "proa kv history greeting --json", description: "with values, versions, revisions and times" },
   ],
   run: async ({ args, options }, context) => (await import("./history.ts")).history({ ...args, ...options }, context),
 });

@@ -7,6 +7,8 @@ import { usageError } from "../../parser/usage_error.ts";
 import { deleteKey, deleteRange, type Condition, type KeyRange } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { revisionCondition, rangeFromOptions } from "./range.ts";
+import { kvCommand } from "./hints.ts";
+import { prefixWithKeys } from "./missing_key.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
@@ -38,7 +40,7 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
     : deleteRange(client, { ...target, requestId }));
   if (deletion.deleted === 0 && !request.ignoreMissing) {
     throw new ProaError("NOT_FOUND", `Cannot delete ${target.label}: there is nothing to delete`, {
-      hint: "use --ignore-missing to treat this as success",
+      hint: await nothingDeletedHint(target, request, context),
       revision: deletion.revision,
     });
   }
@@ -48,6 +50,14 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   if (target.kind === "key" || deleted === 0) return;
   printUndo(request, { from: revision - 1, until: revision }, context);
   if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted }, context);
+}
+
+async function nothingDeletedHint(target: DeletionTarget, request: DelRequest, context: Context): Promise<string> {
+  const { key: text = "", keyEncoding } = request;
+  const prefix = target.kind === "key" ? await prefixWithKeys(target.key, { text, keyEncoding }, context) : null;
+  return prefix === null
+    ? `to treat this as success: ${kvCommand("del", request, ["--ignore-missing"])}`
+    : `keys exist under this prefix; to delete them all: ${kvCommand("del", { prefix, keyEncoding })}`;
 }
 
 async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: Context): Promise<void> {

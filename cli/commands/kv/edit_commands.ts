@@ -3,6 +3,7 @@ import { keyEncoding } from "../../input/key_encoding.ts";
 import { command, flag, option, optional, required } from "../../parser/command.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
 import { integer, text } from "../../parser/values.ts";
+import { atOption, revisionOrMoment } from "./time_options.ts";
 
 const edit = command({
   path: ["kv", "edit"],
@@ -28,21 +29,25 @@ const span = {
   start: option("key", text, "the first key of a range"),
   end: option("key", text, "the end of a range, exclusive"),
   rev: option("revision", integer(1), "the older revision", { defaultText: "for one key, its previous version" }),
-  until: option("revision", integer(1), "the newer revision", { defaultText: "the current revision" }),
+  at: atOption("instead of --rev"),
+  until: option("revision", revisionOrMoment, "the newer revision, or a time as for --at", {
+    defaultText: "the current revision",
+  }),
   keyEncoding,
 };
 
 const diff = command({
   path: ["kv", "diff"],
   inSpace: true,
-  summary: "Show what changed since a revision",
+  summary: "Show what changed since a revision or a time",
   description:
-    "Marks added keys with +, changed keys with ~ and deleted keys with -. Exits with 5 if the revision is compacted.",
+    "Marks added keys with +, changed keys with ~ and deleted keys with -. Exits with 5 if the history does not reach back that far.",
   args,
   options: { ...span, keysOnly: flag("omit the values"), exitCode: flag("exit with 7 if there are differences") },
   examples: [
     { command: "proa kv diff app/port", description: "the last change of a key" },
     { command: "proa kv diff --prefix app/ --rev 41", description: "all changes under app/ since revision 41" },
+    { command: "proa kv diff --prefix app/ --at 1h --until 30m", description: "the changes of half an hour" },
   ],
   run: async ({ args, options }, context) =>
     (await import("./revert.ts")).diff({ ...options, ...keyOrPrefix({ ...args, ...options }, "diff") }, context),
@@ -51,7 +56,7 @@ const diff = command({
 const revert = command({
   path: ["kv", "revert"],
   inSpace: true,
-  summary: "Restore keys to an earlier revision",
+  summary: "Restore keys to an earlier revision or time",
   description:
     "Undoes the changes that kv diff shows, by new writes: restores old values and deletes added keys. " +
     "Skips keys that were changed after --until, keys whose lease has ended, and the keys of locks; lists them and exits with 6. " +
@@ -65,6 +70,7 @@ const revert = command({
   timeLimit: "step",
   examples: [
     { command: "proa kv revert app/port", description: "undo the last put or delete of a key" },
+    { command: "proa kv revert --prefix app/ --at 2m", description: "undo the last two minutes under app/" },
     { command: "proa kv revert --prefix app/ --rev 41", description: "make app/ what it was at revision 41" },
     {
       command: "proa kv revert --prefix app/ --rev 41 --until 42",

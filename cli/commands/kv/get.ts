@@ -10,14 +10,16 @@ import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { kvCommand } from "./hints.ts";
 import { ls } from "./ls.ts";
+import { prefixWithKeys } from "./missing_key.ts";
+import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 
-export interface GetRequest {
+export interface GetRequest extends RevisionChoice {
   readonly key: string | undefined;
   readonly prefix: string | undefined;
   /** Whether to write unescaped bytes to a terminal. */
   readonly raw: boolean;
-  readonly rev: number | undefined;
   readonly default: string | undefined;
   readonly consistency: Consistency;
   readonly keyEncoding: KeyEncoding;
@@ -39,11 +41,15 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   if (prefix !== undefined) return ls({ ...prefixListDefaults, ...request, prefix }, context);
   if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
-  const { value, facts } = await getKey(clientOf(context), {
-    key,
-    consistency: request.consistency,
-    revision: request.rev ?? null,
-  }).catch(defaultIfNotFound(request.default));
+  const { key: text, consistency, keyEncoding } = request;
+  const readAt = (options: readonly (string | number)[]): string => kvCommand("get", request, options);
+  const revision = await chosenRevision(request, { subcommand: "get", readAt }, context);
+  const { value, facts } = await getKey(clientOf(context), { key, consistency, revision: revision ?? null })
+    .catch(defaultIfNotFound(request.default))
+    .catch(async (error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
+      throw await missingKeyError(error, key, { text, keyEncoding, revision }, context);
+    });
   if (context.output.mode !== "table") {
     out(jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value), ...facts }));
     return;
@@ -54,6 +60,25 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   out("\n");
   if (shown !== value)
     context.output.note("bytes that cannot be printed are shown as \\xNN; --raw writes them as they are");
+}
+
+/** Names the key, and suggests the listing that is most likely to show the intended key. */
+async function missingKeyError(
+  error: ProaError,
+  key: Uint8Array,
+  typed: Parameters<typeof prefixWithKeys>[1],
+  context: Context,
+): Promise<ProaError> {
+  const { text, keyEncoding, revision } = typed;
+  const message = `Cannot get ${escapeBytes(key)}: there is no such key${revision === undefined ? "" : ` at revision ${revision}`}`;
+  const options = revision === undefined ? [] : ["--rev", revision];
+  const prefix = await prefixWithKeys(key, typed, context);
+  if (prefix !== null) {
+    const hint = `keys exist under this prefix: ${kvCommand("get", { prefix, keyEncoding }, options)}`;
+    return error.with({ message, hint });
+  }
+  const parent = keyEncoding === "text" ? /^.*\/(?=.)/s.exec(text)?.[0] : undefined;
+  return error.with({ message, hint: `list the keys: ${kvCommand("ls", { key: parent }, options)}` });
 }
 
 /** Whether `value` is text without control characters that a terminal would interpret. */

@@ -3,11 +3,12 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
-import { jsonLine, out } from "../../output/output.ts";
+import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { localTimeText } from "../../../src/lib/moment.ts";
 
 export interface HistoryRequest {
   readonly key: string;
@@ -31,7 +32,7 @@ export async function history(request: HistoryRequest, context: Context): Promis
   } while (below !== null && (remaining === null || remaining > 0));
   if (versions.length === 0) {
     throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
-      hint: `the history starts at revision ${page.compacted_revision}; proa cluster set shows the retention settings`,
+      hint: `the history starts at revision ${page.compacted_revision}; to see the retention settings: proa cluster set`,
     });
   }
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
@@ -39,9 +40,24 @@ export async function history(request: HistoryRequest, context: Context): Promis
   const more = below !== null;
   context.output.result(
     { ...jsonBytes("key", key), revision, compacted_revision, versions, more, below: below ?? undefined },
-    () => versions.map(historyLine).join(""),
+    () => (stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join("")),
   );
   if (more) context.output.note(`older versions follow: continue with --below ${below}`);
+}
+
+/** Times are local, in a form that `--at` accepts. */
+function historyTable(versions: readonly Readonly<Record<string, unknown>>[]): string {
+  const rows = versions.map((version) => {
+    const { time } = version;
+    const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
+    return [revision, typeof time === "string" ? localTimeText(Date.parse(time)) : "-", operation, ...value];
+  });
+  // The shared table would pad every row to the longest value.
+  const lines = [["REVISION", "TIME", "OP", "VALUE"], ...rows];
+  const widths = [0, 1].map((column) => lines.reduce((width, line) => Math.max(width, line[column]?.length ?? 0), 0));
+  return lines
+    .map((line) => `${line.map((cell, column) => cell.padEnd(column === 3 ? 0 : (widths[column] ?? 3))).join("  ")}\n`)
+    .join("");
 }
 
 function historyLine(version: Readonly<Record<string, unknown>>): string {

@@ -2,6 +2,7 @@
  * Implements `proa kv incr`: reads a number and writes the sum by compare-and-set, retrying on conflict. Each
  * transaction has a request id, so a retransmission counts once (rule C1).
  */
+import { kvCommand, typedKey } from "./hints.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -88,7 +89,7 @@ function sum({
   const shown = escapeBytes(counter.value.subarray(0, 40)) + (counter.value.length > 40 ? "…" : "");
   const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is not an integer: "${shown}"`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
-    hint: "write a number first, without spaces or a newline: proa kv put KEY 0",
+    hint: `write a number first, without spaces or a newline: ${kvCommand("put", typedKey(key), [], ["0"])}`,
     revision: counter.modRevision,
   });
 }

@@ -9,10 +9,12 @@ import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../s
 import { listKeys, type KeyRange, type ListPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { kvCommand } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
+import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
 
-export interface LsRequest {
+export interface LsRequest extends RevisionChoice {
   readonly prefix: string | undefined;
   readonly start: string | undefined;
   readonly end: string | undefined;
@@ -21,13 +23,15 @@ export interface LsRequest {
   readonly values: boolean;
   readonly keysOnly: boolean;
   readonly count: boolean;
-  readonly rev: number | undefined;
   readonly consistency: Consistency;
   readonly keyEncoding: KeyEncoding;
 }
 
-export async function ls(request: LsRequest, context: Context): Promise<void> {
-  if (request.values && request.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
+export async function ls(typed: LsRequest, context: Context): Promise<void> {
+  if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
+  const readAt = (options: readonly (string | number)[]): string =>
+    kvCommand("ls", typed, typed.values ? ["--values", ...options] : options);
+  const request = { ...typed, rev: await chosenRevision(typed, { subcommand: "ls", readAt }, context) };
   if (request.count) return count(request, context);
   const { mode } = context.output;
   const keysOnly = mode === "table" ? !request.values : request.keysOnly;
@@ -41,10 +45,20 @@ export async function ls(request: LsRequest, context: Context): Promise<void> {
     else out(page.kvs.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
   if (mode === "json")
-    out(jsonLine({ revision: first?.revision, kvs: collected, more: next !== null, next: next ?? undefined }));
+    out(
+      jsonLine({
+        revision: first?.revision,
+        at_revision: request.at && request.rev,
+        kvs: collected,
+        more: next !== null,
+        next: next ?? undefined,
+      }),
+    );
   else if (next !== null && request.depth !== undefined) context.output.note("more may follow: raise --limit");
   else if (next !== null)
-    context.output.note(`more keys follow: continue with --start '${next}' --key-encoding percent`);
+    context.output.note(
+      `more keys follow: continue with --start '${next}' --key-encoding percent${request.at === undefined ? "" : `, and --rev ${request.rev} instead of --at`}`,
+    );
 }
 
 async function count(request: LsRequest, context: Context): Promise<void> {

@@ -6,18 +6,21 @@ import { escapeBytes } from "../../output/escape.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
+import { kvCommand } from "./hints.ts";
 import { rangeFromOptions, type RangeOptions } from "./range.ts";
+import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import type { Moment } from "../../../src/lib/moment.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
-interface SpanRequest extends RangeOptions {
+interface SpanRequest extends RangeOptions, RevisionChoice {
   readonly key: string | undefined;
-  readonly rev: number | undefined;
-  readonly until: number | undefined;
+  readonly until: number | Moment | undefined;
+  readonly dryRun?: boolean;
 }
 
 const skipReasons = {
@@ -31,7 +34,7 @@ export async function diff(
   context: Context,
 ): Promise<void> {
   using client = libraryClient(context);
-  const { selection, ...span } = await spanOf(client, request, "diff");
+  const { selection, ...span } = await spanOf(client, request, "diff", context);
   const count = await printChanges(differences(client, selection, span), {
     output: context.output,
     fields: span,
@@ -47,7 +50,7 @@ export async function revertKeys(
 ): Promise<void> {
   const { output } = context;
   using client = libraryClient(context);
-  const { selection, ...span } = await spanOf(client, request, "revert");
+  const { selection, ...span } = await spanOf(client, request, "revert", context);
   if (request.dryRun) {
     const reverseChanges = differences(client, selection, { from: span.until, until: span.from });
     await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
@@ -55,6 +58,7 @@ export async function revertKeys(
   }
   const isEverything = selection.start.length === 0 && !("end" in selection) && request.until === undefined;
   if (isEverything && !request.yes) await confirmEveryKey("Revert every key", context);
+  const spanOptions = ["--rev", span.from, "--until", span.until];
   const before = await client.revision();
   const counts = { restored: 0, deleted: 0, unchanged: 0 };
   const skipped: object[] = [];
@@ -69,7 +73,7 @@ export async function revertKeys(
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     if (error.code === "FORBIDDEN" && (await client.revision()) === before) throw error; // keeps its hint
-    const hint = `some keys may be reverted already; to continue, repeat with --rev ${span.from} --until ${span.until}`;
+    const hint = `some keys may be reverted already; to continue: ${kvCommand("revert", request, spanOptions)}`;
     throw new ProaError(error.code, error.message, { hint, applied: "unknown", tried: error.tried, cause: error });
   }
   const revision = await client.revision();
@@ -81,13 +85,13 @@ export async function revertKeys(
   if (isChanged) printUndo(request, { from: before, until: revision }, context);
   if (skipped.length === 0) return;
   throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
-    hint: `to read an old value: proa kv get KEY --rev ${span.from}`,
+    hint: `to see the remaining differences: ${kvCommand("diff", request, ["--rev", span.from])}`,
     applied: isChanged ? "yes" : "no",
   });
 }
 
-/** The keys and the two revisions. Without --rev, a single key is compared with its previous version. */
-async function spanOf(client: Client, request: SpanRequest, subcommand: string) {
+/** The keys and the two revisions. Without --rev and --at, a single key is compared with its previous version. */
+async function spanOf(client: Client, request: SpanRequest, subcommand: string, context: Context) {
   const key =
     request.key === undefined ? null : parseKey({ text: request.key, encoding: request.keyEncoding, verb: subcommand });
   const typed = rangeFromOptions(request, subcommand);
@@ -95,13 +99,30 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string) 
   if (range === null || (key !== null && typed !== null))
     throw usageError(`kv ${subcommand}`, "give one of a key, --prefix, or --start and --end");
   if (range.end?.length === 0) throw usageError(`kv ${subcommand}`, "--end is empty");
-  if ((request.rev ?? 0) > (request.until ?? Infinity))
-    throw usageError(`kv ${subcommand}`, "--until is older than --rev");
-  if (key === null && request.rev === undefined)
-    throw usageError(`kv ${subcommand}`, "a range needs --rev", "proa kv history KEY lists the revisions of a key");
-  const until = request.until ?? (await client.revision());
-  if (key !== null) await rejectPrefixAsKey(client, key, [request.rev ?? until, until]);
-  const from = request.rev ?? (await latestChange(client, range.start, until)) - 1;
+  // Hints never suggest a revert to a state that the user has not seen.
+  const readAt = (options: readonly (string | number)[]): string => kvCommand("diff", request, options);
+  if (key === null && request.rev === undefined && request.at === undefined) {
+    const hint = `to see the changes of the last ten minutes: ${readAt(["--at", "10m"])}`;
+    throw usageError(`kv ${subcommand}`, "a range needs --at or --rev", hint);
+  }
+  const older = await chosenRevision(request, { subcommand, readAt }, context);
+  const end = typeof request.until === "object" ? { rev: undefined, at: request.until } : { rev: request.until };
+  const newer = await chosenRevision(end, { subcommand, readAt }, context);
+  if ((older ?? 0) > (newer ?? Infinity))
+    throw usageError(`kv ${subcommand}`, `--until is older than ${request.at === undefined ? "--rev" : "--at"}`);
+  const until = newer ?? (await client.revision());
+  if (key !== null && (await isPrefixOnly(client, key, [older ?? until, until]))) {
+    const prefix = { prefix: request.key, keyEncoding: request.keyEncoding };
+    const span = ["--rev", older, ...(newer === undefined ? [] : ["--until", newer])];
+    const command =
+      older === undefined
+        ? kvCommand("diff", prefix, ["--at", "10m"])
+        : kvCommand(request.dryRun === true ? "diff" : subcommand, prefix, span.map(String));
+    throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, {
+      hint: `add --prefix: ${command}`,
+    });
+  }
+  const from = older ?? (await latestChange(client, range.start, until)) - 1;
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
   // Reports a compacted or future revision before anything is printed or written.
   await Promise.all([from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true })));
@@ -109,12 +130,12 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string) 
 }
 
 /** A forgotten --prefix would otherwise report that nothing has changed. */
-async function rejectPrefixAsKey(client: Client, key: Uint8Array, revisions: readonly number[]): Promise<void> {
-  if (key.at(-1) !== "/".charCodeAt(0) || (await client.history(key, { limit: 1 })).versions.length > 0) return;
+async function isPrefixOnly(client: Client, key: Uint8Array, revisions: readonly number[]): Promise<boolean> {
+  if (key.at(-1) !== "/".charCodeAt(0) || (await client.history(key, { limit: 1 })).versions.length > 0) return false;
   for (const revision of revisions) {
-    if ((await client.range({ prefix: key }, { revision, limit: 1, keysOnly: true })).items.length === 0) continue;
-    throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, { hint: "add --prefix" });
+    if ((await client.range({ prefix: key }, { revision, limit: 1, keysOnly: true })).items.length > 0) return true;
   }
+  return false;
 }
 
 async function latestChange(client: Client, key: Uint8Array, until: number): Promise<number> {

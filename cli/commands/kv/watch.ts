@@ -2,10 +2,12 @@
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { withConnection } from "../../client/suggested_commands.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { jsonLine, out } from "../../output/output.ts";
+import { kvCommand } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import type { EventHandler } from "./watch_exec.ts";
 import { Cursor } from "./watch_cursor.ts";
@@ -36,6 +38,11 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
   const selection = selectionOf(request);
   if (request.initial && request.from !== undefined)
     throw usageError("kv watch", "--initial and --from are mutually exclusive");
+  const { key, keyEncoding } = request;
+  if (key?.endsWith("/") === true && (keyEncoding === "text" || keyEncoding === "percent")) {
+    const command = withConnection(kvCommand("watch", { prefix: key, keyEncoding }), context);
+    context.output.note(`this watches one key; to watch all keys under the prefix: ${command}`);
+  }
   const { timeoutMs } = context.globals;
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);
   const timeout = timeoutMs === null ? undefined : AbortSignal.timeout(timeoutMs);

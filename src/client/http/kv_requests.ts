@@ -1,4 +1,6 @@
 /** The HTTP requests for keys and values, and the parsing of their responses (docs/reference/http.md). */
+import { ProaError } from "../../lib/errors.ts";
+import { type Moment, momentText } from "../../lib/moment.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { percentEncode, displayKey } from "../keys/key_text.ts";
@@ -157,6 +159,25 @@ export async function listKeys(
   if (more === true && typeof next !== "string") throw malformedResponse(response, "next");
   const revision = numberField(response, body, "revision");
   return { revision, kvs, next: more === true && typeof next === "string" ? next : null };
+}
+
+/** The revision that the store had at `moment`. Throws TIME_UNKNOWN, or UPGRADE_NEEDED if the node is too old. */
+export async function revisionAt(
+  client: HttpClient,
+  { moment, consistency }: { readonly moment: Moment; readonly consistency: Consistency },
+): Promise<number> {
+  // An empty range needs no permission.
+  const path = `/v1/kv?start=%00&end=%00&consistency=${consistency}&at=${momentText(moment)}`;
+  try {
+    const response = await client.read({ method: "GET", path, operationName: "read at a time" });
+    return numberField(response, jsonBody(response), "at_revision");
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.reason !== "times_unsupported") throw error;
+    throw new ProaError("UPGRADE_NEEDED", "Cannot read at a time: the node runs proa 0.2.0 or older", {
+      hint: "upgrade every node to 0.3.0 or later, then run: proa cluster upgrade",
+      cause: error,
+    });
+  }
 }
 
 export interface HistoryPage {

@@ -149,6 +149,8 @@ export interface KeyVersion {
   readonly revision: number;
   /** Null if the key was deleted. */
   readonly item: KeyValue | null;
+  /** With the option `times`: the second of the write, in milliseconds since 1970; null if it is unknown. */
+  readonly timeMs?: number | null;
 }
 
 /** One page of the versions of a key. */

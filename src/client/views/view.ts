@@ -95,8 +95,8 @@ export class View<Output, Input = Output> {
   /** All entries in key order, read at one revision. */
   async *entries(options: ReadOptions = {}): AsyncGenerator<Entry<Output>, void, void> {
     checkFields(options, shapes.get, "entries options");
-    const { timeoutMs, signal, consistency, revision } = options;
-    const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision });
+    const { timeoutMs, signal, consistency, revision, at } = options;
+    const items = this.client.store.scan({ prefix: this.base }, { timeoutMs, signal, consistency, revision, at });
     for await (const item of items) yield await this.entryOf(item);
   }
 

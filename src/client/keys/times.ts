@@ -1,0 +1,43 @@
+/** The calls of the library that involve times. They use HTTP, where an older node rejects only the one request. */
+import { ProaError } from "../../lib/errors.ts";
+import { type Moment, momentForms, parseMoment } from "../../lib/moment.ts";
+import { typeName, wrongType } from "../arguments.ts";
+import type { HistoryPage as HistoryJson } from "../http/kv_requests.ts";
+import { invalidCall } from "../outcomes.ts";
+import { bytesOfJson } from "./key_text.ts";
+import { KeyValue } from "./key_value.ts";
+import type { HistoryPage, KeyVersion } from "./operations.ts";
+
+/** Parses the option `at`. Throws INVALID_REQUEST. */
+export function momentOf(at: Date | string, nowMs: number): Moment {
+  if (typeof at === "string") {
+    const moment = parseMoment(at, { zone: "local", nowMs });
+    if (moment !== null) return moment;
+    throw invalidCall(`Cannot read at ${JSON.stringify(at)}: expected ${momentForms}`);
+  }
+  if (typeName(at) !== "Date") throw wrongType("at", "a Date or a string", at);
+  if (Number.isNaN(at.getTime())) throw invalidCall("Cannot read: at is an invalid Date");
+  return { kind: "time", timeMs: at.getTime() };
+}
+
+/** Converts a response of `GET /v1/history`. */
+export function historyPageOf(key: Uint8Array, page: HistoryJson): HistoryPage {
+  const { revision, compacted_revision: compactedRevision, below } = page;
+  return { revision, compactedRevision, versions: page.versions.map((json) => versionOf(key, json)), below };
+}
+
+function versionOf(key: Uint8Array, json: HistoryJson["versions"][number]): KeyVersion {
+  const { mod_revision, create_revision, version, lease, deleted, time } = json;
+  const timeMs = typeof time === "string" ? Date.parse(time) : null;
+  const modRevision = Number(mod_revision);
+  if (deleted === true) return { revision: modRevision, item: null, timeMs };
+  const value = bytesOfJson("value", json);
+  if (value === null) throw new ProaError("INTERNAL", "Cannot read the history: a version has no value");
+  const stamps = {
+    modRevision,
+    createRevision: Number(create_revision),
+    version: Number(version),
+    lease: Number(lease),
+  };
+  return { revision: modRevision, item: new KeyValue(key, value, stamps), timeMs };
+}

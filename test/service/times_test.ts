@@ -1,0 +1,109 @@
+/** Reading by time and retention by age, on whole nodes in virtual time. */
+import { expect, test } from "bun:test";
+import type { Client } from "../../src/client/client.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+import { shiftWallClock } from "../../src/sim/whole/faults.ts";
+import { wallEpochMs } from "../../src/sim/whole/world/platform.ts";
+import type { WholeCluster } from "../../src/sim/whole/world/whole_cluster.ts";
+import { featureLevels } from "../../src/wire/mod.ts";
+import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
+
+function withTimes(use: (scene: VirtualCluster & { readonly client: Client }) => Promise<void>): Promise<void> {
+  return inVirtualTime(async (scene) => {
+    const { cluster, newSession } = scene;
+    await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).level === featureLevels.time), 10_000);
+    await use({ ...scene, client: newSession().library });
+  });
+}
+
+function wait({ timeline }: WholeCluster, ms: number): Promise<void> {
+  return new Promise((resolve) => timeline.after(ms, resolve));
+}
+
+function failure(call: Promise<unknown>): Promise<string> {
+  return call.then(
+    () => "succeeded",
+    (error: unknown) => (error instanceof ProaError ? `${error.code} ${error.message}` : String(error)),
+  );
+}
+
+test("reads take a duration or a timestamp on any node, and an idle cluster writes nothing", () =>
+  withTimes(async ({ cluster, client, leader, follower, newSession }) => {
+    await client.put("app/a", "1");
+    const first = new Date(wallEpochMs + cluster.timeline.now);
+    const lastIndex = leader.state.log.lastIndex;
+    await wait(cluster, 10_000);
+    expect(leader.state.log.lastIndex).toBe(lastIndex);
+    await client.put("app/a", "2");
+    await client.put("app/b", "3");
+    expect(leader.state.log.lastIndex).toBe(lastIndex + 2);
+    for (const at of ["5s", "5 seconds ago", first, first.toISOString()])
+      expect((await client.get("app/a", { at }))?.text).toBe("1");
+    expect(await client.get("app/a", { at: "1h" })).toBe(null);
+    expect((await client.range({ prefix: "app/" }, { at: "5s" })).items.length).toBe(1);
+    expect(await Array.fromAsync(client.prefix("app/").entries({ at: "5s" }))).toMatchObject([{ value: "1" }]);
+    const { versions } = await client.history("app/a", { times: true });
+    expect(versions[1]).toMatchObject({ revision: 2, timeMs: Math.floor(first.getTime() / 1000) * 1000 });
+
+    const get = async (path: string): Promise<string> =>
+      new TextDecoder().decode((await newSession().http(follower, { method: "GET", path })).body);
+    const inOneHour = new Date(first.getTime() + 3_600_000).toISOString().slice(0, 19);
+    for (const at of ["5s+ago", `${inOneHour}+01:00`, `${inOneHour.replace("T", "+")}%2B01:00`])
+      expect(await get(`/v1/kv/app/a?at=${at}`)).toBe("1");
+    expect(JSON.parse(await get("/v1/history?key=app/a&at=5s"))).toMatchObject({ versions: [{ mod_revision: 2 }] });
+    expect(await failure(get(`/v1/kv/app/a?at=${inOneHour}`))).toMatch(/^TIME_UNKNOWN .* in the future/);
+    expect(await failure(get("/v1/kv/app/a?at=5s&revision=2"))).toMatch(/^INVALID_REQUEST/);
+    expect(await failure(client.get("app/a", { at: "soon" }))).toMatch(/^INVALID_REQUEST/);
+  }));
+
+test("a user with one permission reads by time in a space, which has its own times", () =>
+  withTimes(async ({ cluster, client, newSession }) => {
+    await client.admin.createSpace({ name: "team" });
+    await client.admin.addRole({ name: "app", rights: [{ space: "team", prefix: "app/", access: "readwrite" }] });
+    await client.admin.addUser({ name: "alice", password: "alice", roles: ["app"] });
+    await client.admin.addUser({ name: "root", password: "root", roles: ["root"] });
+    await client.admin.setAuth(true);
+    const alice = newSession({ user: "alice", space: "team" }).library;
+    await alice.put("app/a", "1");
+    await wait(cluster, 4000);
+    await alice.put("app/a", "2");
+    expect((await alice.get("app/a", { at: "2s" }))?.text).toBe("1");
+    expect(await failure(alice.get("other", { at: "2s" }))).toMatch(/^FORBIDDEN/);
+    expect(await newSession({ user: "root" }).library.revision({ at: "2s" })).toBe(1);
+  }));
+
+test("history_age retains more than history_revisions, even if the leader's clock jumps ahead", () =>
+  withTimes(async ({ cluster, client, leader }) => {
+    await client.admin.changeSettings({ history_age: "10s", history_revisions: 1 });
+    const writeFor = async (seconds: number): Promise<number> => {
+      for (let second = 0; second < seconds; second++) {
+        await client.put("a", "x".repeat(500));
+        await wait(cluster, 1000);
+      }
+      return (await client.history("a")).versions.length;
+    };
+    expect([10, 11, 12]).toContain(await writeFor(16));
+    expect(await client.get("a", { at: "10s" })).not.toBe(null);
+    const undo = shiftWallClock(cluster, leader, 1e10);
+    expect([10, 11, 12]).toContain(await writeFor(3));
+    undo();
+    await writeFor(1);
+    expect(await failure(client.get("a", { at: "2s" }))).toMatch(/^TIME_UNKNOWN .* was recorded at 2030-04/);
+    await writeFor(16);
+    expect(await client.get("a", { at: "2s" })).not.toBe(null);
+    await client.admin.changeSettings({ history_bytes: 1024 });
+    await writeFor(1);
+    expect(await failure(client.get("a", { at: "8s" }))).toMatch(/^TIME_UNKNOWN .*history_age is 10s.*history_bytes/);
+  }));
+
+test("a new leader keeps the history that is younger than history_age", () =>
+  withTimes(async ({ cluster, client, leader }) => {
+    await client.admin.changeSettings({ history_age: "30s", history_revisions: 1 });
+    for (const ms of [0, 0, 20_000, 0, 0]) await client.put("a", "1").then(() => wait(cluster, ms));
+    cluster.kill(leader);
+    await client.put("a", "1");
+    await wait(cluster, 18_000); // a new leader postpones compaction
+    await client.put("a", "1");
+    await wait(cluster, 100);
+    expect((await client.history("a")).compactedRevision).toBe(4);
+  }));
