@@ -30,8 +30,15 @@ export function processIdentity(): ProcessIdentity {
   };
   return (identity ??= {
     host: ask(hostname),
-    user: ask(() => userInfo().username),
+    user: ask(userName),
     command: ask(() => basename(process.argv[1] ?? "")),
     pid: process.pid,
   });
+}
+
+/** Bun takes the name from the variable USER, which cron and containers do not set. */
+function userName(): string {
+  const { username, uid } = userInfo();
+  if (username !== "unknown") return username;
+  return uid === 0 ? "root" : (process.env["LOGNAME"] ?? String(uid));
 }

@@ -93,6 +93,7 @@ test("lists holders and waiters, and notifies a waiter of the holder", () =>
       client.lock("l", { ttlMs, command: "second", onWaiting }).catch(reject);
     });
     expect(seen.holders.map(({ command, pid }) => [command, pid])).toEqual([["first", process.pid]]);
+    expect(seen.holders[0]?.user).not.toBe("unknown");
     expect(seen.waiters.map(({ command }) => command)).toEqual(["second"]);
     expect(await client.locks({ name: "l" })).toEqual([seen]);
     const [election, ...others] = await client.locks();
