@@ -54,7 +54,8 @@ export function leaseGrantHint(
 
 /** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
 export function asRoot({ users }: Rules): string {
-  return (users.get("root")?.digest.length ?? 0) > 0 ? " --user root" : "";
+  const root = users.get("root");
+  return root?.roles.includes(rootRole) === true && root.digest.length > 0 ? " --user root" : "";
 }
 
 /** A client has another key in the queue of a lock each time, so a grant covers the whole queue. */
