@@ -104,15 +104,15 @@ class GroupWitness {
   /** Whether the group has received a signal since the last call. */
   hasReceivedSignal(): Promise<boolean> {
     const { input, wasSignalled } = this.shell;
-    input?.end();
+    input.end();
     this.shell = idleShell();
     return wasSignalled;
   }
 }
 
-function idleShell(): { readonly input: Writable | null; readonly wasSignalled: Promise<boolean> } {
+function idleShell(): { readonly input: Writable; readonly wasSignalled: Promise<boolean> } {
   const shell = spawn("/bin/sh", ["-c", "read -r line"], { env: {}, stdio: ["pipe", "ignore", "ignore"] });
   const failed = new Promise<boolean>((resolve) => shell.on("error", () => resolve(false)));
   const wasSignalled = Promise.race([failed, exitStatusOf(shell).then((status) => status > 128)]);
-  return { input: shell.stdin?.on("error", () => undefined) ?? null, wasSignalled };
+  return { input: shell.stdin.on("error", () => undefined), wasSignalled };
 }
