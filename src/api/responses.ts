@@ -215,6 +215,10 @@ export const machine = z.object({
     })
     .nullable(),
   descriptors: z.object({ open: number.nullable(), max: number.nullable() }).nullable(),
+  memory: z
+    .object({ resident_bytes: number, limit_bytes: number.nullable() })
+    .nullable()
+    .describe("the memory of the process, and the limit that its alarm refers to"),
   disk: z
     .object({
       file_system: text.nullable(),

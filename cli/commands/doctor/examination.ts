@@ -8,24 +8,22 @@ import { surveyAll, type LocatedSurvey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import type { NodeReport, PeerReport } from "../../../src/api/node_status.ts";
+import type { NodeReport } from "../../../src/api/node_status.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { isMemberName } from "../../../src/net/tls/member_certificate.ts";
-import { machineId } from "../../../src/runtime/host_statistics.ts";
 import {
-  type Examination,
-  isReplica,
-  type MachineReport,
-  type SpaceReport,
-  syncMsMax,
-} from "../../../src/doctor/examination.ts";
+  type AskMachine,
+  hasOwnCa,
+  laggingPeers,
+  measureSync,
+  readMachine,
+  roundTripsOf,
+} from "../../../src/doctor/measurements.ts";
+import { machineId } from "../../../src/runtime/host_statistics.ts";
+import { type Examination, isReplica, type SpaceReport } from "../../../src/doctor/examination.ts";
 import { processSecurity } from "../../../src/client/security.ts";
 import { hashReplicas } from "./replica_hashes.ts";
 
-/** How often a slow disk is measured, and the pause between measurements that lets other I/O finish. */
-const syncAttempts = 3;
-const syncPauseMs = 200;
 /**
  * The delay before the second survey. It exceeds an election timeout, so that a node that was just partitioned is
  * detected. Milliseconds.
@@ -86,7 +84,7 @@ export async function examine(context: Context): Promise<Examination> {
     here: machineId(),
     ownCertificate: await ownCertificateOf(context),
     version: productVersion,
-    isManaged: [...machines.values()].some(({ certificates }) => certificates.some(({ name }) => isMemberName(name))),
+    isManaged: hasOwnCa(machines),
     isDemo:
       demo === null
         ? context.globals.endpoints === null && latest.reports.length === 0
@@ -94,7 +92,8 @@ export async function examine(context: Context): Promise<Examination> {
   };
 }
 
-async function ownCertificateOf(context: Context): Promise<Examination["ownCertificate"]> {
+/** The client certificate that `context` connects with. */
+export async function ownCertificateOf(context: Context): Promise<Examination["ownCertificate"]> {
   const path = tlsPathsOf(context)?.cert ?? null;
   if (path === null) return null;
   const [{ readPemFile }, { certificateDetails, parseCertificate }] = await Promise.all([
@@ -119,15 +118,6 @@ async function rejectWrongConnection({ silent }: Survey): Promise<void> {
   if (explained !== error) throw explained;
 }
 
-/**
- * The peers that are missing entries that the leader had at the first survey. Empty after a change of term, because a
- * new leader first has to probe its followers.
- */
-function laggingPeers(now: NodeReport, before: NodeReport | null): readonly PeerReport[] {
-  if (before?.term !== now.term) return [];
-  return now.peers.filter(({ match, active }) => active && match < before.last_index);
-}
-
 /** Older builds do not report unavailable spaces. There, a space without a leader gets time for an election. */
 async function spacesAt(client: HttpClient, endpoint: string, { health }: NodeReport): Promise<readonly SpaceReport[]> {
   const poll = async (): Promise<readonly SpaceReport[]> => {
@@ -140,52 +130,19 @@ async function spacesAt(client: HttpClient, endpoint: string, { health }: NodeRe
   return poll();
 }
 
-function roundTripsOf(...surveys: readonly (readonly NodeReport[])[]): ReadonlyMap<number, number> {
-  const shortest = new Map<number, number>();
-  for (const { id, rtt_ms: millis } of surveys.flat().flatMap(({ peers }) => peers))
-    if (millis !== null) shortest.set(id, Math.min(millis, shortest.get(id) ?? Infinity));
-  return shortest;
-}
-
 async function machinesOf(
   client: HttpClient,
   { reports, endpointOf }: LocatedSurvey,
-): Promise<ReadonlyMap<number, MachineReport>> {
+): Promise<Examination["machines"]> {
   const entries = await Promise.all(
     reports.map(async (report) => {
       const endpoint = endpointOf.get(report);
       if (endpoint === undefined) return [];
-      const machine = await machineAt(client, endpoint);
-      if (machine === null) return [];
-      // A separate request, because waiting for the sync would distort the clock measurement.
-      return [[report.node_id, { ...machine, sync_ms: await syncTimeAt(client, endpoint) }] as const];
+      const ask: AskMachine = (sync) =>
+        client.tryCall(endpoint, "GET /v1/machine", { query: { sync } }, reportTimeoutMs);
+      const machine = await readMachine(ask);
+      return machine === null ? [] : [[report.node_id, { ...machine, sync_ms: await measureSync(ask) }] as const];
     }),
   );
   return new Map(entries.flat());
-}
-
-/** Retries a slow measurement and returns the minimum, because other processes may have been using the disk. */
-async function syncTimeAt(client: HttpClient, endpoint: string): Promise<number | null> {
-  let shortest: number | null = null;
-  for (let attempts = 0; attempts < syncAttempts && (shortest ?? Infinity) > syncMsMax; attempts++) {
-    if (attempts > 0) await sleep(syncPauseMs);
-    const { sync_ms: syncMs = null } = (await machineAt(client, endpoint, true)) ?? {};
-    if (syncMs === null) break;
-    shortest = Math.min(syncMs, shortest ?? Infinity);
-  }
-  return shortest;
-}
-
-async function machineAt(client: HttpClient, endpoint: string, sync?: true): Promise<MachineReport | null> {
-  const sentAt = Date.now();
-  const machine = await client.tryCall(endpoint, "GET /v1/machine", { query: { sync } }, reportTimeoutMs);
-  const clockErrorMs = (Date.now() - sentAt) / 2;
-  return (
-    machine && {
-      certificates: [],
-      ...(machine as Omit<typeof machine, "certificates">),
-      clockErrorMs,
-      clockAheadMs: Date.parse(machine.time) - sentAt - clockErrorMs,
-    }
-  );
 }

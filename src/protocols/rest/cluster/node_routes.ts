@@ -75,6 +75,7 @@ async function describeMachine({ context, caller }: Exchange, query: Query): Pro
     withTimeout(measuresSync ? syncTime() : undefined, syncMsMax),
   ]);
   const syncMs = measuresSync && sync === null ? syncMsMax : (sync?.ms ?? null); // a lower bound
+  const limit = Math.floor(node.health.memoryLimitBytes ?? context.limits.memoryLimitBytes);
   return {
     node_id: node.id,
     time: new Date(context.platform.wallTime()).toISOString(),
@@ -83,6 +84,7 @@ async function describeMachine({ context, caller }: Exchange, query: Query): Pro
     runtime: process?.runtime ?? null,
     start,
     descriptors: process && { open: process.openDescriptors, max: process.descriptorsMax },
+    memory: process && { resident_bytes: process.residentBytes, limit_bytes: Number.isFinite(limit) ? limit : null },
     disk: data && {
       file_system: data.fileSystem,
       available_bytes: data.available,
