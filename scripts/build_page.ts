@@ -1,25 +1,34 @@
 /** Bundles the dashboard (`src/ui/page`) into one HTML document in the generated module `src/ui/bundle.ts`. */
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const bundleFile = join(root, "src", "ui", "bundle.ts");
 
 /** The packages whose code is in the page. */
-export const pagePackages = ["preact", "@preact/signals", "@preact/signals-core", "uplot"];
+export const pagePackages = [
+  ...["preact", "@preact/signals", "@preact/signals-core", "uplot"],
+  ...["commands", "lang-json", "lang-yaml", "language", "state", "view"].map((name) => `@codemirror/${name}`),
+  ...["common", "highlight", "json", "lr", "yaml"].map((name) => `@lezer/${name}`),
+  ...["@marijn/find-cluster-break", "crelt", "style-mod", "w3c-keyname"],
+];
 
 const folder = "src/ui/page";
 
 /** A hash of the page's inputs. Unlike the compiler's output, it does not depend on the compiler's version. */
 function pageInputs(): string {
-  const files = readdirSync(join(root, folder)).sort();
-  const shared = ["src/api/build_request.ts", "src/api/cluster_health.ts", "src/client/space_path.ts"];
-  const inputs = ["scripts/build_page.ts", ...shared, ...files.map((name) => `${folder}/${name}`)].map((path) => [
-    path,
-    readFileSync(join(root, path), "utf8"),
-  ]);
+  const sources = new Map<string, string>();
+  const read = (path: string): void => {
+    if (sources.has(path)) return;
+    const text = readFileSync(join(root, path), "utf8");
+    sources.set(path, text);
+    for (const [, target = ""] of text.matchAll(/^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)";$/gm))
+      read(posix.join(posix.dirname(path), target));
+  };
+  for (const path of ["scripts/build_page.ts", `${folder}/main.tsx`, `${folder}/style.css`]) read(path);
+  const inputs = [...sources];
   const hash = createHash("sha256").update(JSON.stringify([...inputs, ...pagePackages.map(versionOf)]));
   return hash.digest("hex").slice(0, 32);
 }

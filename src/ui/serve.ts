@@ -14,16 +14,27 @@ export async function servePage({ request: { headers, client }, servers }: PageR
   return new ServerResponse(body, {
     status: 200,
     headers: {
-      "content-type": "text/html; charset=utf-8",
-      "cache-control": "no-store",
-      "content-security-policy": policy(
+      ...pageHeaders(
         servers.map(({ service }) => service),
         client.isEncrypted ? "https" : "http",
       ),
-      "referrer-policy": "no-referrer",
       ...(isCompressed && { "content-encoding": "gzip" }),
     },
   });
+}
+
+/** The page as `proa ui` serves it: it connects only to that process. */
+export function serveGatewayPage(): ServerResponse {
+  return new ServerResponse(bundle.html.replace("<body>", "<body data-gateway>"), { headers: pageHeaders([], "http") });
+}
+
+function pageHeaders(services: readonly string[], scheme: string): Readonly<Record<string, string>> {
+  return {
+    "content-type": "text/html; charset=utf-8",
+    "cache-control": "no-store",
+    "content-security-policy": policy(services, scheme),
+    "referrer-policy": "no-referrer",
+  };
 }
 
 /** Scripts and styles are those of the bundle, by their digests. No text can become a part of the document. */

@@ -8,7 +8,6 @@ import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { browserIsMissing, type Page, withPage } from "./browser.ts";
 import { withCluster } from "./cluster.ts";
-import { withDemo } from "./local_demo.ts";
 import { withNginx } from "./nginx.ts";
 
 proaBinary();
@@ -28,6 +27,7 @@ test.skipIf(reason !== null)(
             await keepsBytes(page, client);
             await undoesDeletes(page, client);
             await followsHiddenKey(page, client);
+            await linksToKeys(page, client);
             await client.put("secret", "x");
             await limitsUser(page, url);
             await cluster.kill(1);
@@ -41,22 +41,6 @@ test.skipIf(reason !== null)(
     );
   },
   120_000,
-);
-
-test.skipIf(browserIsMissing !== null)(
-  `a secure demo explains how to sign in, and serves no data${leftOut(browserIsMissing)}`,
-  () =>
-    withDemo(async (demo) => {
-      const url = String((await demo.json("demo up --secure --nodes 1"))["dashboard"]);
-      await withPage(url, async (page) => {
-        await page.getByText("openssl pkcs12 -export").waitFor();
-        const policy = (await page.reload())?.headers()["content-security-policy"];
-        expect(policy).toContain("connect-src 'self' ;");
-        for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
-          expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);
-      });
-    }),
-  60_000,
 );
 
 const click = (page: Page, name: string): Promise<void> => page.getByRole("button", { name, exact: true }).click();
@@ -86,7 +70,7 @@ async function keepsBytes(page: Page, client: Client): Promise<void> {
   ] as const) {
     await page.getByText(`version ${version},`).waitFor();
     await click(page, "Edit");
-    await page.locator("textarea").press("Control+End");
+    await page.getByRole("textbox", { name: "Value" }).press("Control+End");
     await page.keyboard.type(typed);
     await click(page, "Save");
     await page.getByText(`version ${version + 1},`).waitFor();
@@ -113,6 +97,30 @@ async function followsHiddenKey(page: Page, client: Client): Promise<void> {
   await page.locator("pre", { hasText: "newer" }).waitFor();
 }
 
+/** Ends on the URL of app/file. */
+async function linksToKeys(page: Page, client: Client): Promise<void> {
+  const key = Uint8Array.of(255, 0, 38, 43);
+  await client.put(key, '{"port": 1}');
+  await page.locator("[data-key]", { hasText: "&+" }).click();
+  expect(new URL(page.url()).search).toBe("?key=%FF%00%26%2B");
+  await page.reload();
+  await click(page, "Edit");
+  const editor = page.getByRole("textbox", { name: "Value" });
+  await editor.locator("span", { hasText: '"port"' }).waitFor();
+  expect(await editor.evaluate((element) => getComputedStyle(element).minHeight)).toBe("180px");
+  await editor.press("Control+End");
+  await page.keyboard.type("p/1"); // the shortcuts of the page
+  await page.getByText("Not valid JSON").waitFor();
+  await page.keyboard.press("Control+Enter");
+  await page.locator("pre", { hasText: '{"port": 1}p/1' }).waitFor();
+  await click(page, "Edit");
+  await page.goBack();
+  await page.locator("pre", { hasText: "newer" }).waitFor();
+  await page.goForward();
+  await page.locator("pre", { hasText: "port" }).waitFor();
+  await page.goBack();
+}
+
 async function limitsUser(page: Page, url: string): Promise<void> {
   await send(url, "POST /v1/roles", { body: { name: "app", rights: [{ access: "read", prefix: "app/" }] } });
   await send(url, "POST /v1/users", { body: { name: "ada", password: "pw", roles: ["app"] } });
@@ -122,6 +130,7 @@ async function limitsUser(page: Page, url: string): Promise<void> {
   await page.getByLabel("Password").fill("pw");
   await click(page, "Sign in");
   await page.locator('[data-key="app/file"]', { hasText: "newer" }).waitFor();
+  await page.locator("pre", { hasText: "newer" }).waitFor();
   expect(await page.locator("[data-key]").count()).toBe(1);
   expect(await page.getByRole("alert").allInnerTexts()).toEqual([]);
 }

@@ -74,7 +74,7 @@ async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
   const markup = "<img src=x onerror=document.title='run'>";
   await page.getByRole("button", { name: "Put a key" }).click();
   await page.getByLabel("Key", { exact: true }).fill(markup);
-  await page.getByLabel("Value", { exact: true }).fill("<b>bold</b>");
+  await page.getByRole("textbox", { name: "Value" }).fill("<b>bold</b>");
   await page.getByRole("button", { name: "Put", exact: true }).click();
   await page.locator("pre", { hasText: "<b>bold</b>" }).waitFor();
   expect(await page.locator("h3", { hasText: markup }).count()).toBe(1);
@@ -84,7 +84,7 @@ async function putsAppear(page: Page, demo: LocalDemo): Promise<void> {
   // An edit of what has changed meanwhile is refused.
   await page.locator('[data-key="from/shell"]').click();
   await page.getByRole("button", { name: "Edit" }).click();
-  await page.locator("textarea").fill("mine");
+  await page.getByRole("textbox", { name: "Value" }).fill("mine");
   await demo.proa("kv put from/shell theirs");
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("Nothing was changed").waitFor();
@@ -101,13 +101,13 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await page.locator('[data-row="3"]').waitFor({ state: "detached" });
   await page.reload();
   expect(new URL(page.url()).search).toBe("?space=team-a");
-  await page.getByText("Quorum: 2 of 2").waitFor();
+  await page.getByText("2 of 2 voters active").waitFor();
   expect(await page.locator("tr[data-row]").count()).toBe(2);
   await page.getByRole("log").getByText("is elected leader").first().waitFor();
   await page.locator('[data-key="from/shell"]').click();
   await page.locator("pre", { hasText: "other" }).waitFor();
   await page.getByRole("button", { name: "Edit" }).click();
-  await page.locator("textarea").fill("changed");
+  await page.getByRole("textbox", { name: "Value" }).fill("changed");
   await page.getByRole("button", { name: "Save" }).click();
   await page.locator("pre", { hasText: "changed" }).waitFor();
   expect((await demo.proa("kv get --space team-a from/shell")).stdout).toBe("changed");
@@ -130,7 +130,7 @@ async function linksAreCutAndHealed(page: Page, demo: LocalDemo): Promise<void> 
   const link = `.ring [data-link="${a}-${b}"]`;
   await page.locator(`[data-row="${a}"] button`).click();
   await page.getByRole("button", { name: `${a}–${b}` }).click();
-  await page.locator(`[data-command="demo cut ${a}-${b}"]`).click();
+  await page.locator(`[data-command="demo partition --add ${a}-${b}"]`).click();
   const there = { state: "attached" } as const; // a level line has no height, so it counts as hidden
   await page.locator(`${link}[data-kind=cut]`).waitFor(there);
   const { faults } = await demo.status();

@@ -92,7 +92,12 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "requests to S3 use the host's proxies and CAs",
   },
   { from: /^src\/service\/backup\//, to: /^src\/runtime\/bundled_require\.ts$/, because: "the AWS SDK is CommonJS" },
-  { from: /^src\/ui\/page\//, to: /^src\/client\/space_path\.ts$/, because: "the paths of spaces" },
+  {
+    from: /^src\/ui\/page\//,
+    to: /^src\/(client\/(space_path|leases\/lock_entries)|net\/tls\/instant)\.ts$/,
+    because: "pure helpers that the commands use too",
+  },
+  { from: /^src\/doctor\//, to: /^src\/wire\/level\.ts$/, because: "mod.ts does not load in a browser" },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },
@@ -161,6 +166,8 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "ws", in: /^src\/runtime\// },
   { name: "preact", in: /^src\/ui\/page\// },
   { name: "@preact/signals", in: /^src\/ui\/page\// },
+  { name: "@codemirror", in: /^src\/ui\/page\/editor\.tsx$/ },
+  { name: "@lezer/highlight", in: /^src\/ui\/page\/editor\.tsx$/ },
   { name: "uplot", in: /^src\/ui\/page\// },
   {
     name: "zod",

@@ -3,7 +3,7 @@ import { type NodeReport, keyOf } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
 import { type Finding, nodesText, type Severity } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
-import { featuresBetween } from "../../wire/mod.ts";
+import { featuresBetween } from "../../wire/level.ts";
 
 interface SharedSetting {
   readonly check: string;

@@ -57,7 +57,7 @@ export function nodeActions(node: NodeView, cluster: ClusterView): readonly Acti
       : [
           {
             title: "Isolate",
-            command: `demo cut ${intactLinks.join(",")}`,
+            command: `demo partition --add ${intactLinks.join(",")}`,
             effect: `The node keeps running, partitioned from its peers. ${loss}`,
           },
         ]),
@@ -92,10 +92,14 @@ export function linkActions(link: LinkView, cluster: ClusterView): readonly Acti
     effect: "The nodes reach each other again, without delay or loss.",
     isRepair: true,
   };
-  const cut: Action = { title: "Cut", command: `demo cut ${name}`, effect: `All messages are dropped. ${impact}.` };
+  const cut: Action = {
+    title: "Cut",
+    command: `demo partition --add ${name}`,
+    effect: `All messages are dropped. ${impact}.`,
+  };
   const oneWay: Action = {
     title: "Cut one way",
-    command: `demo cut --one-way ${from}`,
+    command: `demo partition --add --one-way ${from}`,
     effect: `Messages from node ${link.a} to node ${link.b} are dropped; the other direction works.`,
   };
   return [

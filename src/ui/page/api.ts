@@ -3,11 +3,13 @@
  */
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
+import { gatewayRejection, isGateway } from "./gateway.ts";
 import { setSession, session, sessionHeaders } from "./session.ts";
 import { pathInSpace as inSpace } from "../../client/space_path.ts";
-import type { DemoState, KeyItem, Permission, Version } from "./shapes.ts";
-import { pathInSpace, space } from "./space.ts";
+import type { DemoState, KeyItem, NodeReply, Permission, Version } from "./shapes.ts";
+import { pathInSpace, space } from "./location.ts";
 import { type ApiRequest, requestOf } from "../../api/build_request.ts";
+import type { Examination } from "../../doctor/examination.ts";
 import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody, Json } from "../../api/types.ts";
 
@@ -32,7 +34,7 @@ interface RequestOptions {
   readonly reads?: number;
 }
 
-/** The node that receives requests: empty for the node that served the page, otherwise `http://host:port`. */
+/** The node that receives requests: empty for the node that served the page, otherwise the result of {@link baseUrlOf}. */
 export const base = signal("");
 
 /** The secret for demo commands. It is in the URL fragment, which browsers do not send to servers. */
@@ -58,16 +60,21 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
       cache: "no-store",
       signal: AbortSignal.timeout(timeoutMs + 500),
     });
-    if (response.status === 401 && path !== "/v1/auth/token" && requestSession === session.peek()) setSession(null);
     const text = await response.text();
     ownReads += reads;
     // The API defines this shape.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
     const { code = "", message = `The request failed: HTTP ${response.status}`, hint = "" } = value.error ?? {};
-    return { ok: false, status: response.status, code, message, hint };
+    const failure = { ok: false, status: code === "UNREACHABLE" ? 0 : response.status, code, message, hint } as const;
+    // Another node may only be behind, so only the connected node ends the session.
+    if (response.status === 401 && at === base.peek()) {
+      if (isGateway) gatewayRejection.value = failureText(failure);
+      else if (path !== "/v1/auth/token" && requestSession === session.peek()) setSession(null);
+    }
+    return failure;
   } catch {
-    return { ok: false, status: 0, code: "UNREACHABLE", message: "The node did not respond", hint: "" };
+    return { ok: false, status: 0, code: "NO_RESPONSE", message: "The node did not respond", hint: "" };
   }
 }
 
@@ -84,6 +91,7 @@ function call<R extends RouteName>(
 
 /** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
 export function baseUrlOf({ id, service }: { readonly id: number; readonly service: string }): string | null {
+  if (isGateway) return `${homeUrl}/nodes/${id}`;
   if (homeNodeId === id) return "";
   return isProxied ? null : `${location.protocol}//${service}`;
 }
@@ -163,10 +171,10 @@ export async function getNodes(at = base.value): Promise<ApiResponse<Json<"nodes
   return response;
 }
 
-/** Fails over to the first node in `services` that responds. Returns false if none does. */
-export async function failOver(services: readonly string[]): Promise<boolean> {
+/** Fails over to the first of `nodes` that responds. Returns false if none does. */
+export async function failOver(nodes: readonly NodeReply[]): Promise<boolean> {
   if (isProxied) return false;
-  const urls = ["", ...services.map((service) => `${location.protocol}//${service}`)].filter((at) => at !== base.value);
+  const urls = [...new Set(["", ...nodes.flatMap((node) => baseUrlOf(node) ?? [])])].filter((at) => at !== base.value);
   const attempts = urls.map(async (at) => {
     const response = await getNodes(at);
     if (!response.ok) throw new Error(response.message);
@@ -175,6 +183,33 @@ export async function failOver(services: readonly string[]): Promise<boolean> {
   const found = await Promise.any(attempts).catch(() => null);
   if (found !== null) base.value = found;
   return found !== null;
+}
+
+/** The timeout of the requests of an examination, which may wait for a disk. Milliseconds. */
+const reportTimeoutMs = 1800;
+
+/** Reads a route in the space `default`, whichever space the page shows. Null if the request fails. */
+export async function getOfCluster<R extends `GET /v1/${"nodes" | "auth" | "members" | "backup" | "ca"}`>(
+  route: R,
+): Promise<ResponseBody<R> | null> {
+  const response = await request<ResponseBody<R>>(route.slice("GET ".length), { timeoutMs: reportTimeoutMs });
+  return response.ok ? response.value : null;
+}
+
+export async function getMachine(at: string, sync?: true): Promise<Json<"machine"> | null> {
+  const response = await call("GET /v1/machine", { query: { sync } }, { timeoutMs: reportTimeoutMs }, at);
+  return response.ok ? response.value : null;
+}
+
+/** The client certificate that `proa ui` uses. A page cannot read the browser's own. */
+export async function getOwnCertificate(): Promise<Examination["ownCertificate"]> {
+  if (!isGateway) return null;
+  const response = await request<{ readonly certificate: Examination["ownCertificate"] }>("/session", {}, "");
+  return response.ok ? response.value.certificate : null;
+}
+
+export function createJoinToken(ttlMs: number): Promise<ApiResponse<Json<"newJoinToken">>> {
+  return call("POST /v1/join/tokens", { body: { ttl_ms: ttlMs } });
 }
 
 /** The state of a demo's nodes and links. 404 means that this is not a demo, and 403 that the secret is missing. */
@@ -212,17 +247,14 @@ export function getSpaces(): Promise<ApiResponse<Json<"spaces">>> {
 
 export type Page = Json<"page">;
 
-/** Lists keys without values from `start` on, by a stale read on the connected node. */
-export function listKeys(range: {
-  readonly start: Bytes;
-  readonly end: Bytes | null;
-  readonly limit: number;
-}): Promise<ApiResponse<Page>> {
+/** Lists keys from `start` on, by a stale read on the connected node. */
+export function listKeys(
+  range: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number },
+  { withValues = false }: { readonly withValues?: boolean } = {},
+): Promise<ApiResponse<Page>> {
   const end = range.end === null ? "" : `&end=${percentEncoded(range.end)}`;
-  return request(
-    pathInSpace(`kv?start=${percentEncoded(range.start)}${end}&limit=${range.limit}&keys_only=true&consistency=stale`),
-    { reads: 1 },
-  );
+  const query = `start=${percentEncoded(range.start)}${end}&limit=${range.limit}&keys_only=${String(!withValues)}`;
+  return request(pathInSpace(`kv?${query}&consistency=stale`), { reads: 1 });
 }
 
 export interface History {

@@ -2,8 +2,9 @@
 import { computed, effect, signal } from "@preact/signals";
 import type { EventKind, topics } from "../../events/mod.ts";
 import { follow, baseUrlOf } from "./api.ts";
+import { gatewayRejection, isGateway } from "./gateway.ts";
 import { isSignInNeeded } from "./session.ts";
-import { pathInSpace, space } from "./space.ts";
+import { pathInSpace, space } from "./location.ts";
 import { isBusy, isHidden, latest, pollNow } from "./state.ts";
 
 export type Topic = keyof typeof topics;
@@ -44,6 +45,7 @@ export const timelineEvents = signal<readonly TimelineEvent[]>([]);
 /** Whether the user wants to see every replication step. */
 export const wantsSteps = signal(false);
 
+const pollTimeoutMs = 3000;
 const eventsMax = 5000;
 /** The maximum number of events to load from before the page was opened. */
 const backlogMax = 500;
@@ -112,7 +114,9 @@ const followed = new Set<string>();
 /** The path and query of the event stream; null while the page is hidden. */
 const streamPath = computed(() => {
   const kinds = wantsSteps.value ? "" : `&kinds=${defaultKinds.join()}`;
-  return isHidden.value ? null : pathInSpace(`events?last=${backlogMax}${kinds}`);
+  // All nodes share the origin of `proa ui`, to which a browser opens only six connections, so the page polls instead.
+  const mode = isGateway ? "&follow=false" : "";
+  return isHidden.value ? null : pathInSpace(`events?last=${backlogMax}${kinds}${mode}`);
 });
 
 /** Subscribes to each node's events as soon as the node is known. */
@@ -147,8 +151,9 @@ async function listenTo(node: number, service: string): Promise<void> {
       if (next !== currentPath) changed.abort();
     });
     const at = baseUrlOf({ id: node, service });
-    if (currentPath !== null && at !== null && !isSignInNeeded.value) {
-      const stream = { at, seen, signal: changed.signal };
+    if (currentPath !== null && at !== null && isWorthAsking(node)) {
+      const signal = isGateway ? AbortSignal.any([changed.signal, AbortSignal.timeout(pollTimeoutMs)]) : changed.signal;
+      const stream = { at, seen, signal };
       const take = (data: string): void => {
         const event = JSON.parse(data) as Partial<EventJson>; // the API defines this shape
         if (event.id === undefined || changed.signal.aborted) return; // a gap notice has no id
@@ -156,13 +161,21 @@ async function listenTo(node: number, service: string): Promise<void> {
         enqueueEvent(event as EventJson);
       };
       // Commits can fill the whole backlog of the live stream, so earlier elections need their own request.
-      await follow(pathInSpace(`events?follow=false&kinds=${rareTopics.join()}`), { ...stream, take });
+      if (!isGateway || seen === "")
+        await follow(pathInSpace(`events?follow=false&kinds=${rareTopics.join()}`), { ...stream, take });
       await follow(currentPath, { ...stream, take });
     }
     await pause(currentPath === null ? Infinity : 1000, changed.signal);
     stopWatching();
   } while (latest.value?.nodes.some((known) => known.service === service) !== false);
   followed.delete(service);
+}
+
+/** A poll of an unresponsive node would occupy one of the few connections to `proa ui`. */
+function isWorthAsking(node: number): boolean {
+  if (!isGateway) return !isSignInNeeded.value;
+  const responds = latest.value?.nodes.some(({ id, status }) => id === node && status !== null) === true;
+  return responds && gatewayRejection.value === null;
 }
 
 /** Ends early where `signal` is aborted. */

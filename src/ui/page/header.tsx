@@ -2,19 +2,21 @@
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { base } from "./api.ts";
+import { diagnosis } from "./diagnosis.ts";
 import { OutageHint } from "./outage_hint.tsx";
 import type { ClusterView, Level } from "./cluster_view.ts";
 import { setSession, session } from "./session.ts";
 import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
-import { defaultSpace } from "./space.ts";
+import { defaultSpace } from "./location.ts";
 import { SpaceSelector } from "./spaces_panel.tsx";
 import { latest, disconnectedSince, displayedTime } from "./state.ts";
-import { clock } from "./texts.ts";
+import { clock, plural } from "./texts.ts";
 
 const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
 export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
-  const { health, leader, term, quorum, name, version } = cluster;
+  const { health, leader, term, name, version } = cluster;
+  const user = diagnosis.value?.user ?? null;
   const isLost = disconnectedSince.value !== null;
   const { level, verdict, sentence } = isLost ? unreachableHealth : health;
   const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
@@ -36,6 +38,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
             Sign {session.value.user} out
           </button>
         )}
+        {session.value === null && user !== null && <span>Signed in as {user}</span>}
         <span class="through">{connectionText()}</span>
       </div>
       <div class="health" role="status">
@@ -58,7 +61,7 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
         </div>
         <div>
           <dt>
-            Quorum: {quorum} of {cluster.voters.length}
+            {cluster.up} of {plural(cluster.voters.length, "voter")} active
           </dt>
           <dd>
             <Quorum cluster={cluster} />

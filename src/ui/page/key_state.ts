@@ -5,7 +5,7 @@ import { prefixEnd, type Bytes, bytesOfText, displayText, textOf, valueOf } from
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
 import { limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
-import { space } from "./space.ts";
+import { space } from "./location.ts";
 import { isBusy, latest } from "./state.ts";
 import { bytes as sizeText } from "./texts.ts";
 
@@ -41,6 +41,8 @@ const levelEntries = 500;
 
 /** Folders that the user has toggled from their initial state. */
 const toggled = new Set<Bytes>();
+/** The key that the URL named when the space was opened. Its folders are initially open. */
+let linkedKey: Bytes = "";
 /** The entry limit of each folder for which the user requested more. */
 const entryLimits = new Map<Bytes, number>();
 
@@ -58,13 +60,24 @@ export function showMore(path: Bytes): void {
   void refresh();
 }
 
+/** Lists the keys with the folders of `key` open. */
+export function revealKey(key: Bytes | null): void {
+  linkedKey = key ?? "";
+  void refresh();
+}
+
 export function findPrefix(text: Bytes): void {
   prefixFilter.value = text;
   void refresh();
 }
 
-/** Resets the state when the space changes. */
+/** Counts the resets. A response to a request from before a reset is dropped. */
+export let generation = 0;
+
+/** Discards everything that was read in another space or by another user. */
 export function resetKeys(): void {
+  generation++;
+  newestRefresh++;
   for (const known of [toggled, entryLimits, changes]) known.clear();
   revisionAtStart = null;
   permissions.value = previewError.value = null;
@@ -74,7 +87,6 @@ export function resetKeys(): void {
   listError.value = null;
   previews.value = new Map();
   leaseExpiries.value = new Map();
-  void refresh();
 }
 
 /** The highest key count that any node reports for the space. */
@@ -116,8 +128,7 @@ export async function refresh(): Promise<void> {
     revision = Math.max(revision, response.value.revision);
     return response.value;
   };
-  await refreshPermissions();
-  const granted = permissions.value;
+  const granted = await currentPermissions();
   const source = granted === null ? unlimited : limitedTo(readableRanges(granted, space.value), unlimited);
   try {
     const first = mayFitOneFetch(prefix)
@@ -143,11 +154,14 @@ export async function refresh(): Promise<void> {
 }
 
 /** Keeps the known permissions if they cannot be read, as during an election. */
-async function refreshPermissions(): Promise<void> {
-  if (performance.now() < permissionsAt + slowRefreshMs) return;
+export async function currentPermissions(): Promise<readonly Permission[] | null> {
+  if (performance.now() < permissionsAt + slowRefreshMs) return permissions.peek();
+  const requested = generation;
   const response = await api.getPermissions();
+  if (requested !== generation) return response.ok ? response.value : null;
   permissionsAt = performance.now();
   if (response.ok) permissions.value = response.value;
+  return permissions.peek();
 }
 
 /** Whether it is worth asking for all keys that begin with `prefix`. */
@@ -165,9 +179,10 @@ interface LevelOptions {
 async function addLevel(found: Row[], { path, depth, source, isOpenByDefault }: LevelOptions): Promise<void> {
   const level: Level = await levelBelow(source, path, entryLimits.get(path) ?? levelEntries);
   for (const entry of level.entries) {
-    found.push(rowOf(entry, depth, isOpenByDefault));
-    if (entry.kind === "folder" && toggled.has(entry.path) !== isOpenByDefault) {
-      await addLevel(found, { path: entry.path, depth: depth + 1, source, isOpenByDefault });
+    const row = rowOf(entry, depth, isOpenByDefault);
+    found.push(row);
+    if (row.kind === "folder" && row.isOpen) {
+      await addLevel(found, { path: row.path, depth: depth + 1, source, isOpenByDefault });
     }
   }
   if (level.more) found.push({ kind: "more", depth, path });
@@ -176,7 +191,8 @@ async function addLevel(found: Row[], { path, depth, source, isOpenByDefault }: 
 function rowOf(entry: Entry, depth: number, isOpenByDefault: boolean): Row {
   if (entry.kind === "key") return { kind: "key", depth, key: entry.key, item: entry.item };
   const { path, count, hasMore } = entry;
-  const isOpen = toggled.has(path) !== isOpenByDefault;
+  // Locks have a panel of their own.
+  const isOpen = toggled.has(path) !== ((isOpenByDefault && path !== "/proa/") || linkedKey.startsWith(path));
   return {
     kind: "folder",
     depth,
@@ -224,10 +240,10 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
 }
 
 async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
-  const requestedSpace = space.value;
+  const requested = generation;
   const response = await api.getValues(missing.map(({ key }) => key));
   previewError.value = response.ok ? null : api.failureText(response);
-  if (!response.ok || requestedSpace !== space.value) return;
+  if (!response.ok || requested !== generation) return;
   const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
   response.value.results.forEach((result, at) => {
     const row = missing[at];
@@ -244,9 +260,9 @@ function preview(item: KeyItem): string {
 }
 
 export async function fetchLeases(): Promise<void> {
-  const requestedSpace = space.value;
+  const requested = generation;
   const response = await api.getLeases();
   leasesAt = performance.now();
-  if (!response.ok || requestedSpace !== space.value) return;
+  if (!response.ok || requested !== generation) return;
   leaseExpiries.value = new Map(response.value.leases.map(({ id, remaining_ms: left }) => [id, Date.now() + left]));
 }

@@ -1,11 +1,13 @@
 /** The key tree, which renders only its visible rows, and the selected key beside it. */
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { type Bytes, bytesOfText, displayText } from "./bytes.ts";
-import { selectedKey, KeyDetail, KeyForm, deselectKey, startPut } from "./key_detail.tsx";
+import { KeyDetail } from "./key_detail.tsx";
+import { KeyForm } from "./key_form.tsx";
+import { resetSelection, selectKey, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
-import { space } from "./space.ts";
+import { selectedKey, space } from "./location.ts";
 import { latest, staleness, view } from "./state.ts";
 import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
@@ -23,11 +25,17 @@ const activeRow = signal(0);
 
 export function KeysPanel(): JSX.Element {
   useEffect(keys.watchKeys, []);
-  useEffect(() => {
-    deselectKey();
-    scrollOffset.value = 0;
-    keys.resetKeys();
+  useLayoutEffect(() => {
+    keys.revealKey(selectedKey.value);
+    return () => {
+      keys.resetKeys();
+      resetSelection();
+      scrollOffset.value = 0;
+    };
   }, [space.value]);
+  useEffect(() => {
+    if (selectedKey.value !== null) document.getElementById("keys")?.scrollIntoView();
+  }, []);
   const count = Math.max(keys.keyCount(), keys.rows.value.filter(({ kind }) => kind === "key").length);
   const revision = keys.listedRevision.value;
   const isLimited = keys.permissions.value !== null;
@@ -156,7 +164,7 @@ function nameOf(row: keys.Row): string {
 function activateRow(row: keys.Row): void {
   if (row.kind === "folder") keys.toggleFolder(row.path);
   else if (row.kind === "more") keys.showMore(row.path);
-  else selectedKey.value = { key: row.key, item: row.item };
+  else selectKey(row.key);
 }
 
 function RowLine({
@@ -209,7 +217,7 @@ function RowLine({
     <div
       {...shared}
       class={`${at} ${isNew ? "new" : ""}`}
-      aria-selected={selectedKey.value?.key === row.key}
+      aria-selected={selectedKey.value === row.key}
       data-key={displayText(row.key)}
     >
       <span class="mono name" style={indent} title={displayText(row.key)}>
@@ -224,8 +232,8 @@ function RowLine({
 
 /** The last segment of a key or folder, including a trailing slash. */
 function lastPart(key: Bytes): string {
-  const part = key.slice(key.lastIndexOf("/", key.length - 2) + 1);
-  return part === "" ? "(empty)" : displayText(part);
+  const part = key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
+  return displayText(part);
 }
 
 function leaseText(lease: number | undefined, now: number): string {

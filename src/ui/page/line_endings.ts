@@ -1,4 +1,4 @@
-/** A textarea turns CR and CRLF into LF. This module restores the line endings of the value that was edited. */
+/** The editor turns CR and CRLF into LF. This module restores the line endings of the value that was edited. */
 
 const lineEnding = /\r\n?|\n/g;
 

@@ -2,18 +2,26 @@
 import type { JSX } from "preact";
 import { homeUrl, isProxied } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
-import { demoAccess, knownServices, disconnectedSince } from "./state.ts";
+import { isGateway } from "./gateway.ts";
+import { isDemo, knownServices, disconnectedSince } from "./state.ts";
 import { clock } from "./texts.ts";
 
 export function OutageHint(): JSX.Element {
   const services = knownServices();
-  const isDemo = demoAccess.value === "open" || demoAccess.value === "locked";
   const statusCommand = `proa cluster status -e ${services.length === 0 || isProxied ? homeUrl : services.join(",")}`;
+  const since = clock(disconnectedSince.value ?? Date.now(), { millis: false });
+  if (isGateway) {
+    return (
+      <>
+        No node has responded since {since}. If <code>proa ui</code> has stopped, run it again. Otherwise check the
+        cluster with <CommandLine text="proa doctor" />; the page reconnects automatically.
+      </>
+    );
+  }
   return (
     <>
-      No node has responded since {clock(disconnectedSince.value ?? Date.now(), { millis: false })}.{" "}
-      {isDemo ? "Start the nodes with" : "Check the cluster with"}{" "}
-      <CommandLine text={isDemo ? "proa demo up" : statusCommand} />; the page reconnects automatically.
+      No node has responded since {since}. {isDemo.value ? "Start the nodes with" : "Check the cluster with"}{" "}
+      <CommandLine text={isDemo.value ? "proa demo up" : statusCommand} />; the page reconnects automatically.
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** The signed-in user, and the token that is sent with each request. Both are kept until the tab is closed. */
 import { signal } from "@preact/signals";
+import { gatewayHeaders, isGateway } from "./gateway.ts";
 
 export interface Session {
   readonly user: string;
@@ -26,6 +27,7 @@ export function setSession(newSession: Session | null): void {
 }
 
 export function sessionHeaders(): Readonly<Record<string, string>> {
+  if (isGateway) return gatewayHeaders();
   return session.value === null ? {} : { authorization: `Bearer ${session.value.token}` };
 }
 

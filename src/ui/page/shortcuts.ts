@@ -22,7 +22,7 @@ export function listenToKeys(): void {
   document.addEventListener("keydown", (event) => {
     const { target, key, ctrlKey, metaKey, altKey } = event;
     const isTyping =
-      target instanceof Element && target.matches("input:not([type=checkbox]):not([type=range]),select,textarea");
+      target instanceof Element && target.matches("input:not([type=checkbox]):not([type=range]),select,.editor");
     if (!shortcutsAreOn.value || isTyping || ctrlKey || metaKey || altKey) return;
     const node = view.value?.nodes.find(({ id }) => String(id) === key);
     if (node !== undefined) selected.value = { node: node.id };

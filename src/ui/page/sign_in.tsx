@@ -2,8 +2,9 @@
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { failureText, getAuth, secret, signIn } from "./api.ts";
+import { failureText, getAuth, signIn } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
+import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
 
 const signInError = signal<string | null>(null);
@@ -22,27 +23,31 @@ export function SignIn(): JSX.Element {
 }
 
 function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element {
-  const isDemo = secret !== null;
-  const files = isDemo ? '-in "$PROA_CERT" -inkey "$PROA_CERT_KEY"' : "-in tls/NAME.crt -inkey tls/NAME.key";
   return (
     <div class="panel form sign-in steps">
       <h1>Sign in with a client certificate</h1>
       <p class="dim">{reason}.</p>
-      <p>
-        1.{" "}
-        {isDemo
-          ? "Find the demo's certificate (add --dir if you used it):"
-          : "Issue a certificate with the cluster's CA (add --ca and --ca-key unless it is in tls/):"}
+      <p>Run this command at a terminal. It opens the dashboard with the certificate of the current context:</p>
+      <CommandLine text="proa ui" />
+      <p class="small dim">Or convert a certificate, import proa.p12 into the browser, and restart the browser:</p>
+      <CommandLine text="openssl pkcs12 -export -in NAME.crt -inkey NAME.key -out proa.p12" />
+    </div>
+  );
+}
+
+/** Replaces the form on a page that `proa ui` serves, which never asks for a password. */
+export function GatewayRejection({ reason }: { readonly reason: string }): JSX.Element {
+  return (
+    <div class="panel form sign-in steps">
+      <h1>Not signed in</h1>
+      <p role="alert">{reason}.</p>
+      <p class="row dim">
+        To sign in again, run <CommandLine text="proa ui" />
+        <span class="grow" />
+        <button type="button" onClick={() => (gatewayRejection.value = null)}>
+          Retry
+        </button>
       </p>
-      <CommandLine text={isDemo ? 'eval "$(proa demo env)"' : "proa cert client NAME"} />
-      <p>2. Convert it for the browser:</p>
-      <CommandLine text={`openssl pkcs12 -export ${files} -out proa.p12`} />
-      <p>3. Import proa.p12 in the browser's certificate settings, restart the browser, and open this page again.</p>
-      {!isDemo && (
-        <p class="small dim row">
-          For a demo, open the full address that this command prints: <CommandLine text="proa ui" />
-        </p>
-      )}
     </div>
   );
 }
@@ -83,7 +88,7 @@ function PasswordForm(): JSX.Element {
         Sign in
       </button>
       <p class="small dim row">
-        An administrator adds users with <CommandLine text="proa user add NAME" />
+        To sign in through a context instead, run <CommandLine text="proa ui" />
       </p>
     </form>
   );

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import type { Space } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
-import { defaultSpace, enterSpace, space } from "./space.ts";
+import { defaultSpace, enterSpace, space } from "./location.ts";
 import { spaces, withoutStatus } from "./spaces.ts";
 import { disconnectedSince, spaceError } from "./state.ts";
 import { bytes, integer, plural } from "./texts.ts";

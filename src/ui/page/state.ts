@@ -2,10 +2,11 @@
 import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { type ClusterView, asUnreachable, staleReason, viewOf } from "./cluster_view.ts";
+import { gatewayRejection } from "./gateway.ts";
 import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
 import type { DemoState, Sample } from "./shapes.ts";
-import { space } from "./space.ts";
+import { space } from "./location.ts";
 
 /** The poll interval. A hidden page polls slowly, only to update the status in its title. Milliseconds. */
 const pollIntervalMs = 500;
@@ -36,6 +37,8 @@ export const spaceError = signal<string | null>(null);
 
 /** Whether the cluster is a demo, and whether this page may inject faults. */
 export const demoAccess = signal<"unknown" | "none" | "locked" | "open">("unknown");
+
+export const isDemo = computed(() => demoAccess.value === "open" || demoAccess.value === "locked");
 
 /** A node, or a link as two of them. */
 export type Selection = { readonly node: number } | { readonly link: readonly [number, number] } | null;
@@ -105,14 +108,15 @@ export function isBusy(): boolean {
 }
 
 async function poll(): Promise<void> {
-  if (isSignInNeeded.value) return;
+  // Repeating a rejected password would count as guessing.
+  if (isSignInNeeded.value || gatewayRejection.value !== null) return;
   const { value: asked } = space;
   const [response, demo] = await Promise.all([api.getNodes(), pollDemo()]);
   if (asked !== space.value) return poll();
   spaceError.value = !response.ok && response.code === "NO_SPACE" ? response.message : null;
   if (!response.ok) {
     if (response.status === 401 || spaceError.value !== null) return;
-    if (await api.failOver(knownServices())) return poll();
+    if (await api.failOver(latest.value?.nodes ?? [])) return poll();
     disconnectedSince.value ??= Date.now();
     return;
   }

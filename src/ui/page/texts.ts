@@ -64,7 +64,18 @@ export function spaceFlag(name: string): string {
 /** `812 bytes`, `1.2 KiB`, `10 MiB`. */
 export function bytes(size: number): string {
   if (size < 1024) return plural(size, "byte");
-  const power = size < 1024 ** 2 ? 1 : size < 1024 ** 3 ? 2 : 3;
-  const [value, unit] = [size / 1024 ** power, ["KiB", "MiB", "GiB"][power - 1] ?? ""];
+  const power = Math.min(4, Math.floor(Math.log2(size) / 10));
+  const [value, unit] = [size / 1024 ** power, ["KiB", "MiB", "GiB", "TiB"][power - 1] ?? ""];
   return `${value.toFixed(value < 10 ? 1 : 0)} ${unit}`;
+}
+
+/** `2026-12-27 14:03:04`, in the time zone of the browser. */
+export function dateTime(at: number): string {
+  const local = new Date(at - new Date(at).getTimezoneOffset() * 60_000);
+  return Number.isNaN(local.getTime()) ? "–" : local.toISOString().slice(0, -5).replace("T", " ");
+}
+
+/** As {@link dateTime}, without the date if that is today. */
+export function moment(at: number): string {
+  return dateTime(at).replace(dateTime(Date.now()).slice(0, 11), "");
 }

@@ -1,0 +1,108 @@
+/** The findings of the checks of `proa doctor`, the last backup and the expiry of the CA. */
+import type { JSX } from "preact";
+import type { Json } from "../../api/types.ts";
+import type { Severity } from "../../doctor/finding.ts";
+import { formatRelativeTime } from "../../net/tls/instant.ts";
+import { CommandLine } from "./command_line.tsx";
+import { type Diagnosis, diagnosis } from "./diagnosis.ts";
+import { disconnectedSince } from "./state.ts";
+import * as texts from "./texts.ts";
+
+const classes: Readonly<Record<Severity, string>> = { critical: "error", warning: "warning", advice: "dim" };
+
+export function FindingsPanel(): JSX.Element {
+  const result = diagnosis.value;
+  const isOutdated = disconnectedSince.value !== null;
+  const checkedAt = result && `checked at ${texts.clock(result.sample.at, { millis: false })}`;
+  return (
+    <section id="findings" class="panel" aria-label="Findings">
+      <div class="head">
+        <h2>Findings</h2>
+        <span class={isOutdated ? "warning small" : "dim small"}>
+          {checkedAt ?? "Checking…"}
+          {isOutdated && "; outdated, because no node responds"}
+        </span>
+        <span class="grow" />
+        <CommandLine text="proa doctor" />
+      </div>
+      {result !== null && <Findings result={result} />}
+    </section>
+  );
+}
+
+function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
+  const { findings, examination, isRoot, user } = result;
+  const { reports, machines, backup, ownCertificate } = examination;
+  const unchecked = reports.map(({ node_id }) => node_id).filter((id) => !machines.has(id));
+  const authorities = [...machines.values()].flatMap(({ certificates }) =>
+    certificates.flatMap(({ kind, until }) => (kind === "authority" ? Date.parse(until) : [])),
+  );
+  return (
+    <>
+      <ul class="findings">
+        {findings.length === 0 && <li class="dim">No problems found.</li>}
+        {findings.map(({ severity, check, message, command }, at) => (
+          <li key={at} data-check={check}>
+            <b class={classes[severity]}>{severity}</b>
+            <div>
+              <p>{texts.capitalize(message)}.</p>
+              <CommandLine text={command} />
+            </div>
+          </li>
+        ))}
+      </ul>
+      {!isRoot && (
+        <p class="small dim inset">
+          Disks, memory, certificates and backups are not checked: that needs the role root, which {user} lacks.
+        </p>
+      )}
+      {isRoot && unchecked.length > 0 && (
+        <p class="small dim inset">
+          The disk, memory and certificates of {texts.nodes(unchecked)} are not checked: this page cannot reach the
+          client port.
+        </p>
+      )}
+      <dl class="summary">
+        {backup !== undefined && <LastBackup backup={backup} />}
+        {authorities.length > 0 && <Expiry title="CA certificate" until={Math.min(...authorities)} />}
+        {ownCertificate !== null && (
+          <Expiry title={`Certificate of ${ownCertificate.name}`} until={ownCertificate.until} />
+        )}
+      </dl>
+    </>
+  );
+}
+
+function LastBackup({ backup: { state, last, age_ms, to } }: { readonly backup: Json<"backupStatus"> }): JSX.Element {
+  const isTroubled = state === "failing" || state === "overdue" || state === "paused";
+  const age = last && formatRelativeTime(-Math.max(1, age_ms ?? Date.now() - Date.parse(last.at)));
+  return (
+    <div>
+      <dt>Last backup</dt>
+      <dd class={isTroubled ? "warning" : ""}>
+        {age ?? (state === "off" ? "not scheduled" : "none yet")}
+        {isTroubled && `, ${state}`}
+        {state === "off" && age !== null && ", not scheduled"}
+      </dd>
+      <dd class="small dim">
+        {state === "off" ? (
+          <CommandLine text="proa cluster set backup_to=DIRECTORY" />
+        ) : (
+          `${last === null ? "" : `${texts.bytes(last.bytes)} in `}${to ?? ""}`
+        )}
+      </dd>
+    </div>
+  );
+}
+
+function Expiry({ title, until }: { readonly title: string; readonly until: number }): JSX.Element {
+  return (
+    <div>
+      <dt>{title}</dt>
+      <dd>
+        {until < Date.now() ? "expired" : "expires"} {formatRelativeTime(until - Date.now())}
+      </dd>
+      <dd class="small dim">{texts.dateTime(until)}</dd>
+    </div>
+  );
+}

@@ -1,0 +1,161 @@
+/** The members of the cluster by the names of their hosts, with disk, memory, certificate and alarms. */
+import type { JSX } from "preact";
+import type { MachineReport } from "../../doctor/examination.ts";
+import { isAddress, isLoopbackName, parseHost } from "../../lib/hosts.ts";
+import { formatRelativeTime } from "../../net/tls/instant.ts";
+import { type ClusterView, type NodeView, viewOf } from "./cluster_view.ts";
+import { diagnosis } from "./diagnosis.ts";
+import { defaultSpace } from "./location.ts";
+import { AddButton, MemberActions, MemberChange } from "./member_changes.tsx";
+import { Badge } from "./node_table.tsx";
+import * as texts from "./texts.ts";
+
+/** The last name that each node's host has reported, so that a node keeps its name while it is down. */
+const reportedHosts = new Map<number, string>();
+
+export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }): JSX.Element | null {
+  const result = diagnosis.value;
+  const cluster = shown.space === defaultSpace ? shown : result && viewOf(result.sample);
+  if (cluster === null) return null;
+  const isRoot = result?.isRoot === true;
+  const servers = cluster.nodes.flatMap(({ status }) => status?.servers ?? []);
+  return (
+    <section id="hosts" class="panel" aria-label="Hosts">
+      <div class="head">
+        <h2>Hosts</h2>
+        <span class="dim small">
+          {texts.plural(cluster.voters.length, "voter")}; a quorum is {cluster.quorum}
+        </span>
+        <span class="grow" />
+        {isRoot && <AddButton cluster={cluster} />}
+      </div>
+      <div class="hosts">
+        <table>
+          <thead>
+            <tr>
+              <th>Host</th>
+              <th>Role</th>
+              {isRoot && (
+                <>
+                  <th>Disk</th>
+                  <th>Memory</th>
+                  <th>Certificate</th>
+                </>
+              )}
+              <th>Version</th>
+              {isRoot && <th aria-label="Actions" />}
+            </tr>
+          </thead>
+          <tbody>
+            {cluster.nodes.map((node) => (
+              <Host key={node.id} node={node} peer={servers.find(({ id }) => id === node.id)?.replicate ?? null} />
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {isRoot && <MemberChange cluster={cluster} />}
+    </section>
+  );
+}
+
+function Host({ node, peer }: { readonly node: NodeView; readonly peer: string | null }): JSX.Element {
+  const { id, state, label, service, status, note } = node;
+  const result = diagnosis.value;
+  const isRoot = result?.isRoot === true;
+  const machine = status === null ? undefined : result?.examination.machines.get(id);
+  if (typeof machine?.host === "string") reportedHosts.set(id, machine.host);
+  return (
+    <>
+      <tr data-host={id}>
+        <td class="who">
+          <Badge id={id} state={state} />
+          <div>
+            <b>{result?.names.get(id) ?? hostNameOf(node)}</b>
+            <p class="small dim">
+              <span>client {service}</span> {peer !== null && <span>peer {peer}</span>}
+            </p>
+          </div>
+        </td>
+        <td data-label="role">
+          <span class={`role ${state}`}>{label}</span>
+        </td>
+        {isRoot && <Resources id={id} machine={machine} />}
+        <td data-label="version" title={status?.version}>
+          {status?.version.replace(/\+.*/, "") ?? "–"}
+        </td>
+        {isRoot && (
+          <td class="change">
+            <MemberActions node={node} />
+          </td>
+        )}
+      </tr>
+      {note !== null && (
+        <tr class={`note ${state}`}>
+          <td colSpan={7}>{note}</td>
+        </tr>
+      )}
+    </>
+  );
+}
+
+/** The name that the node advertises, or the name of its machine if it advertises only an address. */
+function hostNameOf({ id, service }: NodeView): string {
+  const advertised = parseHost(service)?.name ?? service;
+  return isAddress(advertised) || isLoopbackName(advertised) ? (reportedHosts.get(id) ?? advertised) : advertised;
+}
+
+function Resources({ id, machine }: { readonly id: number; readonly machine: MachineReport | undefined }): JSX.Element {
+  const { disk = null, memory = null, certificates = [] } = machine ?? {};
+  const certificate = certificates.find(({ kind }) => kind === "node");
+  const findings = diagnosis.value?.findings.filter(
+    ({ nodes, severity }) => nodes.includes(id) && severity !== "advice",
+  );
+  const classOf = (name: string): string => (findings?.some(({ check }) => check === name) === true ? "warning" : "");
+  const missing = (reason: string): JSX.Element => <span class="dim">{machine === undefined ? "–" : reason}</span>;
+  return (
+    <>
+      <td data-label="disk" class={classOf("space")}>
+        {disk === null ? (
+          missing("not reported")
+        ) : (
+          <Gauge
+            text={`${texts.bytes(disk.available_bytes)} free`}
+            total={disk.size_bytes}
+            used={disk.size_bytes - disk.available_bytes}
+          />
+        )}
+      </td>
+      <td data-label="memory" class={classOf("memory")}>
+        {memory === null ? (
+          missing("not reported")
+        ) : (
+          <Gauge text={texts.bytes(memory.resident_bytes)} total={memory.limit_bytes} used={memory.resident_bytes} />
+        )}
+      </td>
+      <td data-label="certificate" class={classOf("certificates")}>
+        {certificate === undefined ? missing("no TLS") : <Expiry until={Date.parse(certificate.until)} />}
+      </td>
+    </>
+  );
+}
+
+function Gauge(props: { readonly text: string; readonly used: number; readonly total: number | null }): JSX.Element {
+  const { text, used, total } = props;
+  if (total === null) return <>{text}</>;
+  return (
+    <>
+      {text} <span class="dim">of {texts.bytes(total)}</span>
+      <span class="gauge" aria-hidden="true">
+        <i style={{ width: `${Math.min(100, (100 * used) / total)}%` }} />
+      </span>
+    </>
+  );
+}
+
+function Expiry({ until }: { readonly until: number }): JSX.Element {
+  return (
+    <span title={texts.dateTime(until)}>
+      {until < Date.now() ? "expired" : "expires"} {formatRelativeTime(until - Date.now())}
+    </span>
+  );
+}

@@ -1,0 +1,176 @@
+/** The form that puts a new key or edits an existing one. An edit is a compare-and-set unless that is switched off. */
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import * as api from "./api.ts";
+import { type Bytes, bytesOfText, fromUint8Array, textOf, toUint8Array, valueOf } from "./bytes.ts";
+import { Editor } from "./editor.tsx";
+import { isConditional, loadHistory, mode, selectKey, writeError } from "./key_selection.ts";
+import { refresh } from "./key_state.ts";
+import { withLineEndings } from "./line_endings.ts";
+import type { Version } from "./shapes.ts";
+import { jsonError, syntaxOf } from "./value_syntax.ts";
+
+type Encoding = "text" | "base64" | "file";
+
+interface EditTarget {
+  readonly key: Bytes;
+  readonly version: Version;
+}
+
+/** Puts a new key, or edits an existing one. */
+export function KeyForm({
+  edited,
+  guard,
+}: {
+  readonly edited?: EditTarget;
+  readonly guard?: JSX.Element;
+}): JSX.Element {
+  const value = useMemo(() => (edited === undefined ? new Uint8Array() : valueOf(edited.version)), [edited?.version]);
+  const original = useMemo(() => textOf(value), [value]);
+  const textIn = (chosen: Encoding): string => (chosen === "base64" ? btoa(fromUint8Array(value)) : (original ?? ""));
+  const [encoding, setEncoding] = useState<Encoding>(original === null ? "base64" : "text");
+  const [initial, setInitial] = useState(() => textIn(encoding));
+  /** Null until the user has typed. */
+  const [typed, setTyped] = useState<string | null>(null);
+  const text = typed ?? initial;
+  const syntax = encoding === "text" ? syntaxOf(edited?.key ?? "", text) : "text";
+  const syntaxError = useMemo(() => (syntax === "json" ? jsonError(text) : null), [syntax, text]);
+  const lease = edited?.version.lease ?? 0;
+  const send = async (event: SubmitEvent): Promise<void> => {
+    event.preventDefault();
+    const { currentTarget: form } = event;
+    if (!(form instanceof HTMLFormElement)) return;
+    writeError.value = await put(new FormData(form), { edited, encoding, text: withLineEndings(text, original ?? "") });
+  };
+  return (
+    <form class="form" onSubmit={(event) => void send(event)}>
+      {edited === undefined && (
+        <label>
+          Key
+          <input name="key" required autocomplete="off" spellcheck={false} class="mono" placeholder="greeting" />
+        </label>
+      )}
+      {encoding === "file" ? (
+        <label>
+          Value
+          <input type="file" name="file" required />
+        </label>
+      ) : (
+        <div class="field">
+          <span>Value{syntax !== "text" && `, ${syntax.toUpperCase()}`}</span>
+          <Editor initial={initial} syntax={syntax} hasFocus={edited !== undefined} onChange={setTyped} />
+          {syntaxError !== null && <p class="warning">Not valid JSON, but it can be saved: {syntaxError}</p>}
+        </div>
+      )}
+      <div class="row">
+        <label>
+          Encoding
+          <select
+            value={encoding}
+            onChange={(event) => {
+              const chosen = event.currentTarget.value as Encoding; // the options below
+              setEncoding(chosen);
+              setInitial(typed ?? textIn(chosen));
+            }}
+          >
+            <option value="text">text</option>
+            <option value="base64">base64</option>
+            <option value="file">file</option>
+          </select>
+        </label>
+        <label>
+          TTL
+          <input
+            name="ttl"
+            size={8}
+            autocomplete="off"
+            placeholder={lease === 0 ? "none" : "unchanged"}
+            title="Time to live, such as 30s, 5m or 12h"
+          />
+        </label>
+      </div>
+      <div class="row">
+        <button class="main">{edited === undefined ? "Put" : "Save"}</button>
+        {mode.value !== "view" && (
+          <button
+            type="button"
+            onClick={() => {
+              mode.value = "view";
+            }}
+          >
+            Cancel
+          </button>
+        )}
+        {guard ?? (
+          <label class="small row">
+            <input type="checkbox" name="absent" /> only if absent
+          </label>
+        )}
+      </div>
+      <ErrorNotice />
+    </form>
+  );
+}
+
+/** Returns an error message, or null on success. */
+async function put(
+  form: FormData,
+  {
+    edited,
+    encoding,
+    text,
+  }: { readonly edited: EditTarget | undefined; readonly encoding: Encoding; readonly text: string },
+): Promise<string | null> {
+  const field = (name: string): string => {
+    const found = form.get(name);
+    return typeof found === "string" ? found : "";
+  };
+  const value = await valueIn(form, encoding, text);
+  if (value === null) return "The value is not valid base64";
+  const key = edited?.key ?? bytesOfText(field("key"));
+  const ttl = field("ttl").trim();
+  const lease = edited?.version.lease ?? 0;
+  const leaseChoice = ttl !== "" ? { ttl } : lease === 0 ? null : { lease };
+  const expected =
+    edited === undefined
+      ? form.has("absent")
+        ? null
+        : undefined
+      : isConditional.value
+        ? edited.version.mod_revision
+        : undefined;
+  const response = await api.putKey(key, value, { expected, leaseChoice });
+  if (!response.ok)
+    return edited === undefined && response.code === "PRECONDITION_FAILED"
+      ? "Nothing was changed: the key already exists"
+      : writeErrorText(response);
+  await refresh();
+  selectKey(key);
+  await loadHistory(key);
+  return null;
+}
+
+async function valueIn(form: FormData, encoding: Encoding, typed: string): Promise<Uint8Array<ArrayBuffer> | null> {
+  const file = form.get("file");
+  if (encoding === "file") return file instanceof File ? new Uint8Array(await file.arrayBuffer()) : null;
+  if (encoding === "text") return toUint8Array(bytesOfText(typed));
+  try {
+    return toUint8Array(atob(typed.replaceAll(/\s/g, "")));
+  } catch {
+    return null;
+  }
+}
+
+export function ErrorNotice(): JSX.Element | null {
+  return writeError.value === null ? null : (
+    <p class="small error" role="alert">
+      {writeError.value}
+    </p>
+  );
+}
+
+export function writeErrorText(response: api.ApiResponse<unknown> & { readonly ok: false }): string {
+  if (response.code === "PRECONDITION_FAILED")
+    return "Nothing was changed: another client modified the key. Review the current value and try again.";
+  return api.failureText(response);
+}

@@ -1,0 +1,73 @@
+/** The state of the selected key: its versions, and whether it is being edited. */
+import { signal } from "@preact/signals";
+import * as api from "./api.ts";
+import type { Bytes } from "./bytes.ts";
+import { fetchLeases, generation } from "./key_state.ts";
+import { navigate, selectedKey } from "./location.ts";
+import type { Version } from "./shapes.ts";
+
+const historyPageSize = 10;
+
+export const mode = signal<"view" | "put" | "edit">("view");
+export const history = signal<{
+  readonly key: Bytes;
+  readonly versions: readonly Version[];
+  readonly more: boolean;
+} | null>(null);
+/** Whether edits and deletes fail if the key has changed since it was shown. */
+export const isConditional = signal(true);
+export const writeError = signal<string | null>(null);
+/** Why the last attempt to read the selected key failed. */
+export const readError = signal<string | null>(null);
+
+// Back and Forward change the key too, and an edit must never move to another key.
+selectedKey.subscribe(closeForm);
+
+export function selectKey(key: Bytes): void {
+  navigate({ key });
+  closeForm();
+}
+
+/** Discards what was read in another space or by another user. */
+export function resetSelection(): void {
+  history.value = null;
+  closeForm();
+}
+
+function closeForm(): void {
+  mode.value = "view";
+  writeError.value = readError.value = null;
+}
+
+export function startPut(): void {
+  mode.value = "put";
+  writeError.value = null;
+}
+
+/** Reloads the newest versions of the selected key, or with `below` appends older ones. */
+export async function loadHistory(key: Bytes, below: number | null = null): Promise<void> {
+  const requested = generation;
+  const isStillSelected = (): boolean => requested === generation && key === selectedKey.value;
+  if (below === null && history.value?.key === key) {
+    // A listing omits the values, which may be large.
+    const listed = await api.listKeys({ start: key, end: `${key}\0`, limit: 1 });
+    if (!isStillSelected()) return;
+    if (listed.ok && isShown(listed.value.kvs[0])) {
+      readError.value = null;
+      return;
+    }
+  }
+  const response = await api.getHistory(key, historyPageSize, below);
+  if (!isStillSelected()) return;
+  readError.value = response.ok ? null : `The value could not be read. ${response.message}`;
+  if (!response.ok) return;
+  const newest = response.value.versions[0];
+  if ((newest?.lease ?? 0) !== 0) void fetchLeases();
+  if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
+  const before = below === null ? [] : (history.value?.versions ?? []);
+  history.value = { key, versions: [...before, ...response.value.versions], more: response.value.more };
+}
+
+function isShown(version: Version | undefined): boolean {
+  return version !== undefined && version.mod_revision === history.value?.versions[0]?.mod_revision;
+}

@@ -1,0 +1,227 @@
+/** Membership changes. The leader previews each change in a dry run. A cluster with its own CA grows by join tokens. */
+import { signal } from "@preact/signals";
+import type { JSX } from "preact";
+import type { Json } from "../../api/types.ts";
+import { quoteWord } from "../../lib/shell_quote.ts";
+import * as api from "./api.ts";
+import type { ClusterView, NodeView } from "./cluster_view.ts";
+import { CommandLine } from "./command_line.tsx";
+import { diagnosis } from "./diagnosis.ts";
+import { session } from "./session.ts";
+import { knownServices } from "./state.ts";
+import { list, moment } from "./texts.ts";
+
+interface Plan {
+  readonly change: api.MemberChange;
+  readonly command: string;
+  /** The planned membership, or why the change is not possible. */
+  readonly outcome: api.ApiResponse<api.MemberOutcome>;
+}
+
+const plan = signal<Plan | null>(null);
+const isBusy = signal(false);
+const isAdding = signal(false);
+/** What the operator must do after the last change. */
+const nextStep = signal<{ readonly text: string; readonly command: string } | null>(null);
+const joinToken = signal<api.ApiResponse<Json<"newJoinToken">> | null>(null);
+const joinTokenTtlMs = 3_600_000;
+
+// The next user of this tab must not see the token.
+session.subscribe(() => {
+  isAdding.value = false;
+  joinToken.value = null;
+});
+
+export function AddButton({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
+  const toggle = (): void => {
+    isAdding.value = !isAdding.value;
+    plan.value = joinToken.value = null;
+    if (isAdding.value && isManaged())
+      void api.createJoinToken(joinTokenTtlMs).then((response) => (joinToken.value = response));
+  };
+  return (
+    <button
+      type="button"
+      aria-expanded={isAdding.value}
+      disabled={cluster.leader === null && !isAdding.value}
+      onClick={toggle}
+    >
+      Add a node
+    </button>
+  );
+}
+
+export function MemberActions({ node: { id, isVoter } }: { readonly node: NodeView }): JSX.Element {
+  return (
+    <span class="row">
+      {!isVoter && (
+        <button
+          type="button"
+          class="chip"
+          disabled={isBusy.value}
+          onClick={() => void previewChange({ promote: id }, `promote ${id}`)}
+        >
+          Promote
+        </button>
+      )}
+      <button
+        type="button"
+        class="chip"
+        disabled={isBusy.value}
+        onClick={() => void previewChange({ remove: id }, `remove ${id}`)}
+      >
+        Remove
+      </button>
+    </span>
+  );
+}
+
+/** The form, the preview or the next step of the change that is in progress. */
+export function MemberChange({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
+  const taken = cluster.nodes.flatMap(({ id, status }) => [id, ...(status?.members.retired ?? [])]);
+  return (
+    <>
+      {isAdding.value &&
+        (isManaged() || joinToken.value !== null ? <JoinCommand cluster={cluster} /> : <AddForm taken={taken} />)}
+      {plan.value !== null && <PlanNotice plan={plan.value} />}
+      {nextStep.value !== null && (
+        <p class="row small inset">
+          <span>{nextStep.value.text}</span>
+          <CommandLine text={nextStep.value.command} />
+        </p>
+      )}
+    </>
+  );
+}
+
+function isManaged(): boolean {
+  return diagnosis.value?.examination.isManaged === true;
+}
+
+function JoinCommand({ cluster: { nodes, leader } }: { readonly cluster: ClusterView }): JSX.Element {
+  const response = joinToken.value;
+  if (response === null) return <p class="plan small dim">Creating a join token…</p>;
+  if (!response.ok) return <p class="plan small error">{api.failureText(response)}</p>;
+  const { token, id, expires_at: expiresAt } = response.value;
+  const endpoint = (nodes.find((node) => node.id === leader) ?? nodes[0])?.service ?? "HOST";
+  return (
+    <div class="plan">
+      <p>Run this command on the new host. The node joins as a learner, and votes once it has caught up.</p>
+      <CommandLine
+        text={`PROA_JOIN_TOKEN=${token} proa node start --join ${quoteWord(endpoint.replace(/:5001$/, ""))}`}
+      />
+      <p class="row small dim">
+        <span>
+          Until {moment(Date.parse(expiresAt ?? ""))}, any host with this token can join and read all data. Revoke it
+          earlier with
+        </span>
+        <CommandLine text={`proa token revoke ${id}`} />
+      </p>
+    </div>
+  );
+}
+
+async function previewChange(change: api.MemberChange, words: string): Promise<void> {
+  isBusy.value = true;
+  nextStep.value = null;
+  plan.value = { change, command: `proa cluster ${words}`, outcome: await api.changeMembers(change, { plan: true }) };
+  isBusy.value = false;
+}
+
+async function applyChange({ change }: Plan): Promise<void> {
+  isBusy.value = true;
+  const outcome = await api.changeMembers(change, { plan: false });
+  isBusy.value = false;
+  if (!outcome.ok) {
+    plan.value = plan.value === null ? null : { ...plan.value, outcome };
+    return;
+  }
+  plan.value = null;
+  isAdding.value = false;
+  if ("add" in change) {
+    const { id } = change.add;
+    const command = `proa node start --id ${id} --join ${knownServices()[0] ?? location.host} --data ./n${id}`;
+    nextStep.value = { text: "The node was added as a learner. Start it on its host, then promote it:", command };
+  } else if (outcome.value.needs_ca_rotation === true) {
+    const text = "The removed host still has the key of the cluster's CA. Erase its disk, or replace the CA:";
+    nextStep.value = { text, command: "proa cert rotate" };
+  }
+}
+
+function PlanNotice({ plan: shown }: { readonly plan: Plan }): JSX.Element {
+  const { outcome, command } = shown;
+  return (
+    <div class="plan" role="status">
+      <p class="row small">
+        <CommandLine text={command} />
+        {outcome.ok ? <span>{effectText(outcome.value)}</span> : <span class="error">{api.failureText(outcome)}</span>}
+      </p>
+      <div class="row">
+        {outcome.ok && (
+          <button type="button" class="main" disabled={isBusy.value} onClick={() => void applyChange(shown)}>
+            {isBusy.value ? "Applying…" : "Apply"}
+          </button>
+        )}
+        <button
+          type="button"
+          onClick={() => {
+            plan.value = null;
+          }}
+        >
+          Cancel
+        </button>
+      </div>
+    </div>
+  );
+}
+
+function effectText({ before, after }: api.MemberOutcome): string {
+  const quorum = (voters: readonly number[]): string =>
+    `${Math.floor(voters.length / 2) + 1} of ${voters.length} voters form a quorum`;
+  if (before.voters.join() === after.voters.join())
+    return `Learners will be ${list(after.learners)}. Voters stay ${list(after.voters)}.`;
+  return `Voters will be ${list(after.voters)} instead of ${list(before.voters)}: ${quorum(after.voters)}.`;
+}
+
+function AddForm({ taken }: { readonly taken: readonly number[] }): JSX.Element {
+  const free = Math.max(0, ...taken) + 1;
+  const send = (event: SubmitEvent): void => {
+    event.preventDefault();
+    if (!(event.currentTarget instanceof HTMLFormElement)) return;
+    const form = new FormData(event.currentTarget);
+    const field = (name: string): string => {
+      const value = form.get(name);
+      return typeof value === "string" ? value.trim() : "";
+    };
+    const [id, replicate, service] = [Number(field("id")), field("replicate"), field("service")];
+    const add = { id, replicate, service: service === "" ? defaultClientAddress(replicate) : service };
+    void previewChange({ add }, `add ${id} ${replicate} --learner`);
+  };
+  return (
+    <form class="form inset" onSubmit={send}>
+      <div class="row">
+        <label>
+          Id
+          <input name="id" type="number" min={1} required defaultValue={free} size={5} />
+        </label>
+        <label>
+          Peer address
+          <input name="replicate" required placeholder="10.0.0.4:4004" autocomplete="off" spellcheck={false} />
+        </label>
+        <label>
+          Client address
+          <input name="service" placeholder="peer port + 1000" autocomplete="off" spellcheck={false} />
+        </label>
+        <button class="main">Preview</button>
+      </div>
+      <p class="small dim">
+        The node joins as a learner and votes after it is promoted. The ID of a removed node cannot be reused.
+      </p>
+    </form>
+  );
+}
+
+/** The default client address: the peer port plus 1,000. */
+function defaultClientAddress(replicate: string): string {
+  return replicate.replace(/\d+$/, (port) => String(Number(port) + 1000));
+}

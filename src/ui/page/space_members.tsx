@@ -1,0 +1,35 @@
+/** The members of a space other than `default`, which are a subset of the cluster's. */
+import type { JSX } from "preact";
+import type { ClusterView } from "./cluster_view.ts";
+import { CommandLine } from "./command_line.tsx";
+import { Badge } from "./node_table.tsx";
+
+export function SpaceMembers({
+  cluster: { space, nodes, quorum, voters },
+}: {
+  readonly cluster: ClusterView;
+}): JSX.Element {
+  return (
+    <section id="members" class="panel" aria-label="Members">
+      <div class="head">
+        <h2>Members of {space}</h2>
+        <span class="dim small">
+          {quorum} of {voters.length} voters form a quorum
+        </span>
+      </div>
+      <ul class="members">
+        {nodes.map(({ id, state, isVoter, service }) => (
+          <li key={id}>
+            <Badge id={id} state={state} />
+            <span>{isVoter ? "voter" : "learner"}</span>
+            <span class="mono dim">{service}</span>
+          </li>
+        ))}
+      </ul>
+      <p class="row small inset">
+        <span>Change the voters with</span>
+        <CommandLine text={`proa space set ${space} --voters ${voters.join()}`} />
+      </p>
+    </section>
+  );
+}
