@@ -10,8 +10,12 @@ export async function dashboardUrl(
   { security = processSecurity(), space = null }: { readonly security?: Security; readonly space?: string | null } = {},
 ): Promise<string> {
   const isSecure = (await security.materialFor(service)) !== null;
-  const query = space === null || space === defaultSpace ? "" : `?space=${space}`;
-  return `${isSecure ? "https" : "http"}://${service}/${query}`;
+  return `${isSecure ? "https" : "http"}://${service}/${spaceQuery(space)}`;
+}
+
+/** The query that opens the dashboard on `space`. */
+export function spaceQuery(space: string | null): string {
+  return space === null || space === defaultSpace ? "" : `?space=${encodeURIComponent(space)}`;
 }
 
 /**

@@ -1,24 +1,34 @@
 /** `proa ui`: the dashboard in the browser. */
 import { command, flag, option } from "../../parser/command.ts";
-import { text } from "../../parser/values.ts";
+import { integer, text } from "../../parser/values.ts";
 
 const ui = command({
   path: ["ui"],
   inSpace: true,
   summary: "Open the dashboard in a browser",
   description:
-    "Uses the first endpoint that responds. Every node serves the dashboard unless it runs with --no-ui. " +
-    "A demo's URL includes the secret for fault injection. Without a browser, the URL is only printed.",
+    "At a terminal, the dashboard of a cluster with TLS or users is served on 127.0.0.1 until Ctrl-C, signed in with " +
+    "the credentials of this command. Otherwise proa ui opens the address of the first node that responds, and exits. " +
+    "--timeout limits the search for a node.",
+  timeLimit: "step",
   args: {},
   options: {
     print: flag("print the URL without opening a browser"),
+    port: option(
+      "port",
+      integer(0, 65_535),
+      "serve the dashboard on this port of 127.0.0.1, also in a script; 0 picks a free port",
+    ),
     dir: option("directory", text, "the directory of a demo that was started with --dir"),
   },
   examples: [
     { command: "proa ui", description: "the current context, the running demo or the default ports" },
     { command: "proa ui -e 10.0.0.1:5001", description: "a remote cluster" },
     { command: "proa ui --space team-a", description: "show the nodes, events and keys of one space" },
-    { command: "proa ui --print", description: "for a browser on another machine, through a tunnel" },
+    {
+      command: "proa ui --port 8080 --print",
+      description: "for a browser on another machine, through ssh -L 8080:127.0.0.1:8080",
+    },
   ],
   run: async ({ options }, context) => (await import("./open.ts")).openDashboard(options, context),
 });

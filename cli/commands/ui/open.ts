@@ -1,11 +1,13 @@
-/** Implements `proa ui`: finds a responding node and opens its address in the browser. */
-import { spawn } from "node:child_process";
-import type { Context, Environment } from "../../context.ts";
+/** Implements `proa ui`: opens the address of a responding node, or of a gateway that holds the credentials. */
+import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { clusterIn } from "../demo/cluster.ts";
 import { dashboardUrl, demoDashboardUrl } from "./address.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
-import type { Security } from "../../../src/client/security.ts";
+import { processSecurity, type Security } from "../../../src/client/security.ts";
+import { ensureSecret } from "../../../src/demo/fault_files.ts";
+import { stdoutIsTerminal } from "../../output/output.ts";
+import { openInBrowser } from "./browser.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
@@ -13,14 +15,25 @@ import { formatHostPort } from "../../../src/api/server_list.ts";
 
 export interface UiOptions {
   readonly print: boolean;
+  readonly port: number | undefined;
   readonly dir: string | undefined;
 }
 
-export async function openDashboard({ print, dir }: UiOptions, context: Context): Promise<void> {
+export async function openDashboard({ print, port, dir }: UiOptions, context: Context): Promise<void> {
   const demo = dir === undefined && demoDirectory(context.env) === null ? null : clusterIn(dir, context);
   const demoServices = demo === null ? [] : servicesOf(demo);
   const endpoints = dir === undefined ? endpointsOf(context) : demoServices;
-  const security = dir === undefined ? undefined : demo?.security;
+  const security = (dir === undefined ? undefined : demo?.security) ?? processSecurity();
+  const authorization = context.authorization ?? null;
+  const [first] = endpoints;
+  const isSecure = first !== undefined && (authorization !== null || (await security.materialFor(first)) !== null);
+  const isInteractive = !print && stdoutIsTerminal() && context.output.mode === "table";
+  if (first !== undefined && (port !== undefined || (isSecure && isInteractive))) {
+    const isDemo = demo !== null && endpoints.every((endpoint) => demoServices.includes(endpoint));
+    const demoSecret = isDemo ? ensureSecret(demo.layout.faultsDirectory) : null;
+    const options = { connection: { endpoints, security, authorization }, port: port ?? 0, print, demoSecret };
+    return (await import("./serve.ts")).serveDashboard(options, context);
+  }
   const service =
     (await firstResponding(endpoints, security, responseTimeoutMs)) ??
     (await firstResponding(endpoints, security, Math.max(1, context.deadline - performance.now())));
@@ -51,7 +64,7 @@ function servicesOf(demo: LocalCluster): readonly string[] {
 /** Uses a route that needs no authentication. */
 async function firstResponding(
   endpoints: readonly string[],
-  security: Security | undefined,
+  security: Security,
   timeoutMs: number,
 ): Promise<string | null> {
   const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
@@ -63,23 +76,3 @@ async function firstResponding(
 
 /** Milliseconds. */
 const responseTimeoutMs = 1000;
-
-/** False if there is no browser. Without a display, the opener would start a text browser in this terminal. */
-function openInBrowser(url: string, env: Environment): Promise<boolean> {
-  const opener = openerFor(env);
-  if (opener === null) return Promise.resolve(false);
-  const [program, ...args] = opener;
-  const child = spawn(program, [...args, url], { stdio: "ignore", detached: true });
-  child.unref();
-  return new Promise((resolve) => {
-    child.once("error", () => resolve(false));
-    child.once("spawn", () => resolve(true));
-  });
-}
-
-function openerFor(env: Environment): readonly [string, ...string[]] | null {
-  if (process.platform === "darwin") return ["open"];
-  if (process.platform === "win32") return ["rundll32", "url.dll,FileProtocolHandler"];
-  const hasDisplay = Boolean(env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? env["BROWSER"]);
-  return hasDisplay ? ["xdg-open"] : null;
-}

@@ -1,0 +1,87 @@
+/** Sends the dashboard's requests to the members with the user's credentials. Never sends a write twice. */
+import { ClusterChoice, clusterHeader } from "../../../src/client/cluster_choice.ts";
+import { HttpClient } from "../../../src/client/http/client.ts";
+import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
+import type { Security } from "../../../src/client/security.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { silentLines } from "../../../src/api/cluster_view.ts";
+import { queryAll, survey } from "../../client/survey.ts";
+import { Members } from "./members.ts";
+
+/** How to reach a cluster, and as which user. */
+export interface Connection {
+  readonly endpoints: readonly string[];
+  readonly security: Security;
+  /** The `Authorization` header; null sends none. */
+  readonly authorization: string | null;
+}
+
+/** The age at which a request triggers a new survey of the members. Milliseconds. */
+const membersAgeMsMax = 5000;
+const surveyTimeoutMs = 3000;
+const probeTimeoutMs = 1500;
+/** Longer than the page waits for any response. Milliseconds. */
+const responseTimeoutMs = 35_000;
+
+export class Forwarder {
+  private surveyedAt = performance.now();
+
+  private constructor(
+    private readonly connection: Connection,
+    private readonly members: Members,
+  ) {}
+
+  /** Throws if no node responds before `deadline`, or if the cluster rejects the credentials. */
+  static async connect(connection: Connection, deadline: number): Promise<Forwarder> {
+    const { endpoints } = connection;
+    const clusters = new ClusterChoice(endpoints);
+    const { reports, silent } = await survey(new HttpClient({ ...connection, deadline, clusters }), endpoints);
+    const [first] = reports;
+    if (first === undefined) {
+      const rejections = await Promise.all(endpoints.map((at) => connection.security.explain(at, probeTimeoutMs)));
+      throw (
+        rejections.find((rejection) => rejection !== null) ??
+        new ProaError("UNREACHABLE", "Cannot open the dashboard: no node responds", {
+          hint: "diagnose the connection with: proa doctor",
+          tried: silentLines(silent),
+        })
+      );
+    }
+    const members = new Members(first.cluster_id, endpoints, (some) =>
+      queryAll(new HttpClient({ ...connection, deadline: performance.now() + surveyTimeoutMs }), some),
+    );
+    await members.refresh();
+    return new Forwarder(connection, members);
+  }
+
+  /** The response of node `id`, or of any member for null. Throws UNREACHABLE or OUTCOME_UNKNOWN. */
+  async send(id: number | null, request: HttpRequest): Promise<HttpResponse> {
+    const { members } = this;
+    if (performance.now() > this.surveyedAt + membersAgeMsMax) {
+      this.surveyedAt = performance.now();
+      members.refresh().catch(() => undefined); // the requests themselves report unusable certificate files
+    }
+    if (members.endpointsOf(null).length === 0) await members.refresh();
+    const isWrite = request.method !== "GET";
+    const tried: string[] = [];
+    for (const endpoint of members.endpointsOf(id)) {
+      // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
+      const probe = isWrite ? await this.ask(endpoint, { method: "GET", path: "/livez" }, probeTimeoutMs) : null;
+      const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
+      if (result.kind === "answered") return result.response;
+      members.markFailed(endpoint);
+      if (isWrite && result !== probe && result.sent !== "no")
+        throw new ProaError("OUTCOME_UNKNOWN", "The outcome is unknown: the request was sent, and no response arrived");
+      tried.push(`${endpoint}: ${result.rejection?.message ?? result.reason}`);
+    }
+    throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { tried });
+  }
+
+  private async ask(endpoint: string, request: HttpRequest, timeoutMs: number): Promise<Exchange> {
+    const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+    const result = await exchange(endpoint, request, limits, this.connection);
+    const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
+    if (cluster === null || cluster === this.members.clusterId) return result;
+    return { kind: "failed", sent: "maybe", reason: "it belongs to another cluster" };
+  }
+}
