@@ -100,7 +100,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
         return await command.run(input, { ...context, authorization });
       } catch (thrown) {
         const widened = withGrantForCommand(thrown, command.path, input.options);
-        const hinted = isInContext ? withConnectionHint(widened, context) : widened;
+        const hinted = isInContext ? withConnectionHint(widened, context, input.args) : widened;
         const error = withContextHint(hinted, context, globals.context !== undefined);
         throw globals.endpoints === undefined
           ? withEndpointSourceHint(error, processContext.env, resolved.context)

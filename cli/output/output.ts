@@ -40,7 +40,16 @@ export function err(text: string): void {
  * network code.
  */
 export function stdoutIsTerminal(): boolean {
-  const status = fstatSync(stdout);
+  return isTerminal(stdout);
+}
+
+/** The same for stderr, which shows hints and notes even if stdout is piped. */
+export function stderrIsTerminal(): boolean {
+  return isTerminal(stderr);
+}
+
+function isTerminal(descriptor: number): boolean {
+  const status = fstatSync(descriptor);
   return status.isCharacterDevice() && status.rdev !== statSync("/dev/null", { throwIfNoEntry: false })?.rdev;
 }
 
@@ -99,11 +108,11 @@ export function jsonLine(value: unknown): string {
 export function wantsColor(
   when: "auto" | "always" | "never",
   env: Readonly<Record<string, string | undefined>>,
-  isTerminal: () => boolean,
+  hasTerminal: () => boolean,
 ): boolean {
   if (when !== "auto") return when === "always";
   if (env["NO_COLOR"] || env["TERM"] === "dumb") return false;
-  return isTerminal();
+  return hasTerminal();
 }
 
 function bytesOf(data: string | Uint8Array): Uint8Array {

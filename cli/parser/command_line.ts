@@ -10,7 +10,7 @@ import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
 import type { CommandOutline, OptionOutline } from "../context.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
-import { equivalentCommand, translateOptions } from "./synonyms.ts";
+import { correctedCommand, equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
@@ -45,6 +45,7 @@ export function parseCommandLine(typedArgv: readonly string[], table: readonly C
       invocationOfExit(error, {
         words: (typed) => equivalentCommand(argv, typed, accepts),
         options: () => translateOptions(argv, accepts),
+        typo: (typed, meant) => correctedCommand(argv, { typed, meant }, accepts),
       }),
     );
   }
@@ -248,7 +249,11 @@ export function optionFlags(name: string, spec: OptionOutline): string {
 /** `translate` translates the words and options of another program into a proa command line. */
 function invocationOfExit(
   { path, parser, reason }: ParserExit,
-  translate: { words(typed: readonly string[]): string | null; options(): string | null },
+  translate: {
+    words(typed: readonly string[]): string | null;
+    options(): string | null;
+    typo(typed: string, meant: string): string | null;
+  },
 ): Invocation {
   if (reason.code === "commander.helpDisplayed") return { kind: "help", path };
   if (reason.code === "commander.help") return { kind: "missingVerb", path };
@@ -259,7 +264,9 @@ function invocationOfExit(
   const isOption = reason.code === "commander.unknownOption";
   const command = parser.commands.length > 0 ? translate.words(typed) : null;
   const line = command ?? (isOption ? translate.options() : null);
-  const helpHint = `${similar === undefined ? "see" : `did you mean ${similar}? See`} ${helpCommand(path)}`;
+  const corrected = similar === undefined ? null : translate.typo(/'(.*)'$/.exec(errorText)?.[1] ?? "", similar);
+  const next = corrected === null ? `See ${helpCommand(path)}` : `Then run: ${corrected}`;
+  const helpHint = similar === undefined ? `see ${helpCommand(path)}` : `did you mean ${similar}? ${next}`;
   throw new ProaError("USAGE", `Cannot read the command line: ${errorText}`, {
     hint: line === null ? helpHint : `${line.startsWith("proa help ") ? "see" : "the equivalent command is:"} ${line}`,
   });

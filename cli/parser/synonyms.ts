@@ -84,6 +84,10 @@ export function equivalentCommand(
   accepts: (argv: readonly string[]) => boolean,
 ): string | null {
   const known = synonyms();
+  if (typed[0] === "backup" && /[./]/.test(typed[1] ?? "")) {
+    const line = replaceWords(argv, ["backup"], ["backup", "save"]);
+    if (accepts(line)) return `proa ${quoteLine(line)}`;
+  }
   for (const count of [2, 1]) {
     const words = typed.slice(0, count);
     const name = words.join(" ").toLowerCase();
@@ -101,6 +105,16 @@ export function equivalentCommand(
     if (lower.join() !== words.join() && accepts(line)) return `proa ${quoteLine(line)}`;
   }
   return null;
+}
+
+/** `argv` with a misspelled word corrected, ready to paste; null if the result is not a valid command line. */
+export function correctedCommand(
+  argv: readonly string[],
+  { typed, meant }: { readonly typed: string; readonly meant: string },
+  accepts: (argv: readonly string[]) => boolean,
+): string | null {
+  const line = replaceWords(argv, [typed], [meant + (/=.*/s.exec(typed)?.[0] ?? "")]);
+  return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(line)}` : null;
 }
 
 /** Replaces the first of `words` in `argv` with `replacement` and drops the others. Options between them stay. */

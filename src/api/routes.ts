@@ -367,7 +367,7 @@ export const apiRoutes = {
     response: "demo",
   },
   "POST /v1/demo": {
-    summary: "Run a proa demo command to kill, start, pause or partition nodes; returns its --json output",
+    summary: "Run a demo command to kill, start, pause or partition nodes; returns its --json output",
     needs: "root",
     action: "run the demo command",
     example: '{"command":"kill 1"}',

@@ -7,6 +7,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { DirectoryNumber, NodeId } from "../raft/mod.ts";
 import { readTextFile, replaceFileDurably } from "./files.ts";
@@ -93,7 +94,7 @@ export function decodeIdentity(directory: string, text: string): Identity {
   throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is corrupt`, {
     hint:
       "restore the original file. If it is lost, keep the directory. With a quorum of other voters, replace the node " +
-      "by one with a new id and an empty directory. Otherwise, save what can be read: proa backup save FILE --data DIR",
+      `by one with a new id and an empty directory. Otherwise, save what can be read: proa backup save rescued.snapshot --data ${quoteWord(directory)}`,
   });
 }
 

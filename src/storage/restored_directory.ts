@@ -60,7 +60,7 @@ export async function restoreDirectory<T extends RestoreOptions>(
   change(() => {
     if (!isRetry && namesIn(directory).length > 0) {
       throw new ProaError("DATA_FOREIGN", `Cannot restore to ${directory}: it is not empty`, {
-        hint: "a snapshot is restored to a directory that is empty or does not exist; no data is ever overwritten",
+        hint: "a backup is restored to a directory that is empty or does not exist; no data is ever overwritten",
       });
     }
     createDirectory(directory);

@@ -224,6 +224,6 @@ export function leaseError(action: string, { status, body }: CommandResult): Pro
 
 export function leaseNotFound(action: string, id: number): ProaError {
   return new ProaError("LEASE_NOT_FOUND", `Cannot ${action}: there is no lease ${id}`, {
-    hint: "it expired, was revoked, or never existed: proa lease grant creates a new one",
+    hint: "it expired, was revoked, or never existed; to create a new lease: proa lease grant 1m",
   });
 }

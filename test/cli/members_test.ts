@@ -113,7 +113,7 @@ test("if an added node does not catch up in time, the error explains how to star
     expect(status).toBe(3);
     const error = jsonError(stderr);
     expect([error["code"], error["applied"]]).toEqual(["NOT_CAUGHT_UP", "yes"]);
-    expect(error["hint"]).toContain("proa node start --id 5 --join ENDPOINTS --data DIR");
+    expect(error["hint"]).toContain(`proa node start --id 5 --join ${endpoint} --data n5`);
     expect(error["hint"]).toContain("proa cluster promote 5");
   });
 });

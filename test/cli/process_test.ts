@@ -51,7 +51,7 @@ describe("usage", () => {
     const { status, stdout, stderr } = await proa(["kv", "gte", "a"]);
     expect([status, stdout]).toEqual([2, ""]);
     expect(stderr).toBe(
-      "proa: error: Cannot read the command line: unknown command 'gte'\nhint: did you mean get? See proa help kv\n",
+      "proa: error: Cannot read the command line: unknown command 'gte'\nhint: did you mean get? Then run: proa kv get a\n",
     );
     for (const args of [
       ["kv", "gte", "--json"],

@@ -1,7 +1,9 @@
 /** Runs a failing command, then the command that its hint or finding suggests, then the first command again. */
 import { expect, test } from "bun:test";
 import { dirname } from "node:path";
+import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { proaBinary } from "../helpers/binary.ts";
+import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type LocalDemo, withDemo } from "./local_demo.ts";
@@ -16,13 +18,13 @@ function shellOf(demo: LocalDemo) {
     expect(status === 0 ? "" : `${line}: ${stdout}`).toBe("");
     return stdout;
   };
-  /** Follows the last command of the first finding or hint. The placeholder NAME becomes `app`. */
+  /** Follows the last command of the first finding or hint. */
   const follow = async (line: string): Promise<void> => {
     const { status, stdout } = await sh(line);
     expect([line, status]).not.toEqual([line, 0]);
     const suggested = /(?:→|^hint:).*\b(proa .*)/m.exec(stdout)?.[1];
     if (suggested === undefined) throw new Error(`${line} suggests no command: ${stdout}`);
-    await ok(suggested.replace(/\bNAME\b/, "app"));
+    await ok(suggested);
     await ok(line);
   };
   return { ok, follow };
@@ -94,6 +96,52 @@ test.skipIf(noTerminal !== null)(
         'proa space rm app --yes; eval "$(proa demo env)"; proa context add other --user none; proa context add demo',
       );
       await follow("script -qec 'proa put a 1 --space app --context demo' /dev/null </dev/null");
+    }),
+  120_000,
+);
+
+/** A mistake, and whether the same command succeeds after the suggested one. */
+const mistakes: readonly (readonly [line: string, isCured?: true])[] = [
+  ["put a 1 --space team", true],
+  ["put 'a b' 2 --if-absent"],
+  ["space create team"],
+  ["space show nope"],
+  ["space rm default --yes"],
+  ["role add app"],
+  ["user show bob"],
+  ["user grant ada nope"],
+  ["lease ttl 99"],
+  ["cluster remove 9 --yes"],
+  ["cluster set-voters 1 --space team"],
+  ["cluster compact 999 --yes"],
+  ["leader transfer --to 9"],
+  ["clustr status"],
+  ["get a --conistency=stale --space team"],
+  ["set c 1"],
+  ["rm c"],
+  ["backup saved.snapshot"],
+  ["cert client ada --dir certificates", true],
+  ["config check node.toml", true],
+];
+
+test.skipIf(noTerminal !== null)(
+  `the command in a hint succeeds, and reaches the cluster that the user named${leftOut(noTerminal)}`,
+  () =>
+    withDemo(async (demo) => {
+      const { ok } = shellOf(demo);
+      await ok("proa demo up --nodes 1; proa role add app; proa user add ada --no-password; proa put 'a b' 1");
+      const endpoint = (await demo.status()).nodes[0]?.service ?? "";
+      await ok(`proa context add other -e 127.0.0.1:${await freePort()}`); // a command without -e fails
+      // The output is piped, and only stderr is a terminal.
+      const attempt = (line: string) => ok(`script -qc ${quoteWord(`${line} >/dev/null`)} /dev/null </dev/null`);
+      for (const [mistake, isCured] of mistakes) {
+        const line = `proa ${mistake} -e ${endpoint}`;
+        const printed = await attempt(line);
+        const suggested = /^hint:.*\b(proa [^;\r]*)/m.exec(printed)?.[1];
+        if (suggested === undefined) throw new Error(`${line} suggests no command: ${printed}`);
+        await ok(suggested);
+        if (isCured) await ok(line);
+      }
     }),
   120_000,
 );

@@ -7,6 +7,7 @@ import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -40,7 +41,7 @@ export async function showStatus(context: Context): Promise<void> {
       .join(""),
   );
   if (state === "off" || state === "paused")
-    context.output.note("to start backups: proa cluster set backup_to=ADDRESS");
+    noteCommand(`to start backups: proa cluster set ${quoteWord(`backup_to=${to ?? "ADDRESS"}`)}`, context);
 }
 
 /** Tells the operator of a new cluster that its inherited schedule is paused. Returns the same as JSON fields. */

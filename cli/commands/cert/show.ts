@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { readClientEndpoint } from "../../../src/client/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
@@ -54,7 +55,7 @@ function certificatesIn(directory: string): readonly string[] {
     if (!hasCode(error, "ENOENT")) throw error;
   }
   throw new ProaError("NOT_FOUND", `Cannot show certificates: there are none in ${directory}`, {
-    hint: "specify a file or an endpoint, or create a CA with proa cert ca",
+    hint: `specify a file or an endpoint, or create a CA: proa cert ca --dir ${quoteWord(directory)}`,
   });
 }
 

@@ -2,6 +2,7 @@
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { adminOf } from "../../client/client.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function compact(
   { revision, yes }: { readonly revision: number | undefined; readonly yes: boolean },
@@ -10,6 +11,11 @@ export async function compact(
   const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
   const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
   await confirmAtTerminal({ yes }, context.output, () => question);
-  const result = await adminOf(context).compact(revision);
+  const result = await adminOf(context)
+    .compact(revision)
+    .catch((error: unknown) => {
+      if (!(error instanceof ProaError) || error.code !== "FUTURE_REVISION") throw error;
+      throw error.with({ hint: "to keep only the current values: proa cluster compact" });
+    });
   context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
 }

@@ -6,6 +6,8 @@ import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { endpointsOf } from "../../client/endpoints.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -65,16 +67,16 @@ export async function add(
     if (learner) return printChange(context, added, `node ${id} added as a learner`);
   }
   const promoted = await promoteOnce(id, false, context).catch((error: unknown) => {
-    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(id, error) : error;
+    throw error instanceof ProaError && error.applied === "no" ? notPromotedError(id, error, context) : error;
   });
   printChange(context, promoted, `node ${id} votes   ${changeText(promoted)}`);
 }
 
 /** The error for a node that was added as a learner but not promoted. */
-function notPromotedError(id: number, { code, message, tried }: ProaError): ProaError {
+function notPromotedError(id: number, { code, message, tried }: ProaError, context: Context): ProaError {
   const reason = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
   return new ProaError(code, `Cannot promote learner ${id} yet: ${reason}`, {
-    hint: `start it with proa node start --id ${id} --join ENDPOINTS --data DIR, then: proa cluster promote ${id} --timeout 1m`,
+    hint: `start it with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: proa cluster promote ${id} --timeout 1m`,
     applied: "yes",
     tried,
   });
@@ -124,7 +126,10 @@ export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptio
   else printChange(context, change, changeText(change));
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
-    context.output.note(`still members, as learners: ${learners.join(",")}; proa cluster remove ID removes one`);
+    noteCommand(
+      `still members, as learners: ${learners.join(",")}; to remove one: proa cluster remove ${learners[0]}`,
+      context,
+    );
 }
 
 /** Asks only if the planned change is allowed and removes a member. */
@@ -181,7 +186,7 @@ function unlessDone(
 function printChange(context: Context, change: Change, text: string): void {
   context.output.confirmation(change, text);
   if (change.needs_ca_rotation === true)
-    context.output.note("a removed host keeps the CA key, and with it full access, until you run: proa cert rotate");
+    noteCommand("a removed host keeps the CA key, and with it full access, until you run: proa cert rotate", context);
 }
 
 function showPlan(change: Change, context: Context): void {

@@ -4,6 +4,7 @@ import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
 import { retentionQuestion, settingText } from "./setting_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 
 const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
@@ -34,7 +35,7 @@ export async function set(
     );
   }
   if ("backup_to" in changes && "backup_to" in settings)
-    context.output.note("the first backup starts now; see its result with proa backup status");
+    noteCommand("the first backup starts now; see its result with proa backup status", context);
 }
 
 function parseAssignment(text: string): readonly [string, number | string] {

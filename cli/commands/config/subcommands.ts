@@ -61,7 +61,7 @@ export function printSchema({ output }: Context): void {
   output.result(schema, () => `${JSON.stringify(schema, null, 2)}\n`);
 }
 
-const exampleHead = `# proa node configuration. Flags override variables, and variables override this file.
+const exampleHead = `# The configuration of a node. Flags override variables, and variables override this file.
 #
 # As it is, this file starts the first host of a secure cluster: set advertise to the name of that host.
 # On each further host, remove init, and set advertise, join and token_file.

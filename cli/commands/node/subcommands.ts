@@ -11,7 +11,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { lockHolder } from "../../../src/host/lock_holder.ts";
 import { type NodeFile, readNodeFile } from "../../../src/host/node_file.ts";
 import { killNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
-import { directoryInUse } from "../../../src/storage/mod.ts";
+import { directoryInUse, hasIdentity } from "../../../src/storage/mod.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
 /** Stops the node that uses a data directory. */
@@ -78,6 +78,8 @@ export function nodeOf(data: string, runtime: Context["runtime"]): NodeFile {
   const node = readNodeFile(directory);
   if (node !== null && directoryInUse({ runtime, directory })) return node;
   throw new ProaError("NOT_FOUND", `Cannot find a node in ${directory}: none runs there`, {
-    hint: `start one with: ${restartCommand(data)}`,
+    hint: hasIdentity(directory)
+      ? `start one with: ${restartCommand(data)}`
+      : "no node has used this directory; specify the node's directory with --data",
   });
 }

@@ -2,6 +2,7 @@
  * Stores a CA and its certificates in one directory: `ca.crt`, `ca.key`, and a certificate and key named after each
  * node and client. The key and the CA can therefore be found next to a certificate.
  */
+import { quoteWord } from "../../lib/shell_quote.ts";
 import type { X509Certificate } from "node:crypto";
 import { existsSync, lchownSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -69,7 +70,7 @@ export function readSigner(
   for (const path of [paths.cert, paths.key]) {
     if (existsSync(path)) continue;
     throw tlsError(`Cannot sign: there is no ${path}`, {
-      hint: "create a CA with proa cert ca, or specify yours with --ca FILE --ca-key FILE",
+      hint: `specify your CA with --ca FILE --ca-key FILE, or create one: proa cert ca --dir ${quoteWord(directory)}`,
     });
   }
   const { certificates } = readPemFile(paths.cert);

@@ -6,6 +6,7 @@ import { checkMaterial, hasSigned, issuerMismatch } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate } from "./inspect.ts";
+import { isMemberName } from "./member_certificate.ts";
 import { formatInstant } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
@@ -134,7 +135,9 @@ function verificationError(
     const names = alternativeNames.map((alternative) => alternative.replace(/^(?:DNS|IP):/, "")).join(", ");
     return trustError(
       `is for ${names === "" ? "no host" : names}, and not for ${host}`,
-      `connect by a name in the certificate, or issue one for this host: proa cert node ${host}`,
+      isMemberName(name)
+        ? `connect by a name in the certificate, or restart that node with --tls-san ${host}`
+        : `connect by a name in the certificate, or issue one for this host: proa cert node ${host}`,
     );
   }
   return null;

@@ -74,7 +74,7 @@ async function newestSpace(call: Call, name: string, action: string): Promise<Sp
     throw invalidRequest(
       `${action} the space ${defaultSpace}`,
       "it stores the list of spaces and the cluster's membership",
-      "proa cluster members, proa cluster set-voters",
+      "its voters are those of the cluster: proa cluster members",
     );
   }
   await catchUp(call);

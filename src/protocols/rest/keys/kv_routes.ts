@@ -180,7 +180,7 @@ function requireApplied(action: "put" | "delete", result: CommandResult): Comman
 function preconditionFailed(action: string, reason: string, revision: number): ProaError {
   return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, {
     revision,
-    hint: "proa kv get --json shows the key's current value and revision",
+    hint: "see the key's current value and revision: proa kv get --json KEY",
   });
 }
 
