@@ -28,6 +28,8 @@ const formerCommands: Readonly<Record<string, string | ((argument: string) => st
   "demo cut": "demo partition --add",
 };
 
+const objectVerbs = { ...mapWords("delete del remove", "rm"), ...mapWords("get info", "show"), list: "ls" };
+
 /** A word belongs here only if it cannot mean another command that changes data. synonyms.ts has the guesses. */
 const synonyms = (): Readonly<Record<string, string>> => ({
   ...Object.fromEntries(
@@ -89,17 +91,10 @@ const synonyms = (): Readonly<Record<string, string>> => ({
     ...mapWords("timetolive show get info", "ttl"),
     list: "ls",
   }),
-  ...Object.assign(
-    {},
-    ...["user", "role", "space", "context"].map((group) =>
-      inGroup(group, {
-        ...mapWords("delete del remove", "rm"),
-        ...(group !== "context" && mapWords("get info", "show")),
-        ...(group === "space" ? { add: "create" } : { create: "add" }),
-        list: "ls",
-      }),
-    ),
-  ),
+  ...inGroup("user", { ...objectVerbs, create: "add" }),
+  ...inGroup("role", { ...objectVerbs, create: "add" }),
+  ...inGroup("space", { ...objectVerbs, add: "create" }),
+  ...inGroup("context", { ...mapWords("delete del remove", "rm"), create: "add", list: "ls" }),
   ...inGroup("token", { ...mapWords("delete rm del remove", "revoke"), add: "create", list: "ls" }),
   ...inGroup("wait", mapWords("up healthy serving", "ready")),
   "lab list": "lab ls",

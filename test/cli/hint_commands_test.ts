@@ -41,7 +41,8 @@ function problemOf(words: readonly string[], isOffered: boolean): string | null 
     return null;
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    const isIncomplete = /missing required argument|argument missing/.test(error.message);
+    // An interpolation may stand for several arguments.
+    const isIncomplete = /missing required argument|argument missing/.test(error.message) && !typed.includes("VALUE");
     const isWrong = /unknown (?:command|option)/.test(error.message) && !error.message.includes("VALUE");
     return isWrong || (isIncomplete && isOffered && end === -1) ? error.message : null;
   }
