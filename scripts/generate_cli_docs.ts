@@ -2,26 +2,53 @@
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Command } from "../cli/parser/command.ts";
+import { settingNames, settingOf } from "../cli/config/node_settings.ts";
+import type { OptionOutline } from "../cli/context.ts";
+import { type Command, type Example, kebabCase } from "../cli/parser/command.ts";
 import { commands } from "../cli/commands/index.ts";
 import { environmentVariableOf, globalOptions } from "../cli/parser/global_options.ts";
-import { argumentRows, globalRows, groupSummaries, optionRows, usageLine } from "../cli/parser/help.ts";
-import type { Row } from "../cli/parser/help_layout.ts";
+import { argumentRows, globalRows, optionRows, summaryOf, usageLine } from "../cli/parser/help.ts";
+import { paragraphsOf, type Row } from "../cli/parser/help_layout.ts";
+import { type Topic, topicsOf } from "../cli/parser/help_topics.ts";
 
 /** Where the manual belongs. */
 export const manualPath = join(dirname(dirname(fileURLToPath(import.meta.url))), "docs", "reference", "cli.md");
 
 /** The whole manual, as Markdown. */
 export function cliManual(): string {
-  const groups = [...new Set(commands.map(({ path }) => path[0] ?? ""))];
-  return `${[introduction, globals(), exitCodes, output, ...groups.map(groupSection)].join("\n\n")}\n`;
+  const topics = topicsOf(commands);
+  const sections = topics.flatMap(({ title, words }) => [`## ${title}`, ...words.flatMap(commandSections)]);
+  return `${[introduction, contents(topics), globals(), commonSection(), exitCodes, output, ...sections].join("\n\n")}\n`;
 }
 
 const introduction = `# The command line
 
 <!-- Made by scripts/generate_cli_docs.ts from the table of commands. -->
 
-\`proa help\`, \`proa help kv\` and \`proa help kv put\` (or \`proa kv put --help\`) print the same information.`;
+\`proa help kv put\` (or \`proa kv put --help\`) prints the same information for one command, with more examples.`;
+
+/** An option that at least this many commands share is described once. */
+const commonUsesMin = 4;
+const examplesMax = 2;
+
+function contents(topics: readonly Topic[]): string {
+  const rows = topics.flatMap(({ title, words }) =>
+    words.map((word, at) => {
+      const members = commands.filter(({ path }) => path[0] === word);
+      const links = members.map(({ path }, index) =>
+        link(index === 0 ? path.join(" ") : (path[1] ?? ""), `proa ${path.join(" ")}`),
+      );
+      return `| ${at === 0 ? link(title, title) : ""} | ${links.join(", ")} | ${summaryOf(word, commands)} |`;
+    }),
+  );
+  const general = ["Global options", "Common options", "Exit status", "Output", "Retries"];
+  const table = ["| Topic | Commands | Purpose |", "|---|---|---|", ...rows].join("\n");
+  return `${table}\n\nFor all commands: ${general.map((title) => link(title, title)).join(", ")}.`;
+}
+
+function link(text: string, heading: string): string {
+  return `[${text}](#${heading.toLowerCase().replaceAll(" ", "-")})`;
+}
 
 function globals(): string {
   const twins = Object.keys(globalOptions).flatMap((name) => {
@@ -32,7 +59,7 @@ function globals(): string {
 
 Global options can appear before or after the command.
 
-${optionTable(globalRows())}
+${list(globalRows())}
 
 These variables set the corresponding flags: ${twins.join(", ")}.
 \`PROA_QUIET\` and \`PROA_VERBOSE\` take \`1\` or \`0\`. A flag overrides a variable, and a variable overrides the default.
@@ -41,6 +68,9 @@ proa respects \`NO_COLOR\`, never loads \`.env\` files, and ignores HTTP proxy s
 \`--timeout\` limits the whole command, unless the command's description says otherwise. A request that times out exits
 with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` does not apply to \`node start\` and
 \`demo\`. By default, each request has 5 seconds, and reading input has no time limit.
+
+At a terminal, a command that cannot be undone asks for confirmation, and exits with 2 unless the answer is yes.
+\`--yes\` skips the question. Without a terminal, or with JSON output, only \`space rm\` and \`node recover\` need \`--yes\`.
 
 Durations are written \`150ms\`, \`2s\`, \`1.5s\`, \`5m\`, \`1h\`.`;
 }
@@ -84,40 +114,69 @@ Reads try one endpoint after another until \`--timeout\`. Writes go to a node th
 retried only if it was not applied, or under a request id that makes it apply at most once. If all endpoints refuse
 the connection, the command fails immediately; use \`proa wait\` to wait for a cluster.`;
 
-function groupSection(group: string): string {
-  const members = commands.filter(({ path }) => path[0] === group);
-  const heading = `## proa ${group}`;
-  if (members.length === 1 && members[0]?.path.length === 1) return verbSection(members[0], heading);
-  const summary = groupSummaries[group];
-  const parts = members.map((command) => verbSection(command, `### proa ${command.path.join(" ")}`));
-  return [heading, ...(summary === undefined ? [] : [`${summary}.`]), ...parts].join("\n\n");
+/** The options that many commands share, each with its name. Of two with the same name, the first is chosen. */
+const commonOptions = new Map<string, OptionOutline>();
+const allOptions = commands.flatMap(({ options }) => Object.entries(options));
+for (const [name, spec] of allOptions) {
+  const uses = allOptions.filter(([other, { description }]) => other === name && description === spec.description);
+  if (uses.length >= commonUsesMin && !commonOptions.has(name)) commonOptions.set(name, spec);
 }
 
-function verbSection(command: Command, heading: string): string {
-  const { summary, description, examples, options } = command;
-  const args = argumentRows(command);
-  const rows = optionRows(options);
+function commonSection(): string {
+  const rows = optionRows(Object.fromEntries(commonOptions));
+  return `## Common options\n\nEach command names those that it accepts.\n\n${list(rows)}`;
+}
+
+function commandSections(word: string): readonly string[] {
+  return commands.filter(({ path }) => path[0] === word).map(commandSection);
+}
+
+function commandSection(command: Command): string {
+  const { path, summary, description, examples } = command;
+  const usages = usageLine(command)
+    .split(" ")
+    .slice(path.length + 1);
+  const args = argumentRows(command).map(([, meaning], at): Row => [usages[at] ?? "", meaning]);
+  const options = Object.entries(command.options);
+  const settings = options.filter(([name, spec]) => path.join(" ") !== "node start" && isNodeSetting(name, spec));
+  const common = options.filter(([name, spec]) => commonOptions.get(name)?.description === spec.description);
+  const own = options.filter((entry) => !settings.includes(entry) && !common.includes(entry));
+  const flags = (entries: typeof options): string => entries.map(([name]) => `\`--${kebabCase(name)}\``).join(", ");
+  const nodeStart = link("proa node start", "proa node start");
+  const bullets = [
+    list([...args, ...optionRows(Object.fromEntries(own))]),
+    settings.length === 0
+      ? ""
+      : `- ${settings.length === settingNames.length ? "All settings" : flags(settings)}: as for ${nodeStart}`,
+    common.length === 0 ? "" : `- ${flags(common)}: see ${link("Common options", "Common options")}`,
+  ];
   return [
-    heading,
-    `${summary}.${description === undefined ? "" : ` ${description}`}`,
-    `    ${usageLine(command)}`,
-    ...(args.length === 0 ? [] : [table("argument", args)]),
-    ...(rows.length === 0 ? [] : [optionTable(rows)]),
-    "Examples:",
-    examples.map(({ command: line, description }) => `    # ${description}\n    ${line}`).join("\n"),
-  ].join("\n\n");
+    `### proa ${path.join(" ")}`,
+    ...paragraphsOf(`${summary}. ${description ?? ""}`.trim()).map(escaped),
+    examples.slice(0, examplesMax).map(exampleText).join("\n"),
+    bullets.filter((text) => text !== "").join("\n"),
+  ]
+    .filter((text) => text !== "")
+    .join("\n\n");
 }
 
-function optionTable(rows: readonly Row[]): string {
-  return table(
-    "option",
-    rows.map(([term, meaning]): Row => [term.trim(), meaning]),
-  );
+function isNodeSetting(name: string, spec: OptionOutline): boolean {
+  return settingNames.some((setting) => setting === name && settingOf(setting).option === spec);
 }
 
-function table(title: string, rows: readonly Row[]): string {
-  const lines = rows.map(([term, meaning]) => `| \`${term}\` | ${meaning.replaceAll("|", "\\|")} |`);
-  return [`| ${title} | meaning |`, "|---|---|", ...lines].join("\n");
+/** A comment cannot follow a here-document, and would be out of sight after a long line. */
+function exampleText({ command, description }: Example): string {
+  const isShort = !command.includes("\n") && command.length + description.length < 110;
+  return (isShort ? `${command}  # ${description}` : `# ${description}\n${command}`).replaceAll(/^/gm, "    ");
+}
+
+function list(rows: readonly Row[]): string {
+  return rows.map(([term, meaning]) => `- \`${term.trim()}\`: ${escaped(meaning)}`).join("\n");
+}
+
+/** Help texts are plain text, in which these characters are not markup. */
+function escaped(text: string): string {
+  return text.replaceAll(/[\\*]|<(?=\w)/g, "\\$&");
 }
 
 if (import.meta.main) writeFileSync(manualPath, cliManual());

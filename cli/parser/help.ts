@@ -3,7 +3,7 @@ import type { CommandOutline, OptionOutline } from "../context.ts";
 import { type Command, kebabCase } from "./command.ts";
 import { globalOptions } from "./global_options.ts";
 import { optionFlags, shortForms } from "./command_line.ts";
-import { columnsMax, pageText, type Part, type Row } from "./help_layout.ts";
+import { columnsMax, pageText, paragraphsOf, type Part, type Row } from "./help_layout.ts";
 import { topicsOf } from "./help_topics.ts";
 
 const tagline = "proa: a distributed key-value store, replicated with Raft";
@@ -121,7 +121,7 @@ function commandPage(command: Command, descendants: readonly Command[]): readonl
   const examples = command.examples.map((example): Row => [example.command, example.description]);
   return [
     command.summary,
-    ...(command.description ?? "").split("\n\n"),
+    ...paragraphsOf(command.description ?? ""),
     { title: "Usage", rows: [[usageLine(command), ""]] },
     { title: "Arguments", rows: argumentRows(command) },
     { title: "Options", rows: optionRows(command.options) },

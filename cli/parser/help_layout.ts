@@ -16,6 +16,8 @@ interface Section {
 /** Longer lines are hard to read, however wide the terminal is. */
 export const columnsMax = 100;
 const columnsMin = 20;
+/** About four lines. */
+const paragraphLengthMax = 400;
 /** A longer term does not widen the column: its description starts on the next line. */
 const termColumnsMax = 36;
 /** If the column of descriptions would be narrower, descriptions go below their terms. */
@@ -26,6 +28,19 @@ export function pageText(parts: readonly Part[], columns: number): string {
   const width = Math.max(columns, columnsMin);
   const texts = parts.map((part) => (typeof part === "string" ? wrap(part, { width }) : sectionText(part, width)));
   return `${texts.filter((text) => text !== "").join("\n\n")}\n`;
+}
+
+/** Splits a description between sentences: before a paragraph gets long, and before a label such as `Operations:`. */
+export function paragraphsOf(description: string): readonly string[] {
+  const paragraphs: string[] = [];
+  for (const sentence of description.split(/(?<=\.) +/)) {
+    const last = paragraphs.at(-1);
+    const startsTopic = /^\w+(?:, \w+)?: /.test(sentence) && description.length > paragraphLengthMax;
+    if (last === undefined || startsTopic || last.length + sentence.length > paragraphLengthMax)
+      paragraphs.push(sentence);
+    else paragraphs[paragraphs.length - 1] = `${last} ${sentence}`;
+  }
+  return paragraphs;
 }
 
 function sectionText({ title, rows, isShellCode = false }: Section, width: number): string {

@@ -2,6 +2,8 @@
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { commands } from "../../cli/commands/index.ts";
+import { kebabCase } from "../../cli/parser/command.ts";
 import { cliManual, manualPath } from "../../scripts/generate_cli_docs.ts";
 import { commandProblem } from "../helpers/command_problem.ts";
 
@@ -46,4 +48,15 @@ test("every command in the README and the manual is a valid proa command", () =>
     return problem === null ? [] : [`${name}: proa ${line}: ${problem}`];
   });
   expect(problems).toEqual([]);
+});
+
+test("the reference names every option, and describes the settings of a node once", () => {
+  const manual = cliManual();
+  const sections = manual.split(/^### proa /m);
+  for (const { path, options } of commands) {
+    const section = sections.find((text) => text.startsWith(`${path.join(" ")}\n`)) ?? "";
+    const absent = Object.keys(options).filter((name) => !section.includes(`--${kebabCase(name)}`));
+    expect([path, section.includes("- All settings") ? [] : absent]).toEqual([path, []]);
+  }
+  expect(manual.split("`--election-timeout <").length).toBe(2);
 });
