@@ -23,7 +23,7 @@ export const page = z.object({
   next: text.optional().describe("the percent-encoded start of the page that follows"),
 });
 
-const time = text.nullable().optional().describe("when the version was written, in RFC 3339; null if unknown");
+const time = text.optional().describe("the second of the write, in RFC 3339; absent if unknown");
 
 export const history = z.object({
   revision: number,

@@ -7,6 +7,7 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { durationText } from "../lib/duration.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
@@ -57,6 +58,12 @@ export const settingBounds: Readonly<Record<SettingName, { readonly min: number;
 export function storedSettings(settings: Settings): Partial<Settings> {
   const { history_age, ...others } = settings;
   return history_age === 0 ? others : settings;
+}
+
+/** The settings as users see and type them. */
+export function settingsJson(settings: Settings): Omit<Settings, "history_age"> & { readonly history_age?: string } {
+  const { history_age, ...others } = settings;
+  return history_age === 0 ? others : { ...others, history_age: durationText(1000 * history_age) };
 }
 
 /** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */

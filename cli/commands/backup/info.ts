@@ -7,7 +7,7 @@ import { sizeText, type SnapshotInfo, snapshotInfo } from "./metadata.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
-import { defaultSettings, defaultSpace, settingNames } from "../../../src/wire/mod.ts";
+import { defaultSettings, defaultSpace, settingNames, settingsJson } from "../../../src/wire/mod.ts";
 import { withLocalBackup, spaceFileIn } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import type { BackupSource } from "../../../src/recovery/plain_file.ts";
@@ -101,12 +101,12 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
     missing: store === null ? recorded : missingSpaces(store, others, recorded),
     users: store === null ? null : [...store.rules.users.keys()],
     roles: store === null ? null : [...store.rules.roles.keys()],
-    settings: store?.settings ?? null,
+    settings: store === null ? null : settingsJson(store.settings),
     digest,
   };
   const { spaces, missing, users, roles } = info;
-  const settings = info.settings ?? defaultSettings;
-  const changed = settingNames.filter((name) => settings[name] !== defaultSettings[name]);
+  const settings = info.settings ?? settingsJson(defaultSettings);
+  const changed = settingNames.filter((name) => name in settings && settings[name] !== defaultSettings[name]);
   const hasSpaces = missing.length > 0 || spaces.some(({ space }) => space !== defaultSpace);
   const rows: Description["rows"] = [
     ["cluster", `${info.cluster} (${info.cluster_id})`],

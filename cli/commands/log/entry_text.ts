@@ -2,6 +2,7 @@
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
+import { timeText } from "../../../src/lib/moment.ts";
 import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
 import type { Entry } from "../../../src/raft/mod.ts";
 import {
@@ -9,6 +10,7 @@ import {
   isFingerprintLeaseId,
   decodeLease,
   decodeOnce,
+  decodeTime,
   keyBytes,
   payloadCursor,
   requestIdText,
@@ -63,6 +65,10 @@ function commandAt(cursor: CommandCursor): CommandDescription {
         commands: nested.map((command) => command.fields),
       };
       return { fields, text: `once ${nested.map(({ text }) => text).join(", ")}` };
+    }
+    case "time": {
+      const time = timeText(1000 * decodeTime(cursor.body()));
+      return { fields: { command: kind, time }, text: `time ${time}` };
     }
     default: {
       const bytes = cursor.body().length;

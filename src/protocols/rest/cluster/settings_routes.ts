@@ -1,6 +1,5 @@
 /** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
 import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { durationText } from "../../../lib/duration.ts";
 import { spanMs } from "../../../lib/moment.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
@@ -12,7 +11,7 @@ import {
 } from "../../../service/backup/settings.ts";
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
-import { settingBounds, settingNames, type Settings, writeSet } from "../../../wire/mod.ts";
+import { settingBounds, settingNames, type Settings, settingsJson, writeSet } from "../../../wire/mod.ts";
 import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
@@ -27,9 +26,8 @@ const bodyBytesMax = 64 * 1024;
 
 export const getSettings: Handler = async (exchange) => {
   parseQuery(exchange.target.query, []);
-  const { history_age: ageSeconds, ...others } = await readSettings(exchange);
-  const age = ageSeconds > 0 && { history_age: durationText(1000 * ageSeconds) };
-  return jsonResponse(exchange.context, { status: 200 }, { ...others, ...age, ...readBackupSettings(exchange) });
+  const settings = settingsJson(await readSettings(exchange));
+  return jsonResponse(exchange.context, { status: 200 }, { ...settings, ...readBackupSettings(exchange) });
 };
 
 /** Responds with all settings after the change. */

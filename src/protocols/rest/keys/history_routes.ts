@@ -43,7 +43,7 @@ async function historyPage(
     ...jsonBytes("key", key),
     versions: await mapInSlices([...versions.entries()], ([position, state]) => {
       const timeMs = times[position] ?? null;
-      return { ...versionJson(state), time: timeMs === null ? null : timeText(timeMs) };
+      return { ...versionJson(state), ...(timeMs !== null && { time: timeText(timeMs) }) };
     }),
     more,
     ...(more && oldest !== undefined && { below: oldest.modRevision }),
