@@ -115,6 +115,16 @@ describe("kv", () => {
     });
   });
 
+  test("--at against a node of 0.2.0 asks for an upgrade", async () => {
+    const message = 'Cannot read the request: unknown query parameter "at"';
+    const rejection = refusal(400, { code: "INVALID_REQUEST", exit: 2, message });
+    await withServers([foreignNode(() => rejection)], async ({ endpoint }) => {
+      const { status, stdout, stderr } = await proa(["kv", "get", "a", "--at", "1m", "-e", endpoint]);
+      expect([status, stdout]).toEqual([3, ""]);
+      expect(stderr).toContain("upgrade every node");
+    });
+  });
+
   test("get of a missing key exits with 5", async () => {
     const missing = refusal(404, { code: "NOT_FOUND", exit: 5, message: "Cannot get: there is no such key" });
     await withServers([foreignNode(() => missing)], async ({ endpoint }) => {

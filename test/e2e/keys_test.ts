@@ -74,6 +74,33 @@ test("a missing slash or --prefix is reported and changes nothing", () =>
     expect(await sh("proa kv revert app/ --rev 1 --prefix")).toContain("deleted 1");
   }));
 
+test("a missing key that is a prefix is reported with a command that works", () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("my app/a", "1");
+    const hint = (line: string): string => `eval "$(${line} 2>&1 | sed -n 's/.*: proa kv /proa kv /p')"`;
+    expect(await sh(hint("proa get 'my app/b'"))).toBe("my app/a\n");
+    expect(await sh(hint("proa get 'my app/'"))).toBe("my app/a\t1\n");
+    expect(await sh("proa watch 'my app/' --timeout 1ms")).toContain("proa kv watch --prefix 'my app/'");
+    expect(await sh(hint("proa del 'my app/'"))).toBe("ok rev=3 deleted=1\n");
+  }));
+
+test("get, ls, diff and revert take a time once history_age has raised the feature level", () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("app/a", "old");
+    expect(await sh("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade\nexit 5$/);
+    expect(await sh("proa cluster set history_age=36h")).toContain("history_age=36h\n");
+    const at = new Date();
+    await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
+    await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
+    const inTokyo = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19).replace("T", " ");
+    const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
+    expect(await withTime("ls --values")).toBe("app/a\told\n");
+    expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
+    expect(await withTime("kv revert --prefix app/")).toBe("restored 1 keys, deleted 1 rev=4\n");
+    expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
+    expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
+  }));
+
 test("a revert keeps later changes and lists the keys that it could not restore", () =>
   onNode(async ({ client, sh }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });

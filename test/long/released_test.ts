@@ -8,6 +8,9 @@ import { shareCluster } from "../e2e/shared_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 import { withBackup, storeOf } from "../../src/recovery/backup_reader.ts";
+import { readSurvivors } from "../../src/recovery/survivor.ts";
+import { bunRuntime } from "../../src/runtime/bun.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { Store } from "../../src/store/mod.ts";
 import { recipientsIn, scheduleIn } from "../../src/service/backup/schedule.ts";
 import { rotationIn, authorityIn } from "../../src/service/join/join_records.ts";
@@ -174,6 +177,26 @@ test("an encrypted backup of feature level 5 has its records", async () => {
     expect.stringContaining("CERTIFICATE"),
   ]);
 });
+
+// In each space, three puts ran in consecutive seconds. `default` was then compacted, and the node was restarted.
+test("a log and a backup of feature level 6 have their times and history_age", () =>
+  inTempDirectory(async (directory) => {
+    const folder = join(import.meta.dirname, "..", "released", "level_6");
+    expect(spawnSync("tar", ["-xzf", join(folder, "nodes.tar.gz"), "-C", directory]).status).toBe(0);
+    const { survivor, spaces } = readSurvivors(bunRuntime, join(directory, "n1"));
+    const saved = await withBackup(
+      { path: join(folder, "store.snapshot"), name: "the sample", identities: [] },
+      { proa: ({ main, others }) => [main, ...others.values()].map((each) => storeOf(each)), etcd: () => [] },
+    );
+    const first = Date.parse("2026-12-27T10:02:59Z") / 1000;
+    for (const stores of [[survivor.store, ...spaces.map((space) => space.survivor.store)], saved]) {
+      expect(stores.map(({ times }) => [2, 3, 4].map((revision) => times.secondOf(revision)))).toEqual([
+        [null, first + 1, first + 2],
+        [first, first + 1, first + 2],
+      ]);
+      expect([stores[0]?.settings.history_age, stores[0]?.stateHash()]).toEqual([7 * 86_400, "430e837a155e68ed"]);
+    }
+  }));
 
 // The sample is a single node of 33df7d8 after one put and an etcd UserDelete with a name of 70,000 bytes.
 test(
