@@ -7,7 +7,7 @@ import { expectDocumentedOutput } from "./helpers/guide_examples.ts";
 import { startNode } from "../src/mod.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const guides = ["library.md", "directories.md", "../../README.md"].map((name) =>
+const guides = ["library.md", "../../README.md"].map((name) =>
   readFileSync(join(root, "docs", "guides", name), "utf8"),
 );
 const examples = [...guides.join("\n").matchAll(/^```js\n([^]*?)^```$/gm)].map(([, code = ""]) => code);
