@@ -32,10 +32,11 @@ test.skipIf(systemdReason !== null)(
 const shellReason = missing(["shellcheck"]);
 
 test.skipIf(shellReason !== null)(
-  `shellcheck reports no issues in the image script${leftOut(shellReason)}`,
+  `shellcheck reports no issues in the image script and the guest scripts${leftOut(shellReason)}`,
   async () => {
-    const script = join(deploy, "container", "image.sh");
-    expect(await run("shellcheck", [script], { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
+    const scripts = ["container/image.sh", "../test/guest/run.sh", "../test/guest/checks.sh"];
+    const paths = scripts.map((script) => join(deploy, script));
+    expect(await run("shellcheck", paths, { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
   },
 );
 
