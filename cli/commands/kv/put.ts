@@ -4,6 +4,8 @@ import type { Context } from "../../context.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { putKey, type Condition, type LeaseChoice } from "../../../src/client/http/kv_requests.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { kvCommand, type TypedKeys } from "./hints.ts";
 import { revisionCondition } from "./range.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
@@ -29,7 +31,7 @@ export async function put(request: PutRequest, context: Context): Promise<void> 
     throw usageError("kv put", "--ttl and --lease are mutually exclusive");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "put" });
   const condition: Condition = request.ifAbsent ? { kind: "absent" } : revisionCondition(request.ifRev);
-  const value = readValueArgument(request.value);
+  const value = readValueArgument(request.value, request);
   const written = await putKey(clientOf(context), {
     key,
     value,
@@ -50,7 +52,11 @@ const stdin = 0;
 const { valueBytesMax } = defaultCommandLimits;
 
 /** The bytes of `text`. Throws TOO_LARGE beyond what nodes accept, without reading further, and USAGE for an unreadable file. */
-export function readValueArgument(text: string): Uint8Array<ArrayBuffer> {
+export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<ArrayBuffer> {
+  const fromStdin = kvCommand("put", keys, [], ["-"]);
+  const shown = text.length > 200 || /\p{Cc}/u.test(text) ? "" : `printf %s ${quoteWord(text)} | `;
+  const unreadableHint = `@FILE reads a file; to store the text itself, use stdin: ${shown}${fromStdin}`;
+  const notTextMessage = { action: "read the value argument", hint: `pass the bytes through stdin: ${fromStdin}` };
   const value =
     text === "-"
       ? readFully(stdin, valueBytesMax)
@@ -62,11 +68,3 @@ export function readValueArgument(text: string): Uint8Array<ArrayBuffer> {
     hint: "split it over several keys",
   });
 }
-
-const notTextMessage = {
-  action: "read the value argument",
-  hint: "pass bytes through stdin or a file: proa kv put KEY - or proa kv put KEY @FILE",
-};
-
-const unreadableHint =
-  "@FILE reads a file; pass a value that begins with @ through stdin: printf %s '@…' | proa kv put KEY -";

@@ -209,7 +209,7 @@ function withFileErrors<T>(work: () => T): T {
     const code = errorCode(error);
     if (code === null) throw error;
     throw new ProaError("LOCAL_RESOURCE", `Cannot write an event to ${tmpdir()}: ${code}`, {
-      hint: "free disk space, or use another directory: TMPDIR=… proa kv watch …",
+      hint: "free disk space, or set TMPDIR to another directory",
       cause: error,
     });
   }
