@@ -40,7 +40,7 @@ test("every rule cited in the sources is documented", () => {
   const explained = new Set([...page.matchAll(/^\| ([A-Z]\d+) +\|/gm)].map(([, rule = ""]) => rule));
   const cited = ["src", "cli", "test", "scripts"].flatMap((folder) =>
     readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-      .filter((path) => path.endsWith(".ts"))
+      .filter((path) => path.endsWith(".ts") && path !== join("ui", "bundle.ts")) // minified names look like citations
       .flatMap((path) => citedIn(readFileSync(join(root, folder, path), "utf8"))),
   );
   expect(cited.length).toBeGreaterThan(100);
