@@ -28,6 +28,7 @@ test.skipIf(reason !== null)(
             await undoesDeletes(page, client);
             await followsHiddenKey(page, client);
             await linksToKeys(page, client);
+            await showsThePast(page, client, url);
             await client.put("secret", "x");
             await limitsUser(page, url);
             await cluster.kill(1);
@@ -119,6 +120,37 @@ async function linksToKeys(page: Page, client: Client): Promise<void> {
   await page.goForward();
   await page.locator("pre", { hasText: "port" }).waitFor();
   await page.goBack();
+}
+
+async function showsThePast(page: Page, client: Client, url: string): Promise<void> {
+  const { answer } = await send(url, "GET /v1/history?key=app/file&limit=1");
+  const time = (answer["versions"] as readonly { readonly time: string }[])[0]?.time ?? "";
+  await page
+    .locator(".history li", { hasText: /\d\d:\d\d:\d\d/ })
+    .first()
+    .waitFor();
+  await until("that second has passed", () => Promise.resolve(Date.now() > Date.parse(time) + 1000));
+  await client.put("app/file", "newest");
+  await client.put("later", "");
+  await page.locator('[data-key="later"]').waitFor();
+  const enter = async (text: string): Promise<void> => {
+    await page.getByLabel("At", { exact: true }).fill(text);
+    await page.keyboard.press("Enter");
+  };
+  await enter(time);
+  expect(new URL(page.url()).search).toBe(`?key=app/file&at=${time}`);
+  await page.reload();
+  await page.locator('[data-key="app/file"]', { hasText: "newer" }).waitFor();
+  await page.locator("pre", { hasText: "newer" }).waitFor();
+  expect(await page.locator('[data-key="later"]').count()).toBe(0);
+  expect(await page.getByRole("button", { name: /Edit|Delete|Put a key/, disabled: false }).count()).toBe(0);
+  await enter("2999-01-01");
+  await page.getByRole("alert").getByText("in the future").waitFor();
+  await enter("10m");
+  expect(page.url()).toMatch(/&at=\d{4}-.*Z$/);
+  await click(page, "Show the current keys");
+  await page.locator("pre", { hasText: "newest" }).waitFor();
+  await client.put("app/file", "newer");
 }
 
 async function limitsUser(page: Page, url: string): Promise<void> {

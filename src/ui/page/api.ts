@@ -65,7 +65,9 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     // The API defines this shape.
     const value = JSON.parse(text === "" ? "null" : text) as T & { readonly error?: Partial<Record<string, string>> };
     if (response.ok) return { ok: true, value };
-    const { code = "", message = `The request failed: HTTP ${response.status}`, hint = "" } = value.error ?? {};
+    const { code = "", message = `The request failed: HTTP ${response.status}`, hint: given = "" } = value.error ?? {};
+    // The page cannot follow the hint to read at a revision.
+    const hint = code === "TIME_UNKNOWN" && value.error?.["revision"] !== undefined ? "" : given;
     const failure = { ok: false, status: code === "UNREACHABLE" ? 0 : response.status, code, message, hint } as const;
     // Another node may only be behind, so only the connected node ends the session.
     if (response.status === 401 && at === base.peek()) {
@@ -250,11 +252,15 @@ export type Page = Json<"page">;
 /** Lists keys from `start` on, by a stale read on the connected node. */
 export function listKeys(
   range: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number },
-  { withValues = false }: { readonly withValues?: boolean } = {},
+  { withValues = false, at = null }: { readonly withValues?: boolean; readonly at?: string | null } = {},
 ): Promise<ApiResponse<Page>> {
   const end = range.end === null ? "" : `&end=${percentEncoded(range.end)}`;
   const query = `start=${percentEncoded(range.start)}${end}&limit=${range.limit}&keys_only=${String(!withValues)}`;
-  return request(pathInSpace(`kv?${query}&consistency=stale`), { reads: 1 });
+  return request(pathInSpace(`kv?${query}${atParameter(at)}&consistency=stale`), { reads: 1 });
+}
+
+function atParameter(at: string | null): string {
+  return at === null ? "" : `&at=${encodeURIComponent(at)}`;
 }
 
 export interface History {
@@ -265,9 +271,12 @@ export interface History {
   readonly below?: number;
 }
 
-/** The versions of a key, newest first. With `below`, only versions older than that revision. */
-export function getHistory(key: Bytes, limit: number, below: number | null = null): Promise<ApiResponse<History>> {
-  const older = below === null ? "" : `&below=${below}`;
+/** The versions of a key, newest first: those older than the revision `below`, or else those up to the time `at`. */
+export function getHistory(
+  key: Bytes,
+  { limit, below, at }: { readonly limit: number; readonly below: number | null; readonly at: string | null },
+): Promise<ApiResponse<History>> {
+  const older = below === null ? atParameter(at) : `&below=${below}`;
   return request(pathInSpace(`history?key=${percentEncoded(key)}&limit=${limit}${older}&consistency=stale`), {
     reads: 1,
   });
@@ -283,6 +292,25 @@ export function getValues(
     reads: keys.length,
   });
 }
+
+/** As {@link getValues}, at an earlier time. A batch reads only the present, so each key takes a request. */
+export async function getPastValues(keys: readonly Bytes[], at: string): ReturnType<typeof getValues> {
+  const results: (KeyItem & { readonly ok: boolean })[] = [];
+  for (let first = 0; first < keys.length; first += parallelReadsMax) {
+    const ranges = keys
+      .slice(first, first + parallelReadsMax)
+      .map((key) => ({ start: key, end: `${key}\0`, limit: 1 }));
+    for (const response of await Promise.all(ranges.map((range) => listKeys(range, { withValues: true, at })))) {
+      if (!response.ok) return response;
+      const [item] = response.value.kvs;
+      results.push({ mod_revision: 0, ...item, ok: item !== undefined });
+    }
+  }
+  return { ok: true, value: { results } };
+}
+
+/** Leaves some of a browser's six connections to the status polls. */
+const parallelReadsMax = 2;
 
 export function getLeases(): Promise<ApiResponse<Json<"leasesPage">>> {
   return call("GET /v1/leases", { query: { limit: 2000 } });

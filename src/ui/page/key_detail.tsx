@@ -7,10 +7,9 @@ import { type Bytes, hexDump, fromUint8Array, displayText, textOf, valueOf } fro
 import { ErrorNotice, KeyForm, writeErrorText } from "./key_form.tsx";
 import { history, isConditional, loadHistory, mode, readError, writeError } from "./key_selection.ts";
 import { leaseExpiries, refresh, rows } from "./key_state.ts";
-import { selectedKey } from "./location.ts";
+import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
-import { samples } from "./state.ts";
-import { bytes as sizeText, clock, duration, integer } from "./texts.ts";
+import { bytes as sizeText, duration, integer, moment } from "./texts.ts";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
@@ -35,21 +34,50 @@ export function KeyDetail({ hasLeader }: { readonly hasLeader: boolean }): JSX.E
     );
   }
   if (key === null) return <div class="one dim small">Select a key to see its value and history.</div>;
+  const isPast = pastTime.value !== null;
   const newest = history.value?.key === key ? history.value.versions[0] : undefined;
   return (
     <div class="one">
       <h3 class="mono">{displayText(key)}</h3>
-      {!hasLeader && <p class="small warning">Writes are disabled until a leader is elected.</p>}
+      {!hasLeader && !isPast && <p class="small warning">Writes are disabled until a leader is elected.</p>}
       {readError.value !== null && <p class="small error">{readError.value}</p>}
       {newest === undefined ? (
         <p class="dim small">
-          {history.value?.key === key ? "The key does not exist." : readError.value === null && "Loading…"}
+          {history.value?.key === key
+            ? `The key ${isPast ? "did" : "does"} not exist.`
+            : readError.value === null && "Loading…"}
         </p>
+      ) : isPast ? (
+        <PastVersion version={newest} />
       ) : (
         <CurrentVersion name={key} version={newest} hasLeader={hasLeader} />
       )}
       <History name={key} />
     </div>
+  );
+}
+
+function PastVersion({ version }: { readonly version: Version }): JSX.Element {
+  if (version.deleted === true) return <p class="dim">Deleted at revision {integer(version.mod_revision)}.</p>;
+  return <Details version={version} />;
+}
+
+function Details({ version }: { readonly version: Version }): JSX.Element {
+  return (
+    <>
+      <Value version={version} />
+      <dl class="meta">
+        <dt>Revision</dt>
+        <dd>
+          {integer(version.mod_revision)}, version {integer(version.version)}, created at{" "}
+          {integer(version.create_revision)}
+        </dd>
+        <dt>Written</dt>
+        <dd>{timeOf(version) || "not recorded"}</dd>
+        <dt>Lease</dt>
+        <dd>{leaseText(version.lease ?? 0)}</dd>
+      </dl>
+    </>
   );
 }
 
@@ -84,16 +112,7 @@ function CurrentVersion({
   };
   return (
     <>
-      <Value version={version} />
-      <dl class="meta">
-        <dt>Revision</dt>
-        <dd>
-          {integer(version.mod_revision)}, version {integer(version.version)}, created at{" "}
-          {integer(version.create_revision)}
-        </dd>
-        <dt>Lease</dt>
-        <dd>{leaseText(version.lease ?? 0)}</dd>
-      </dl>
+      <Details version={version} />
       <div class="row">
         <button
           type="button"
@@ -197,7 +216,7 @@ function History({ name }: { readonly name: Bytes }): JSX.Element | null {
         {known.versions.map((version) => (
           <li key={version.mod_revision}>
             <span class="num">{integer(version.mod_revision)}</span>
-            <span class="dim">{timeOf(version.mod_revision)}</span>
+            <span class="dim">{timeOf(version)}</span>
             <span class={version.deleted === true ? "dim" : "mono"}>
               {version.deleted === true ? "deleted" : displayText(fromUint8Array(valueOf(version).subarray(0, 200)))}
             </span>
@@ -213,9 +232,6 @@ function History({ name }: { readonly name: Bytes }): JSX.Element | null {
   );
 }
 
-/** Revisions have no timestamp. The time is known only for revisions that were created while the page was open. */
-function timeOf(revision: number): string {
-  const at = samples.findIndex(({ nodes }) => nodes.some(({ status }) => (status?.revision ?? 0) >= revision));
-  const sample = samples[at];
-  return at < 1 || sample === undefined ? "" : clock(sample.at, { millis: false });
+function timeOf({ time }: Version): string {
+  return typeof time === "string" ? moment(Date.parse(time)) : "";
 }

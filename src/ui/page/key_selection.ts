@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import * as api from "./api.ts";
 import type { Bytes } from "./bytes.ts";
 import { fetchLeases, generation } from "./key_state.ts";
-import { navigate, selectedKey } from "./location.ts";
+import { navigate, pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
 
 const historyPageSize = 10;
@@ -28,7 +28,7 @@ export function selectKey(key: Bytes): void {
   closeForm();
 }
 
-/** Discards what was read in another space or by another user. */
+/** Discards what was read for another space, time or user. */
 export function resetSelection(): void {
   history.value = null;
   closeForm();
@@ -46,23 +46,24 @@ export function startPut(): void {
 
 /** Reloads the newest versions of the selected key, or with `below` appends older ones. */
 export async function loadHistory(key: Bytes, below: number | null = null): Promise<void> {
+  const at = pastTime.value;
   const requested = generation;
   const isStillSelected = (): boolean => requested === generation && key === selectedKey.value;
   if (below === null && history.value?.key === key) {
     // A listing omits the values, which may be large.
-    const listed = await api.listKeys({ start: key, end: `${key}\0`, limit: 1 });
+    const listed = await api.listKeys({ start: key, end: `${key}\0`, limit: 1 }, { at });
     if (!isStillSelected()) return;
     if (listed.ok && isShown(listed.value.kvs[0])) {
       readError.value = null;
       return;
     }
   }
-  const response = await api.getHistory(key, historyPageSize, below);
+  const response = await api.getHistory(key, { limit: historyPageSize, below, at });
   if (!isStillSelected()) return;
   readError.value = response.ok ? null : `The value could not be read. ${response.message}`;
   if (!response.ok) return;
   const newest = response.value.versions[0];
-  if ((newest?.lease ?? 0) !== 0) void fetchLeases();
+  if (at === null && (newest?.lease ?? 0) !== 0) void fetchLeases();
   if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
   const before = below === null ? [] : (history.value?.versions ?? []);
   history.value = { key, versions: [...before, ...response.value.versions], more: response.value.more };

@@ -5,7 +5,7 @@ import { prefixEnd, type Bytes, bytesOfText, displayText, textOf, valueOf } from
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
 import { limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
-import { space } from "./location.ts";
+import { pastTime, space } from "./location.ts";
 import { isBusy, latest } from "./state.ts";
 import { bytes as sizeText } from "./texts.ts";
 
@@ -74,7 +74,7 @@ export function findPrefix(text: Bytes): void {
 /** Counts the resets. A response to a request from before a reset is dropped. */
 export let generation = 0;
 
-/** Discards everything that was read in another space or by another user. */
+/** Discards everything that was read for another space, time or user. */
 export function resetKeys(): void {
   generation++;
   newestRefresh++;
@@ -101,7 +101,11 @@ export function watchKeys(): () => void {
     const revision = Math.max(0, ...(latest.value?.nodes.map(({ status }) => status?.revision ?? 0) ?? []));
     if (latest.value === null || document.hidden) return;
     // Permissions and leases change without a new revision.
-    if (performance.now() < dueAt + (revision === listedRevision.peek() ? slowRefreshMs : 0)) return;
+    if (
+      performance.now() <
+      dueAt + (revision === listedRevision.peek() || pastTime.peek() !== null ? slowRefreshMs : 0)
+    )
+      return;
     const startedAt = performance.now();
     dueAt = Infinity;
     void refresh().finally(() => {
@@ -121,11 +125,12 @@ let newestRefresh = 0;
 export async function refresh(): Promise<void> {
   const number = ++newestRefresh;
   const prefix = prefixFilter.value;
+  const at = pastTime.value;
   let revision = 0;
   const unlimited: Source = async (range) => {
-    const response = await api.listKeys(range);
+    const response = await api.listKeys(range, { at });
     if (!response.ok) throw new Error(api.failureText(response));
-    revision = Math.max(revision, response.value.revision);
+    revision = Math.max(revision, response.value.at_revision ?? response.value.revision);
     return response.value;
   };
   const granted = await currentPermissions();
@@ -144,7 +149,7 @@ export async function refresh(): Promise<void> {
       isOpenByDefault,
     });
     if (number !== newestRefresh) return;
-    if (revision > 0) recordChanges(found, revision); // 0: the user may read nothing under this prefix
+    if (revision > 0 && at === null) recordChanges(found, revision); // 0: the user may read nothing under this prefix
     rows.value = found;
     listedRevision.value = revision;
     listError.value = null;
@@ -231,7 +236,10 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
   if (isFetching) return;
   const keys = visibleRows.flatMap((row) => (row.kind === "key" ? [row] : []));
   const missing = keys.filter(({ key, item }) => previews.value.get(key)?.revision !== item.mod_revision).slice(0, 50);
-  const leased = performance.now() > leasesAt + refreshIntervalMs && keys.some(({ item }) => (item.lease ?? 0) !== 0);
+  const leased =
+    pastTime.value === null &&
+    performance.now() > leasesAt + refreshIntervalMs &&
+    keys.some(({ item }) => (item.lease ?? 0) !== 0);
   if (missing.length === 0 && !leased) return;
   isFetching = true;
   await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases() : null]);
@@ -241,12 +249,13 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
 
 async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
   const requested = generation;
-  const response = await api.getValues(missing.map(({ key }) => key));
+  const [keys, at] = [missing.map(({ key }) => key), pastTime.value];
+  const response = await (at === null ? api.getValues(keys) : api.getPastValues(keys, at));
   previewError.value = response.ok ? null : api.failureText(response);
   if (!response.ok || requested !== generation) return;
   const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
-  response.value.results.forEach((result, at) => {
-    const row = missing[at];
+  response.value.results.forEach((result, index) => {
+    const row = missing[index];
     if (row !== undefined)
       known.set(row.key, { revision: row.item.mod_revision, text: result.ok ? preview(result) : "" });
   });

@@ -7,7 +7,8 @@ import { KeyDetail } from "./key_detail.tsx";
 import { KeyForm } from "./key_form.tsx";
 import { resetSelection, selectKey, startPut } from "./key_selection.ts";
 import * as keys from "./key_state.ts";
-import { selectedKey, space } from "./location.ts";
+import { pastTime, selectedKey, space } from "./location.ts";
+import { PastNotice, TimeField } from "./time_field.tsx";
 import { latest, staleness, view } from "./state.ts";
 import { duration, integer, plural, spaceFlag } from "./texts.ts";
 
@@ -32,16 +33,19 @@ export function KeysPanel(): JSX.Element {
       resetSelection();
       scrollOffset.value = 0;
     };
-  }, [space.value]);
+  }, [space.value, pastTime.value]);
   useEffect(() => {
     if (selectedKey.value !== null) document.getElementById("keys")?.scrollIntoView();
   }, []);
   const count = Math.max(keys.keyCount(), keys.rows.value.filter(({ kind }) => kind === "key").length);
   const revision = keys.listedRevision.value;
   const isLimited = keys.permissions.value !== null;
-  const isUnfiltered = keys.prefixFilter.value === "" && selectedKey.value === null;
+  const isPast = pastTime.value !== null;
+  const isUnfiltered = !isPast && keys.prefixFilter.value === "" && selectedKey.value === null;
   const isEmpty = revision !== null && count === 0 && keys.rows.value.length === 0 && isUnfiltered;
-  const summary = isLimited ? "that you may read" : `${plural(count, "key")} at revision ${integer(revision)}`;
+  const summary = isLimited
+    ? "that you may read"
+    : `${isPast ? "" : plural(count, "key")} at revision ${integer(revision)}`;
   const error = keys.listError.value ?? keys.previewError.value;
   return (
     <section id="keys" class="panel" aria-label="Keys">
@@ -62,12 +66,14 @@ export function KeysPanel(): JSX.Element {
             keys.findPrefix(bytesOfText(event.currentTarget.value));
           }}
         />
-        <button type="button" onClick={startPut}>
+        <TimeField />
+        <button type="button" disabled={isPast} onClick={startPut}>
           Put a key
         </button>
       </div>
+      <PastNotice />
       {staleness.value !== null && <p class="small warning inset">Keys and values may be stale: {staleness.value}.</p>}
-      {staleness.value === null && error !== null && (
+      {(staleness.value === null || isPast) && error !== null && (
         <p class="small error inset" role="alert">
           {error}
         </p>
@@ -240,6 +246,6 @@ function leaseText(lease: number | undefined, now: number): string {
   if (lease === undefined || lease === 0) return "";
   const end = keys.leaseExpiries.value.get(lease);
   return end === undefined || end - now < 1000
-    ? "has a lease"
+    ? "leased"
     : `${duration(Math.max(0, Math.round((end - now) / 1000) * 1000)).replace(".0", "")} left`;
 }

@@ -1,5 +1,6 @@
 /** The space, key and time that the page shows. They are in the URL, so that they survive a reload and can be linked to. */
 import { computed, signal } from "@preact/signals";
+import { parseMoment, timeText } from "../../lib/moment.ts";
 import { defaultSpace, type Place, placeOf, queryOf } from "./place.ts";
 
 export { defaultSpace };
@@ -9,17 +10,26 @@ const place = signal(placeOf(location.search));
 export const space = computed(() => place.value.space);
 export const selectedKey = computed(() => place.value.key);
 
+const timeInUrl = computed(() => place.value.at);
+
+/** The time at which the keys are shown, in UTC; null for the present. The node rejects a text that is not a time. */
+export const pastTime = computed(() =>
+  timeInUrl.value === null ? null : (timestampOf(timeInUrl.value, Date.now()) ?? timeInUrl.value),
+);
+
+/** Converts a duration before `nowMs`, or a time in the browser's zone, to RFC 3339. Null for any other text. */
+export function timestampOf(text: string, nowMs: number): string | null {
+  const moment = parseMoment(text, { zone: "local", nowMs });
+  return moment && timeText(Math.max(0, moment.kind === "ago" ? nowMs - moment.agoMs : moment.timeMs));
+}
+
 /** The browser's Back button undoes the change. */
 export function navigate(change: Partial<Place>): void {
   const next = { ...place.value, ...change };
   if (queryOf(next) === queryOf(place.value)) return;
-  history.pushState(null, "", hrefOf(change));
+  // The fragment holds the secret of a demo.
+  history.pushState(null, "", location.origin + location.pathname + queryOf(next) + location.hash);
   place.value = next;
-}
-
-/** The URL of the page after `change`. It keeps the fragment, which holds the secret of a demo. */
-export function hrefOf(change: Partial<Place>): string {
-  return location.origin + location.pathname + queryOf({ ...place.value, ...change }) + location.hash;
 }
 
 export function enterSpace(name: string): void {

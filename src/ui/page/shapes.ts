@@ -36,6 +36,8 @@ export interface Version {
   readonly value?: string | undefined;
   readonly value_b64?: string | undefined;
   readonly deleted?: true;
+  /** When it was written, in RFC 3339. Only in a history, and only if the cluster has recorded it. */
+  readonly time?: string | null;
 }
 
 export interface KeyItem extends Version {

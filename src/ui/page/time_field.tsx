@@ -1,0 +1,71 @@
+/** Selects the time at which the keys are shown. */
+import type { JSX } from "preact";
+import { momentForms } from "../../lib/moment.ts";
+import { featureLevels } from "../../wire/level.ts";
+import { diagnosis } from "./diagnosis.ts";
+import { navigate, pastTime, timestampOf } from "./location.ts";
+import { latest } from "./state.ts";
+import { dateTime } from "./texts.ts";
+
+/** A duration becomes a timestamp, so that a reload or a link shows the same keys. */
+export function TimeField(): JSX.Element {
+  const select = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const input = event.currentTarget instanceof HTMLFormElement ? event.currentTarget.querySelector("input") : null;
+    if (input === null) return;
+    const text = input.value.trim();
+    const isPresent = text === "" || text.toLowerCase() === "now";
+    const at = isPresent ? null : timestampOf(text, Date.now() + clockAheadMs());
+    if (isPresent || at !== null) return navigate({ at });
+    input.setCustomValidity(`Enter ${momentForms}`);
+    input.reportValidity();
+  };
+  return (
+    <form class="row" onSubmit={select}>
+      <label for="at">At</label>
+      <input
+        id="at"
+        key={pastTime.value}
+        size={17}
+        defaultValue={shownTime()}
+        placeholder="now, 10m, 14:30"
+        title="A duration before now, or a time. Press Enter."
+        autocomplete="off"
+        spellcheck={false}
+        onInput={({ currentTarget }) => currentTarget.setCustomValidity("")}
+      />
+    </form>
+  );
+}
+
+export function PastNotice(): JSX.Element | null {
+  if (pastTime.value === null) return null;
+  const sample = latest.value;
+  const status = sample?.nodes.find(({ id }) => id === sample.asked)?.status;
+  const isTooOld = (status?.level?.known ?? Infinity) < featureLevels.time;
+  return (
+    <p class="row past">
+      <span>
+        {isTooOld
+          ? `Node ${sample?.asked} runs version ${status?.version}, which cannot read by time.`
+          : `Read-only: the keys as they were at ${shownTime()}.`}
+      </span>
+      <button type="button" class="chip" onClick={() => navigate({ at: null })}>
+        Show the current keys
+      </button>
+    </p>
+  );
+}
+
+/** In the browser's time zone. */
+function shownTime(): string {
+  const at = Date.parse(pastTime.value ?? "");
+  return Number.isNaN(at) ? (pastTime.value ?? "") : dateTime(at);
+}
+
+/** The cluster's clock dates the revisions, and the browser's clock may differ. */
+function clockAheadMs(): number {
+  const result = diagnosis.peek();
+  const { clockAheadMs: aheadMs = 0, clockErrorMs = 0 } = result?.examination.machines.get(result.sample.asked) ?? {};
+  return Math.abs(aheadMs) > clockErrorMs ? aheadMs : 0;
+}
