@@ -139,7 +139,7 @@ function publish({ data, tls }: NodeSettings, { self, bound, sharedPort }: Ports
   });
   logger.log(
     "info",
-    `node ${id} serving ${tls === null ? "http" : "https"}://${formatHostPort(self[port])} (replicate ${replicate}, data ${data})`,
+    `node ${id} serving ${tls === null ? "http" : "https"}://${formatHostPort(self[port])} (peer ${replicate}, data ${data})`,
   );
   const addresses = { replicate: formatHostPort(bound.replicate), service: formatHostPort(bound[port]) };
   if (addresses.replicate !== replicate || addresses.service !== formatHostPort(self[port]))

@@ -14,9 +14,7 @@ proaBinary();
 test("a single node serves requests, stop shuts it down gracefully, and a second stop finds no node", async () => {
   await inTempDirectory(async (directory) => {
     const node = await startNode(directory);
-    expect(node.log()).toMatch(
-      /info {2}node 1 serving http:\/\/127\.0\.0\.1:\d+ \(replicate 127\.0\.0\.1:\d+, data .*\)/,
-    );
+    expect(node.log()).toMatch(/info {2}node 1 serving http:\/\/127\.0\.0\.1:\d+ \(peer 127\.0\.0\.1:\d+, data .*\)/);
     expect((await proa(["kv", "put", "a", "1", "-e", node.endpoint])).status).toBe(0);
     const file = JSON.parse(readFileSync(join(node.data, "node.json"), "utf8")) as unknown;
     expect(file).toMatchObject({ pid: node.pid, id: 1, service: node.endpoint });

@@ -35,7 +35,7 @@ const transport: readonly Metric[] = [
   {
     name: "proa_transport_frames_refused_total",
     type: "counter",
-    help: "Frames rejected at the replicate port: malformed (corrupt), or from another cluster, key or protocol (foreign)",
+    help: "Frames rejected at the peer port: malformed (corrupt), or from another cluster, key or protocol (foreign)",
     labels: ["reason"],
     read: ({ status }) => [
       { labels: { reason: "corrupt" }, value: status.transport.framesCorrupt },
