@@ -78,9 +78,7 @@ function report(status: CaStatus, { output }: Context): void {
   }
   output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
   output.note("all earlier join tokens have ended");
-  output.note(
-    "clients on other machines need pki/ca.crt from the data directory of a node, and new certificates if they use any",
-  );
+  output.note("clients on other machines need the new CA and new certificates; on a host, run: proa context export");
   if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
 }
 
