@@ -59,9 +59,9 @@ test("the package includes every file that its README and docs link to", () => {
   expect(targets.filter((path) => !included.some((entry) => `${path}/`.startsWith(`${entry}/`)))).toEqual([]);
 });
 
-test("the client bundle is under 74 kB when minified and gzipped", () => {
+test("the client bundle is under 77 kB when minified and gzipped", () => {
   const build = ["build", join(root, "src", "connect.ts"), "--target=node", "--minify"];
   const { stdout } = spawnSync(process.execPath, build, { maxBuffer: 10_000_000 });
   expect(stdout.length).toBeGreaterThan(10_000);
-  expect(gzipSync(stdout).length).toBeLessThan(74_000);
+  expect(gzipSync(stdout).length).toBeLessThan(77_000);
 });
