@@ -57,6 +57,8 @@ check_memory_limit() {
   eventually client put after limit
   eventually is_healthy
   passed "writes resume when the limit is raised"
+  client -q kv del --prefix fill/
+  client -q cluster compact
 }
 
 # Host 1 runs proa.service, and hosts 2 and 3 run instances of the template.
@@ -105,7 +107,34 @@ systemd_finish() {
   has_greeting
   [ -s /var/log/proa/audit.jsonl ]
   passed "all units stop cleanly, and start again with their data"
+
+  systemd_proa context export | dist/proa -q context import -
+  [ "$(dist/proa get greeting --timeout 2m)" = hello ]
+  dist/proa -q context use --none
+  passed "another user connects with an exported context"
+
+  systemd_proa backup save - --timeout 5m >backup.snapshot
+  systemd_lose_hosts 2 3
+  systemd_proa -q node recover --yes --config /etc/proa/node.toml --data /var/lib/proa
+  systemd_rejoin
+  passed "the cluster is recovered from one host"
+
+  systemd_lose_hosts 1 2 3
+  systemd_proa -q backup restore - --config /etc/proa/node.toml --data /var/lib/proa --timeout 5m <backup.snapshot
+  systemd_rejoin
+  passed "the cluster is restored from a backup"
   systemctl -q disable --now proa proa@2 proa@3
+}
+
+systemd_lose_hosts() {
+  systemctl stop proa proa@2 proa@3
+  for host; do find "/var/lib/proa${host#1}" -mindepth 1 -delete; done
+}
+
+systemd_rejoin() {
+  timeout 600 systemctl start proa proa@2 proa@3
+  eventually is_healthy
+  has_greeting
 }
 
 systemd_proa() { sudo -Hu proa /usr/local/bin/proa "$@"; }
