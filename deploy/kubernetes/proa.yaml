@@ -76,7 +76,7 @@ spec:
                   matchLabels: { app.kubernetes.io/name: proa }
       containers:
         - name: proa
-          image: proa:0.2.0
+          image: proa:0.3.0
           args:
             - node
             - start
