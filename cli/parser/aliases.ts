@@ -45,7 +45,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("members", "cluster members"),
   ...mapWords("events", "cluster events"),
   ...mapWords("use-context", "context use"),
-  ...mapWords("logs", "demo logs"),
+  ...mapWords("whoami", "auth status"),
   ...mapWords("heal", "demo heal"),
   ...mapWords("restore", "backup restore"),
   ...mapWords("benchmark", "bench"),
@@ -53,6 +53,9 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   "endpoint status": "cluster status",
   "endpoint health": "cluster status",
   "member list": "cluster members",
+  "config use-context": "context use",
+  "config get-contexts": "context ls",
+  "config current-context": "context ls",
   ...inGroup("kv", {
     ...mapWords("set write", "put"),
     ...mapWords("read show cat", "get"),
@@ -99,6 +102,11 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...inGroup("wait", mapWords("up healthy serving", "ready")),
   "lab list": "lab ls",
 });
+
+/** The command for each synonym that is one word. */
+export function oneWordSynonyms(): ReadonlyMap<string, string> {
+  return new Map(Object.entries(synonyms()).filter(([name]) => !name.includes(" ")));
+}
 
 /** `argv` with the current names of its command and options. A line without aliases is returned unchanged. */
 export function resolveAliases(argv: readonly string[], table: readonly CommandOutline[]): readonly string[] {

@@ -1,12 +1,13 @@
 /** Words of etcdctl, redis-cli, kubectl, consul and shells whose meaning here is a guess. They are only suggested. */
-import { inGroup, mapWords } from "./aliases.ts";
+import { inGroup, mapWords, oneWordSynonyms } from "./aliases.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { nearest } from "../../src/lib/suggestion.ts";
 
 /** Keyed by lower-case words. Text after … is appended to the line. */
 const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("set write", "kv put"),
   ...mapWords("mget exists", "kv get"),
-  ...mapWords("delete rm remove unset unlink", "kv del"),
+  ...mapWords("delete rm unset unlink", "kv del"),
   ...mapWords("keys scan range", "kv ls"),
   ...mapWords("psubscribe monitor follow", "kv watch"),
   ...mapWords("incrby", "kv incr"),
@@ -18,10 +19,10 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("endpoint alarm", "cluster status"),
   ...mapWords("top", "cluster status … --watch"),
   ...mapWords("member", "cluster members"),
-  ...mapWords("compact compaction defrag", "cluster compact"),
+  ...mapWords("compact compaction", "cluster compact"),
   ...mapWords("move-leader step-down transfer", "leader transfer"),
   ...mapWords("up start", "demo up"),
-  ...mapWords("down stop", "demo down"),
+  ...mapWords("down", "demo down"),
   ...mapWords("kill", "demo kill"),
   ...mapWords("restart", "demo restart"),
   ...mapWords("pause freeze", "demo pause"),
@@ -30,7 +31,7 @@ const synonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("serve server agent daemon", "node start"),
   ...mapWords("save", "backup save"),
   ...mapWords("mutex flock acquire elect", "lock"),
-  ...mapWords("ttl expire", "lease ttl"),
+  ...mapWords("ttl", "lease ttl"),
   "member add": "cluster add",
   "member remove": "cluster remove",
   "member promote": "cluster promote",
@@ -43,9 +44,50 @@ const synonyms = (): Readonly<Record<string, string>> => ({
     begin: "up",
     disconnect: "partition",
   }),
-  ...inGroup("node", { join: "start" }),
   ...inGroup("backup", { ...mapWords("backup dump export", "save"), ...mapWords("load import", "restore") }),
 });
+
+/** The hint for words that have no equivalent command, or several; null for other words. */
+export function adviceFor(typed: readonly string[]): string | null {
+  const [first = "", second = ""] = typed.map((word) => word.toLowerCase());
+  const wordCount = first === "cluster" || first === "node" ? 2 : 1;
+  const argument = (placeholder: string): string => quoteLine([typed[wordCount] ?? placeholder]);
+  switch (wordCount === 2 ? `${first} ${second}` : first) {
+    case "defrag":
+    case "cluster defrag":
+    case "node defrag":
+      return "proa needs no defragmentation";
+    case "unlock":
+    case "release":
+      return `a lock is released when its program exits; to break it, find the holder's lease with proa locks ${argument("NAME")}, then run: proa lease revoke LEASE`;
+    case "logs":
+      return "a node logs to stderr; with the systemd unit: journalctl -u proa; for a demo: proa demo logs";
+    case "stop":
+      return "to stop the node on this host: proa node stop; to stop a demo: proa demo down";
+    case "remove":
+      return `to delete a key: proa kv del ${argument("KEY")}; to remove a member: proa cluster remove ${argument("NODE")}`;
+    case "expire":
+      return `write the key with a time to live: proa kv put ${argument("KEY")} VALUE --ttl DURATION`;
+    case "node join":
+      return `set PROA_JOIN_TOKEN, then run: proa node start --join ${argument("HOST")}`;
+    default:
+      return null;
+  }
+}
+
+/**
+ * The correction for an unknown command or option; undefined if there is none. `similar` is the parser's own guess, which
+ * knows neither the synonyms nor what a word means.
+ */
+export function correctionOf(typed: string, similar: string | undefined, isFirstWord: boolean): string | undefined {
+  const [name = ""] = typed.split("=", 1);
+  if (Object.hasOwn(optionSynonyms(), name) || name === "--since" || typed === `un${similar}`) return undefined;
+  if (!isFirstWord) return similar;
+  const commands = oneWordSynonyms();
+  const guesses = similar?.replace(/^one of /, "").split(", ") ?? [];
+  const word = nearest(typed, [...guesses, ...commands.keys()], typed.length > 4 ? 2 : 1);
+  return commands.get(word ?? "") ?? similar;
+}
 
 /** Options of those programs and their proa equivalents; empty if proa does the same by default. */
 const optionSynonyms = (): Readonly<Record<string, string>> => ({
@@ -53,6 +95,7 @@ const optionSynonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("--endpoint --server --http-addr -http-addr", "--endpoints"),
   ...mapWords("--command-timeout --request-timeout --dial-timeout", "--timeout"),
   ...mapWords("--recurse --recursive -recurse", "--prefix"),
+  ...mapWords("--cacert --ca-file -ca-file --certificate-authority", "--ca"),
   ...mapWords("--count-only", "--count"),
   ...mapWords("--prev-kv", "--prev"),
   ...mapWords("--print-value-only", ""),
@@ -63,7 +106,9 @@ export function translateOptions(
   argv: readonly string[],
   accepts: (argv: readonly string[]) => boolean,
 ): string | null {
-  const known = optionSynonyms();
+  // Other commands read the state at the time of --at, not the changes since then.
+  const readsChanges = argv.includes("diff") || argv.includes("revert");
+  const known: Readonly<Record<string, string>> = { ...optionSynonyms(), ...(readsChanges && { "--since": "--at" }) };
   const line = argv.flatMap((text) => {
     const [name = ""] = text.split("=", 1);
     const replacement = Object.hasOwn(known, name) ? known[name] : undefined;
@@ -94,7 +139,7 @@ export function equivalentCommand(
     const replacement = words.length === count && Object.hasOwn(known, name) ? known[name] : undefined;
     if (replacement === undefined) continue;
     const [command = [], options = []] = replacement.split(" … ").map((part) => part.split(" "));
-    const line = [...replaceWords(argv, words, command), ...options];
+    const line = [...replaceWords(withPrefixForPattern(argv, typed[count], replacement), words, command), ...options];
     if (accepts(line)) return `proa ${quoteLine(line)}`;
     if (accepts([...command, "--help"])) return `proa help ${command.join(" ")}`;
   }
@@ -107,13 +152,27 @@ export function equivalentCommand(
   return null;
 }
 
+/** Turns a pattern such as `app/*` into the prefix for `command`. Never widens a command that changes keys. */
+function withPrefixForPattern(
+  argv: readonly string[],
+  pattern: string | undefined,
+  command: string,
+): readonly string[] {
+  if (pattern === undefined || !/^[^*]*\*$/.test(pattern)) return argv;
+  const prefix = pattern.slice(0, -1);
+  if (command === "kv ls") return replaceWords(argv, [pattern], prefix === "" ? [] : [prefix]);
+  return command === "kv watch" ? replaceWords(argv, [pattern], ["--prefix", prefix]) : argv;
+}
+
 /** `argv` with a misspelled word corrected, ready to paste; null if the result is not a valid command line. */
 export function correctedCommand(
   argv: readonly string[],
   { typed, meant }: { readonly typed: string; readonly meant: string },
   accepts: (argv: readonly string[]) => boolean,
 ): string | null {
-  const line = replaceWords(argv, [typed], [meant + (/=.*/s.exec(typed)?.[0] ?? "")]);
+  if (meant.startsWith("one of ")) return null;
+  const words = meant.startsWith("-") ? [meant + (/=.*/s.exec(typed)?.[0] ?? "")] : meant.split(" ");
+  const line = replaceWords(argv, [typed], words);
   return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(line)}` : null;
 }
 

@@ -215,6 +215,13 @@ describe("shortcuts and the syntax of other tools", () => {
     ["delete a", "kv del a"],
     ["rm a", "kv del a"],
     ["keys", "kv ls"],
+    ["keys '*'", "kv ls"],
+    ["keys 'app/*'", "kv ls app/"],
+    ["psubscribe 'app/*'", "kv watch --prefix app/"],
+    ["rm 'a*'", "kv del 'a*'"],
+    ["get a --cacert x", "get a --ca x"],
+    ["kv diff --since 1m", "kv diff --at 1m"],
+    ["load x", "kv import x"],
     ["compact 5", "cluster compact 5"],
     ["GET A", "get A"],
     ["KV Get A", "kv get A"],
@@ -229,6 +236,27 @@ describe("shortcuts and the syntax of other tools", () => {
       expect(hintOf(line)).toBe(`the equivalent command is: proa ${meant}`);
     });
   }
+
+  for (const [line, text] of [
+    ["defrag", "proa needs no defragmentation"],
+    ["cluster defrag", "proa needs no defragmentation"],
+    ["unlock nightly", "proa locks nightly"],
+    ["unlock nightly", "proa lease revoke"],
+    ["logs", "journalctl -u proa"],
+    ["stop", "proa node stop"],
+    ["remove 3", "proa cluster remove 3"],
+    ["node join host-a", "proa node start --join host-a"],
+    ["expire a 10", "--ttl"],
+    ["stauts", "Then run: proa cluster status"],
+    ["histroy a", "Then run: proa kv history a"],
+  ] as const) {
+    test(`the hint for ${line} contains ${text}`, () => expect(hintOf(line)).toContain(text));
+  }
+
+  test("no hint suggests a similar word with another meaning", () => {
+    expect(hintOf("kv ls --since 1m")).toBe("see proa help kv ls");
+    expect(hintOf("lease unrevoke 1")).toBe("see proa help lease");
+  });
 
   test("a synonym whose arguments do not carry over suggests the help page", () => {
     expect(hintOf("set a 1 EX 10")).toBe("see proa help kv put");
