@@ -150,6 +150,38 @@ test("the gateway fails over to other members, but repeats no write and writes t
     });
   }));
 
+test("the gateway asks for a restart once the endpoints belong to another cluster", () =>
+  withCluster(1, async (cluster) => {
+    const { url, service } = await cluster.leader();
+    const report = await (await fetch(`${url}/api/status`)).json();
+    const reported: string[] = [];
+    const connection = { endpoints: [new URL(url).host], security: plainHttp, authorization: null };
+    const forwarder = await Forwarder.connect(connection, performance.now() + 30_000, ({ message }) =>
+      reported.push(message),
+    );
+    const { port } = service;
+    await service.stop();
+    const clusterId = "f".repeat(32);
+    const body = JSON.stringify({ ...(report as object), cluster_id: clusterId });
+    const successor = serve({
+      hostname: "127.0.0.1",
+      port,
+      fetch: () =>
+        Promise.resolve(new ServerResponse(body, { headers: { "x-proa-node": "1", "x-proa-cluster": clusterId } })),
+      webSocket: { messageBytesMax: 0, open: () => ({ message: () => undefined, close: () => undefined }) },
+    });
+    await withGateway(forwarder, async (opened) => {
+      await successor.bound;
+      const headers = await signIn(opened);
+      for (const line of ["GET /v1/nodes", "GET /nodes/1/v1/nodes", "PUT /v1/kv/a"]) {
+        const { status, answer } = await send(opened.origin, line, { headers });
+        expect([line, status]).toEqual([line, 401]);
+        expect(JSON.stringify(answer)).toContain("run proa ui again");
+      }
+      expect(reported.length).toBe(1);
+    }).finally(() => successor.stop());
+  }));
+
 test("the member list follows added, removed and foreign nodes", async () => {
   const nodes = new Map<string, { readonly node_id: number; readonly cluster_id: string }>();
   let listed = [1, 2];

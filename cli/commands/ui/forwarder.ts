@@ -1,5 +1,5 @@
 /** Sends the dashboard's requests to the members with the user's credentials. Never sends a write twice. */
-import { ClusterChoice, clusterHeader } from "../../../src/client/cluster_choice.ts";
+import { ClusterChoice, clusterHeader, otherCluster } from "../../../src/client/cluster_choice.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
@@ -25,14 +25,23 @@ const responseTimeoutMs = 35_000;
 
 export class Forwarder {
   private surveyedAt = performance.now();
+  private hasReportedReplacement = false;
 
   private constructor(
     private readonly connection: Connection,
     private readonly members: Members,
+    private readonly onReplaced: (error: ProaError) => void,
   ) {}
 
-  /** Throws if no node responds before `deadline`, or if the cluster rejects the credentials. */
-  static async connect(connection: Connection, deadline: number): Promise<Forwarder> {
+  /**
+   * Throws if no node responds before `deadline`, or if the cluster rejects the credentials. `onReplaced` is called once
+   * if another cluster takes over the endpoints.
+   */
+  static async connect(
+    connection: Connection,
+    deadline: number,
+    onReplaced: (error: ProaError) => void = () => undefined,
+  ): Promise<Forwarder> {
     const { endpoints } = connection;
     const clusters = new ClusterChoice(endpoints);
     const { reports, silent } = await survey(new HttpClient({ ...connection, deadline, clusters }), endpoints);
@@ -51,10 +60,10 @@ export class Forwarder {
       queryAll(new HttpClient({ ...connection, deadline: performance.now() + surveyTimeoutMs }), some),
     );
     await members.refresh();
-    return new Forwarder(connection, members);
+    return new Forwarder(connection, members, onReplaced);
   }
 
-  /** The response of node `id`, or of any member for null. Throws UNREACHABLE or OUTCOME_UNKNOWN. */
+  /** The response of node `id`, or of any member for null. Throws UNREACHABLE, OUTCOME_UNKNOWN or UNAUTHORIZED. */
   async send(id: number | null, request: HttpRequest): Promise<HttpResponse> {
     const { members } = this;
     if (performance.now() > this.surveyedAt + membersAgeMsMax) {
@@ -64,17 +73,30 @@ export class Forwarder {
     if (members.endpointsOf(null).length === 0) await members.refresh();
     const isWrite = request.method !== "GET";
     const tried: string[] = [];
+    let hasMetOtherCluster = false;
     for (const endpoint of members.endpointsOf(id)) {
       // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
       const probe = isWrite ? await this.ask(endpoint, { method: "GET", path: "/livez" }, probeTimeoutMs) : null;
       const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
       if (result.kind === "answered") return result.response;
       members.markFailed(endpoint);
+      hasMetOtherCluster ||= result.reason === otherCluster.reason;
       if (isWrite && result !== probe && result.sent !== "no")
         throw new ProaError("OUTCOME_UNKNOWN", "The outcome is unknown: the request was sent, and no response arrived");
       tried.push(`${endpoint}: ${result.rejection?.message ?? result.reason}`);
     }
+    if (hasMetOtherCluster) await members.refresh();
+    if (members.isReplaced) throw this.replacedError();
     throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { tried });
+  }
+
+  /** The session is for one cluster, so that no change that was prepared in the page reaches other data. */
+  private replacedError(): ProaError {
+    const message = "The endpoints now belong to another cluster, as after a restore or a recovery";
+    const error = new ProaError("UNAUTHORIZED", message, { hint: "stop the dashboard, and run proa ui again" });
+    if (!this.hasReportedReplacement) this.onReplaced(error);
+    this.hasReportedReplacement = true;
+    return error;
   }
 
   private async ask(endpoint: string, request: HttpRequest, timeoutMs: number): Promise<Exchange> {
@@ -82,6 +104,6 @@ export class Forwarder {
     const result = await exchange(endpoint, request, limits, this.connection);
     const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
     if (cluster === null || cluster === this.members.clusterId) return result;
-    return { kind: "failed", sent: "maybe", reason: "it belongs to another cluster" };
+    return { kind: "failed", sent: "maybe", reason: otherCluster.reason };
   }
 }

@@ -6,6 +6,8 @@ import type { Reply } from "../../client/survey.ts";
 export type QueryStatus = (endpoints: readonly string[]) => Promise<readonly Reply[]>;
 
 export class Members {
+  /** Whether only nodes of another cluster responded to the last survey, as after a restore or a recovery. */
+  isReplaced = false;
   /** Node ids by endpoint, in the order in which requests try them. */
   private ids = new Map<string, number>();
   /** The client addresses in the newest member list. */
@@ -40,6 +42,8 @@ export class Members {
     const [newest] = replies
       .flatMap(({ report }) => (report !== null && this.isMember(report) ? [report] : []))
       .sort((a, b) => b.commit_index - a.commit_index);
+    const clusterIds = replies.flatMap(({ report }) => report?.cluster_id ?? []);
+    this.isReplaced = clusterIds.length > 0 && !clusterIds.includes(this.clusterId);
     if (newest !== undefined) this.listed = newest.servers.map(({ service }) => service);
     const added = this.listed.filter((endpoint) => !known.includes(endpoint));
     for (const { endpoint, report } of [...replies, ...(added.length === 0 ? [] : await this.query(added))]) {

@@ -29,7 +29,9 @@ export async function serveDashboard(
   const gateway: Gateway = await Gateway.start({
     runtime,
     port,
-    forwarder: await Forwarder.connect(connection, context.deadline),
+    forwarder: await Forwarder.connect(connection, context.deadline, ({ message, hint }) =>
+      output.note(`proa: warning: ${message}; ${hint}`),
+    ),
     demoSecret,
     certificate: () => ownCertificateOf(context),
     onSignIn() {

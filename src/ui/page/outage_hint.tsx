@@ -13,8 +13,9 @@ export function OutageHint(): JSX.Element {
   if (isGateway) {
     return (
       <>
-        No node has responded since {since}. If <code>proa ui</code> has stopped, run it again. Otherwise check the
-        cluster with <CommandLine text="proa doctor" />; the page reconnects automatically.
+        No node has responded since {since}. If <code>proa ui</code> has stopped, or the cluster was restored or
+        recovered, run it again. Otherwise check the cluster with <CommandLine text="proa doctor" />; the page
+        reconnects automatically.
       </>
     );
   }
