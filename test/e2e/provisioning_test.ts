@@ -238,3 +238,20 @@ test.skipIf(noMount !== null)(
   }),
   120_000,
 );
+
+test(
+  "a node with the data of the old cluster reports that --join names the recovered cluster",
+  withHosts(async (a, b) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    const start = `proa node start --join ${a.service} --advertise ${b.at}`;
+    await b.start(`PROA_JOIN_TOKEN=${await a.token()} ${start}`, "is a voter");
+    expect(b.log).not.toContain("another cluster");
+    await Promise.all([a.kill(), b.kill()]);
+    await a.ok("proa node recover --yes");
+    await a.start("proa node start --existing");
+    await b.start(`PROA_JOIN_TOKEN=${await a.ok("proa token create")} ${start}`);
+    await b.logs(`${a.service} in --join belongs to another cluster`);
+    await b.ok("proa node stop");
+  }),
+  120_000,
+);

@@ -1,6 +1,7 @@
 /** The steps that a cluster with its own CA adds to the startup sequence: enrolling, certificates and `--init`. */
 import { resolve } from "node:path";
 import { CertificatePolicy } from "./certificate_policy.ts";
+import { joinCheckTask } from "./join_check.ts";
 import { type MemberFile, PkiDirectory, managedMember, isManaged } from "./pki_directory.ts";
 import { PkiMaintenance } from "./pki_maintenance.ts";
 import type { Node } from "../../store/groups/mod.ts";
@@ -94,11 +95,12 @@ export class ManagedNode {
   /** Returns the background tasks of the node. */
   onServing(
     node: Node,
-    { managed, listenService }: NodeSettings,
+    settings: NodeSettings,
     { secure, running }: Pick<NodeParts, "secure" | "running">,
   ): readonly BackgroundTask[] {
     if (this.state === null || secure === null) return [];
     const { member, maintenance } = this.state;
+    const { managed, listenService } = settings;
     maintenance.recordMove(node);
     running.defer(node.onChange(() => maintenance.recordMove(node)));
     maintenance.announceAdministrator(node, this.token !== null);
@@ -109,6 +111,7 @@ export class ManagedNode {
       maintenance.joinTask(),
       maintenance.renewalTask(),
       maintenance.removalTask(),
+      joinCheckTask(settings, secure.service.security, this.environment.logger),
       maintenance.localAccessTask(listenService),
     ];
   }
