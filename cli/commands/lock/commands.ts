@@ -38,7 +38,7 @@ const locks = command({
   inSpace: true,
   summary: "List the holders and waiters of locks",
   description:
-    "Includes semaphores and elections. Each client reports its own host, user, process and program. AGE is the time " +
+    "Includes semaphores and elections. Each client reports its own host, system user, process and program. AGE is the time " +
     "since the client asked for the lock. A lock that nobody holds is not listed.",
   args: { name: optional(text, "list only this lock") },
   options: {},

@@ -1,4 +1,5 @@
 /** `proa locks`: lists the holders and waiters of locks. */
+import { adminOf } from "../../client/client.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { escapeText } from "../../output/escape.ts";
@@ -16,7 +17,21 @@ export async function listLocks(name: string | undefined, context: Context): Pro
   });
   if (output.mode === "jsonl") return out(locks.map(lockJson).map(jsonLine).join(""));
   output.result({ locks: locks.map(lockJson) }, () => (locks.length === 0 ? "" : locksText(locks)));
-  if (locks.length === 0) output.note(name === undefined ? "no lock is held" : `the lock ${name} is not held`);
+  if (locks.length > 0) return;
+  const where = (await hasOtherSpaces(context)) ? ` in the space ${context.globals.space ?? "default"}` : "";
+  output.note(`${name === undefined ? "no lock is held" : `the lock ${name} is not held`}${where}`);
+}
+
+/** False if the cluster does not say. */
+async function hasOtherSpaces(context: Context): Promise<boolean> {
+  if (context.globals.space !== null) return true;
+  if (context.globals.quiet || context.output.mode !== "table") return false;
+  try {
+    return (await adminOf(context).spaces()).spaces.some(({ name }) => name !== "default");
+  } catch (error) {
+    if (error instanceof ProaError) return false;
+    throw error;
+  }
 }
 
 function lockJson({ name, holdersMax, holders, waiters }: LockState): unknown {
@@ -27,7 +42,7 @@ function lockJson({ name, holdersMax, holders, waiters }: LockState): unknown {
   return { name, holders_max: holdersMax, holders: holders.map(entryJson), waiters: waiters.map(entryJson) };
 }
 
-const titles = ["LOCK", "STATE", "HOST", "USER", "PID", "COMMAND", "AGE", "LEASE", "VALUE"];
+const titles = ["LOCK", "STATE", "HOST", "OS_USER", "PID", "COMMAND", "AGE", "LEASE", "VALUE"];
 /** The longest value that the table shows. Characters. */
 const valueLengthMax = 60;
 

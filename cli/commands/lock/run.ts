@@ -29,7 +29,9 @@ export async function runLocked(request: LockRequest, context: Context): Promise
   const { name, cmd, ttl: ttlMs, holders } = request;
   const [program, ...programArguments] = cmd;
   if (program === undefined) {
-    const hint = `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
+    const hint = ["ls", "list", "show", "status", "info"].includes(name)
+      ? "to list the locks: proa locks"
+      : `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }
   requirePosix("lock", "/bin/sh and process groups to stop the program when the lock is lost");
