@@ -67,6 +67,8 @@ export interface Globals {
   readonly token?: string | undefined;
   /** The name of the saved context that completed these options. */
   readonly context?: string;
+  /** Whether `--context` has selected that context. */
+  readonly isContextTyped?: boolean;
   /** The command's space; null for `default`, and for commands that do not operate on a space. */
   readonly space: string | null;
   readonly output: OutputMode;

@@ -101,10 +101,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       } catch (thrown) {
         const widened = withGrantForCommand(thrown, command.path, input.options);
         const hinted = isInContext ? withConnectionHint(widened, context, input.args) : widened;
-        const error = withContextHint(hinted, context, globals.context !== undefined);
-        throw globals.endpoints === undefined
-          ? withEndpointSourceHint(error, processContext.env, resolved.context)
-          : error;
+        const named = withContextHint(hinted, context);
+        const error =
+          globals.endpoints === undefined ? withEndpointSourceHint(named, processContext.env, resolved.context) : named;
+        if (!isInContext || !(error instanceof ProaError) || !mayConcernTls(error)) throw error;
+        throw await (await import("./client/connection_hints.ts")).withTlsDiagnosis(error, context);
       }
     }
     case "version":
@@ -125,6 +126,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
+}
+
+/** Other errors do not pay for loading the diagnosis. */
+function mayConcernTls({ code, reason, tried }: ProaError): boolean {
+  return code === "TLS_FAILED" || reason === "tls_required" || tried.length > 0;
 }
 
 function spaceNotSupportedError(path: readonly string[]): ProaError {

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Context, Environment, Globals } from "../context.ts";
 import { AtomicFile } from "../../src/host/atomic_file.ts";
-import { removeImportedFiles, usesImportedFiles } from "./imported_files.ts";
+import { removeImportedFiles } from "./imported_files.ts";
 import { serviceList } from "../parser/values.ts";
 import {
   contextsFile,
@@ -33,6 +33,7 @@ export function globalsInContext(globals: Globals, env: Environment, name: strin
   return {
     ...globals,
     context,
+    isContextTyped: name !== undefined,
     endpoints: serviceList(endpoints.join(",")),
     tls: (ca ?? cert ?? key) === null ? undefined : { ca, cert, key },
     user: user === undefined || password === undefined ? (user ?? null) : `${user}:${password}`,
@@ -42,25 +43,18 @@ export function globalsInContext(globals: Globals, env: Environment, name: strin
 }
 
 /** Adds the context's name, and how to leave it, to an error about a certificate file that the context supplied. */
-export function withContextHint(error: unknown, { globals, env }: Context, isNamedByFlag: boolean): unknown {
-  const { context: name } = globals;
+export function withContextHint(error: unknown, { globals, env }: Context): unknown {
+  const { context: name, isContextTyped } = globals;
   if (name === undefined || !(error instanceof ProaError) || error.code !== "TLS_FAILED") return error;
   const { ca, cert, key } = readContexts(env).contexts.get(name) ?? {};
-  if (error.reason !== "unreadable_file" && usesImportedFiles(env, name, connectionSettings(globals, env))) {
-    const renew =
-      "if the CA was rotated or the certificate has expired, run proa context export on a host again, and import the file with --replace";
-    return error.with({ hint: `the context ${name} was imported; ${renew}` });
-  }
   if (error.reason !== "unreadable_file" || ![ca, cert, key].some((path) => path === error.subject)) return error;
   const fix = errorCode(error.cause) === "EACCES" ? error.hint : undefined;
   const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
-  const leaveHint = isNamedByFlag
-    ? "omit --context"
-    : isNamedByVariable
-      ? "unset PROA_CONTEXT"
-      : "proa context use --none";
+  const leaveHint =
+    isContextTyped === true ? "omit --context" : isNamedByVariable ? "unset PROA_CONTEXT" : "proa context use --none";
   return new ProaError(error.code, `${error.message} (required by the context ${name})`, {
     hint: `${fix ?? "restore the file"}; to leave the context: ${leaveHint}; to delete it: proa context rm ${name}`,
+    reason: error.reason,
     cause: error,
   });
 }

@@ -3,7 +3,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import type { Context } from "../context.ts";
 import { stderrIsTerminal, stdoutIsTerminal } from "../output/output.ts";
-import { connectionFlags } from "./connection_options.ts";
+import { connectionFlags, connectionFlagsForOthers } from "./connection_options.ts";
 import { usesContext } from "./contexts.ts";
 
 /** Adds the connection flags to each client command in `text`. Only at a terminal: scripts get a constant text. */
@@ -12,15 +12,21 @@ export function withConnection(
   context: Context,
   {
     omitted = [],
+    flagsOf = connectionFlags,
     isTerminal = stdoutIsTerminal(),
-  }: { readonly omitted?: readonly string[]; readonly isTerminal?: boolean } = {},
+  }: {
+    readonly omitted?: readonly string[];
+    readonly flagsOf?: typeof connectionFlags;
+    readonly isTerminal?: boolean;
+  } = {},
 ): string {
   if (!isTerminal || context.output.mode !== "table") return text;
-  const flags = connectionFlags(context);
+  const flags = flagsOf(context);
   const skipped = [...omitted, ...text.split(" ")].map((word) => (word === "-e" ? "--endpoints" : word));
   return text.replaceAll(/(?<=^|[ (])proa(?= ([a-z]+)(?: ([a-z-]+))?)/g, (program, first: string, second?: string) => {
     const command = context.commands.find(({ path }) => path[0] === first && (path[1] ?? second) === second);
     if (command === undefined || !usesContext(command.path, {})) return program;
+    if (command.path.join(" ") === "context export") return program; // it runs on a host, with the host's context
     const isWanted = (flag = ""): boolean =>
       !skipped.includes(flag) && (flag !== "--space" || command.inSpace === true);
     return quoteLine([program, ...flags.filter((_, at) => isWanted(flags[at - (at % 2)]))]);
@@ -35,9 +41,11 @@ export function noteCommand(text: string, context: Context): void {
 /** The same error, with the names that the user typed and the connection flags in its hint. `args` are the command's. */
 export function withConnectionHint(error: unknown, context: Context, args: Readonly<Record<string, unknown>>): unknown {
   if (!(error instanceof ProaError) || error.hint === undefined) return error;
-  const omitted = error.code === "FORBIDDEN" || error.code === "UNAUTHORIZED" ? ["--user"] : []; // another user must act
+  const isUnauthorized = error.code === "UNAUTHORIZED";
+  const isForOthers = error.code === "FORBIDDEN" || (isUnauthorized && /proa (?:user|role) /.test(error.hint));
   const hint = withConnection(withNames(error.hint, context, args), context, {
-    omitted,
+    omitted: isUnauthorized ? ["--user"] : [],
+    flagsOf: isForOthers ? connectionFlagsForOthers : connectionFlags,
     isTerminal: stderrIsTerminal(),
   });
   return Object.assign(error, { hint: withoutOwnPassword(hint, context) });

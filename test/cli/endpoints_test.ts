@@ -2,6 +2,9 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { withTlsDiagnosis } from "../../cli/client/connection_hints.ts";
+import type { Context } from "../../cli/context.ts";
+import { ProaError } from "../../src/lib/errors.ts";
 import { demoServices } from "../../cli/client/endpoints.ts";
 import { demoDirectory, demoEndpointsFile } from "../../src/demo/paths.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
@@ -21,6 +24,13 @@ test("the hint names PROA_ENDPOINTS as the source of the endpoints, unless the f
   const hint = `hint: the endpoints come from PROA_ENDPOINTS=${endpoint}: start these nodes, or run: unset PROA_ENDPOINTS\n`;
   for (const line of ["get a", "cluster status"]) expect((await proa(line.split(" "), { env })).stderr).toEndWith(hint);
   expect((await proa(["get", "a", "-e", endpoint], { env })).stderr).toContain("hint: start a cluster with proa demo");
+});
+
+test("the hint for a refused port 443 names the default client port", async () => {
+  const error = new ProaError("UNREACHABLE", "no endpoint responds", { tried: ["host-a:443: connection refused"] });
+  const { hint } = await withTlsDiagnosis(error, { globals: {}, env: {} } as Context);
+  expect(hint).toContain("--endpoints https://host-a:5001");
+  expect(hint).toContain("proa context import");
 });
 
 test("a running demo is discovered through its state file", async () => {

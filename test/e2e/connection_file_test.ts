@@ -1,5 +1,6 @@
 /** Connecting from another machine with `proa context export` and `import`, and the grants that denials suggest there. */
 import { expect, test } from "bun:test";
+import { leftOut, missing } from "../helpers/tools.ts";
 import { type Host, pki, withHosts } from "./host.ts";
 
 /** Runs the grant that the denial of `line` suggests as root on `host`, after which `line` must succeed. */
@@ -49,8 +50,13 @@ test(
     await laptop.fails("proa lock nightly -- true", 8, "--lock nightly");
 
     await a.ok("proa cert rotate");
-    await laptop.fails("proa get x", 8, "import the file with --replace");
-    await laptop.ok(`HOME=${a.home} proa context export --for ada | proa context import - --replace; proa get x`);
+    const { stderr } = await laptop.run("proa get x");
+    await laptop.fails("proa status", 3, "Cannot trust");
+    await laptop.fails("proa status", 3, stderr.slice(stderr.indexOf("hint: ")));
+    const [onHost, here] = [...stderr.matchAll(/: (proa context [^;\n]*)/g)].map(([, command]) => command);
+    expect(here).toBe("proa context import ada.json --replace --name ada@proa");
+    await laptop.ok(`HOME=${a.home} ${onHost} && ${here} && proa get x`);
+    expect(await laptop.ok("proa whoami")).toContain("ada");
 
     await b.ok(
       `proa context add ada -e ${b.service} --ca ${pki}/ca.crt; mkdir own; cp ${pki}/ca.crt ${pki}/root.* own`,
@@ -70,6 +76,39 @@ test(
     await b.start("proa node start --data moved");
     await b.ok("proa get x; proa get x --context ada --user ada:secret");
     expect(await b.ok("proa context ls")).not.toContain("proa-2");
+  }),
+  120_000,
+);
+
+const noTerminal = missing(["script"]);
+
+test.skipIf(noTerminal !== null)(
+  `hints lead from a failed connection to a context, and carry no credentials to another user${leftOut(noTerminal)}`,
+  withHosts(async (a, _, laptop) => {
+    await a.start(`proa node start --init --advertise ${a.at}`);
+    await a.ok("proa role add app; proa user add ada --no-password --role app; proa context export ada.json --for ada");
+    await laptop.fails(`proa status -e ${a.service}`, 8, "proa context import");
+    await laptop.fails(`proa status -e https://${a.service}`, 3, "proa context import");
+    await laptop.fails(`proa get x -e https://${a.service}`, 8, "proa context import");
+    await laptop.ok(`proa context import ${a.home}/ada.json --name ada`);
+    const alias = a.service.replace("127.0.0.1", "localhost");
+    await laptop.fails(`proa whoami -e ${alias}`, 8, "--context ada");
+    expect(await laptop.ok(`proa whoami -e ${alias} --context ada`)).toContain("ada");
+
+    const atTerminal = (host: Host, line: string): Promise<string> =>
+      host.ok(`script -qc '${line}' /dev/null </dev/null`);
+    const files = ".config/proa/contexts/ada";
+    for (const flags of ["", "--context ada", `--cert ${files}/client.crt --key ${files}/client.key`]) {
+      const grant = /: (proa .*)/.exec(await atTerminal(laptop, `proa lock nightly ${flags} -- true`))?.[1] ?? "false";
+      expect(grant).not.toMatch(/--(?:context|cert|key|user)/);
+      await a.ok(`${grant} && proa role revoke app --lock nightly`);
+    }
+    expect(await atTerminal(a, "proa get x --space none")).toContain(" proa space create none");
+    expect(await atTerminal(a, "proa cert rotate --overlap 24h")).toContain("after an overlap of 1d");
+
+    await a.fails("proa lock ls", 2, "proa locks");
+    await a.fails("proa space create shop; proa locks", 0, "no lock is held in the space default");
+    await a.fails("proa locks x --space shop", 0, "the lock x is not held in the space shop");
   }),
   120_000,
 );

@@ -4,6 +4,7 @@ import type { Json } from "../../../src/api/types.ts";
 import type { Context } from "../../context.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 import { nodesText } from "../../../src/doctor/finding.ts";
@@ -34,7 +35,10 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
     });
   const { transport } = await adminOf(context).status();
   const replace = (before.previous ?? before).fingerprint;
-  const question = "End the CA, and with it all client certificates, join tokens and access tokens?";
+  const question =
+    overlap === 0
+      ? "End the CA, and with it all client certificates, join tokens and access tokens?"
+      : `End all join tokens now, and the CA with all client certificates and access tokens after an overlap of ${durationText(overlap)}?`;
   await confirmAtTerminal({ yes }, output, () => question);
   const deadline = performance.now() + (globals.timeoutMs ?? timeoutMsDefault);
 
@@ -78,7 +82,10 @@ function report(status: CaStatus, { output }: Context): void {
   }
   output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
   output.note("all earlier join tokens have ended");
-  output.note("clients on other machines need the new CA and new certificates; on a host, run: proa context export");
+  output.note(
+    "clients on other machines need the new CA and new certificates; on a host, run: proa context export --for USER",
+  );
+  output.note("without --for, the file holds the credentials of root");
   if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
 }
 

@@ -126,7 +126,7 @@ function verificationError(
   if (ca === null && !isTrusted)
     return trustError(
       `was signed by ${issuer}, which this machine does not trust`,
-      "specify the cluster's CA: --ca ca.crt",
+      "run proa context export on a host of the cluster, and proa context import on this machine; or specify the cluster's CA: --ca ca.crt",
     );
   const cas = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
   if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate)))
