@@ -12,6 +12,7 @@ import { settingFindings } from "./checks/settings.ts";
 import { spaceFindings } from "./checks/spaces.ts";
 import type { Examination } from "./examination.ts";
 import { type Finding, sortBySeverity } from "./finding.ts";
+import { withFlagsReminder } from "./fixes.ts";
 
 /** Pure functions. Causes come before their symptoms. */
 const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
@@ -32,5 +33,5 @@ const checks: readonly ((examination: Examination) => readonly Finding[])[] = [
 
 /** All findings, most severe first. */
 export function diagnose(examination: Examination): readonly Finding[] {
-  return sortBySeverity(checks.flatMap((check) => check(examination)));
+  return sortBySeverity(checks.flatMap((check) => check(examination)).map(withFlagsReminder));
 }

@@ -1,5 +1,6 @@
 /** Suggested commands. Words in capitals are placeholders. */
 import { type Examination, isReplica } from "./examination.ts";
+import type { Finding } from "./finding.ts";
 import { quoteLine } from "../lib/shell_quote.ts";
 
 /** The command that restarts nodes. Outside a demo, the operator has to fill in the directory. */
@@ -8,13 +9,22 @@ export function startCommand({ isDemo, reports }: Examination): string {
   return isDemo ? "proa demo up" : "proa node start --existing --data DIRECTORY …";
 }
 
-/** The commands that stop a node and start it with `change` in its command line. */
+/** The commands that stop a node and start it with `change`: additional flags, or commands that contain `&&`. */
 export function restartCommandWith(examination: Examination, id: number, change: string): string {
   if (examination.reports.some(isReplica))
     return `restart the program of replica ${id} with the version and options of the others`;
-  const directory = examination.machines.get(id)?.start?.directory;
-  const data = quoteLine([directory ?? "DIRECTORY"]);
-  return `proa node stop --data ${data}; ${change.includes("&&") ? change : `proa node start --existing ${change} --data ${data} …`}`;
+  const data = `--data ${quoteLine([examination.machines.get(id)?.start?.directory ?? "DIRECTORY"])}`;
+  if (change.includes("&&")) return `proa node stop ${data}; ${change}`;
+  // Versions before 0.3.0 have no --existing.
+  const isOld = /^0\.[12]\./.test(examination.reports.find(({ node_id }) => node_id === id)?.version ?? "");
+  const start = ["proa node start", isOld ? "" : "--existing", change, data].filter((words) => words !== "");
+  return `proa node stop ${data}; ${start.join(" ")}`;
+}
+
+/** Nodes do not report their command lines, so a suggested start lacks their other flags. */
+export function withFlagsReminder(finding: Finding): Finding {
+  if (!/^proa node stop .*proa node start .*[^…]$/.test(finding.command)) return finding;
+  return { ...finding, message: `${finding.message}; keep the node's other flags when you restart it` };
 }
 
 /** An id that no current or removed member has. */

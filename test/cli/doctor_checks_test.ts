@@ -1,4 +1,6 @@
 import { expect, test } from "bun:test";
+import { agreementFindings } from "../../src/doctor/checks/agreement.ts";
+import { alarmFindings } from "../../src/doctor/checks/alarms.ts";
 import { clockFindings } from "../../src/doctor/checks/clocks.ts";
 import { followerFindings } from "../../src/doctor/checks/followers.ts";
 import { quorumFindings } from "../../src/doctor/checks/quorum.ts";
@@ -57,4 +59,35 @@ test("recovery is mentioned if a majority is down, but not if only its certifica
   expect(finding?.message).not.toContain("proa node recover");
   expect(finding?.message).toContain("the certificate is for other hosts");
   expect(finding?.command).toBe("proa cert show h2:5001");
+});
+
+test("NOMEMORY advises a higher limit, and deleting keys only if they are the cause", () => {
+  const adviceFor = (cause: string): string => {
+    const alarms = [{ kind: "NOMEMORY", node: 1, message: `node 1 is low on memory (limit 64 MiB): ${cause}` }];
+    const machines = new Map([[1, { start: { directory: "n1" }, memory: { resident_bytes: 90 << 20 } }]]);
+    const [finding] = alarmFindings({ view: { alarms }, machines, reports: [] } as unknown as Examination);
+    return `${finding?.message}: ${finding?.command}`;
+  };
+  expect(adviceFor("the process uses 90 MiB")).toContain("--memory-limit 512MiB --data n1");
+  expect(adviceFor("the process uses 90 MiB")).not.toContain("del");
+  expect(adviceFor("keys and history take 20 MiB of the 19 MiB allowed")).toContain("proa kv del");
+});
+
+test("the command that aligns an election timeout can be pasted, also for a node of 0.2.0", () => {
+  const commandFor = (version: string): string | undefined => {
+    const start = (id: number) => ({ directory: `n${id}`, election_timeout_ms: id === 3 ? 1000 : 400 });
+    const reports = [1, 2, 3].map((node_id) => ({
+      node_id,
+      version,
+      key_count: 0,
+      peers: [],
+      transport: { kind: "tcp" },
+    }));
+    const machines = new Map([1, 2, 3].map((id) => [id, { start: start(id) }]));
+    return agreementFindings({ reports, machines } as unknown as Examination).at(-1)?.command;
+  };
+  expect(commandFor("0.3.0")).toBe(
+    "proa node stop --data n3; proa node start --existing --election-timeout 400ms --data n3",
+  );
+  expect(commandFor("0.2.0")).toBe("proa node stop --data n3; proa node start --election-timeout 400ms --data n3");
 });

@@ -3,17 +3,41 @@ import type { Alarm } from "../../lib/alarms.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
+import { restartCommandWith } from "../fixes.ts";
 
-export function alarmFindings({ view, machines }: Examination): readonly Finding[] {
+type Advice = readonly [check: string, effect: string, command: string];
+
+/** The suggested memory limit is twice the size of the process, rounded up to a multiple of this. */
+const limitStepMiB = 512;
+
+export function alarmFindings(examination: Examination): readonly Finding[] {
+  const { view, machines } = examination;
   return view.alarms.map((alarm) => {
     const data = quoteLine([machines.get(alarm.node)?.start?.directory ?? "DIRECTORY"]);
-    const [check, effect, command] = adviceFor(alarm, data);
+    const [check, effect, command] = isProcessTooLarge(alarm)
+      ? limitAdvice(examination, alarm.node)
+      : adviceFor(alarm, data);
     const message = `alarm ${alarm.kind}: ${alarm.message}; ${effect}`;
     return { severity: "critical", check, nodes: [alarm.node], here: false, message, command };
   });
 }
 
-function adviceFor({ kind }: Alarm, data: string): readonly [check: string, effect: string, command: string] {
+/** Whether the keys fit in their budget, and only the process is too large. Nodes report the cause only as text. */
+function isProcessTooLarge({ kind, message }: Alarm): boolean {
+  return kind === "NOMEMORY" && message.includes("the process uses");
+}
+
+function limitAdvice(examination: Examination, id: number): Advice {
+  const residentMiB = (examination.machines.get(id)?.memory?.resident_bytes ?? 0) / 2 ** 20;
+  const limitMiB = limitStepMiB * Math.max(1, Math.ceil((2 * residentMiB) / limitStepMiB));
+  return [
+    "memory",
+    "puts are rejected until you raise the limit, and that of the node's container or systemd unit if it has one",
+    restartCommandWith(examination, id, `--memory-limit ${limitMiB}MiB`),
+  ];
+}
+
+function adviceFor({ kind }: Alarm, data: string): Advice {
   switch (kind) {
     case "NOSPACE":
       return ["space", "puts are rejected until you free disk space or delete keys", "proa kv del --prefix PREFIX"];
