@@ -1,7 +1,8 @@
 /** `proa token`: the tokens with which new hosts join a cluster. */
 import { command, option, optionOr, required, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { text, timeToLive } from "../../parser/values.ts";
+import { text } from "../../parser/values.ts";
+import { ttlWithUnit } from "../lease/ttl_value.ts";
 
 const create = command({
   path: ["token", "create"],
@@ -13,7 +14,7 @@ const create = command({
   options: {
     ttl: optionOr(
       "duration",
-      (value) => (value === "0" ? 0 : timeToLive(value)),
+      (value) => (value === "0" ? 0 : ttlWithUnit(value)),
       "24h",
       "how long the token is valid; 0 means no expiry",
     ),
