@@ -33,7 +33,7 @@ export function parseMoment(
 ): Moment | null {
   const plain = text.trim().toLowerCase();
   if (plain === "" || plain.length > 64) return null;
-  const agoMs = plain === "now" ? 0 : spanMs(plain.replace(/^-| +ago$/, ""));
+  const agoMs = plain === "now" ? 0 : spanMs(text.trim().replace(/^-| +ago$/i, ""));
   if (agoMs !== null) return { kind: "ago", agoMs };
   const timeMs = timestampMs(plain, options);
   return timeMs === null ? null : { kind: "time", timeMs };
@@ -41,14 +41,25 @@ export function parseMoment(
 
 /** The milliseconds of a duration with one or more units, such as `7d` or `1 hour 30 min`; null for anything else. */
 export function spanMs(text: string): number | null {
-  if (!/^(?:\d{1,15}(?:\.\d+)? *[a-z]+ *)+$/.test(text)) return null;
+  if (!/^(?:\d{1,15}(?:\.\d+)? *[a-z]+ *)+$/i.test(text) || ambiguityOf(text) !== null) return null;
   let total = 0;
-  for (const [, number, name = ""] of text.matchAll(/([\d.]+) *([a-z]+)/g)) {
+  for (const [, number, name = ""] of text.toLowerCase().matchAll(/([\d.]+) *([a-z]+)/g)) {
     const unit = units.find(([pattern]) => pattern.test(name));
     if (unit === undefined) return null;
     total += Number(number) * unit[1];
   }
   return total < 1e15 ? Math.round(total) : null;
+}
+
+/** Why a duration is rejected although its form is valid, or null. Other tools read `1M` as a month. */
+export function ambiguityOf(text: string): string | null {
+  return /\d *M(?![A-Za-z])/.test(text) ? "the unit M is ambiguous: write m for minutes, or 30d for a month" : null;
+}
+
+/** Whether `text` is a timestamp that names no zone. */
+export function isZoneless(text: string): boolean {
+  const match = timestamp.exec(text.trim().toLowerCase());
+  return match !== null && match.at(-1) === undefined;
 }
 
 function timestampMs(text: string, { zone, nowMs }: Parameters<typeof parseMoment>[1]): number | null {

@@ -12,6 +12,7 @@ test("a duration may have several units, long unit names and the word ago", () =
     "10m ago": 600,
     " 2 Minutes ago ": 120,
     "1h30m": 5400,
+    "1H30m": 5400,
     "1.5d": 129_600,
   };
   for (const [text, seconds] of Object.entries(cases))
@@ -43,6 +44,8 @@ test("a bare number, an unknown unit and an impossible date are rejected", () =>
     "",
     "41",
     "10 months",
+    "1M",
+    "1d 2 M ago",
     "ago",
     "2026-02-30",
     "2026-13-01",

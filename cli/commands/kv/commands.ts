@@ -3,9 +3,10 @@ import { command, flag, option, optional, optionOr, required } from "../../parse
 import { pathText } from "../../parser/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
-import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
+import { choice, integer, requestIdText, signedInteger, text } from "../../parser/values.ts";
+import { ttlWithUnit } from "../lease/ttl_value.ts";
 import { kvEditCommands } from "./edit_commands.ts";
-import { atOption } from "./time_options.ts";
+import { atOption, revisionNumber } from "./time_options.ts";
 
 const consistency = optionOr(
   "level",
@@ -38,7 +39,7 @@ const put = command({
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),
     ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
-    ttl: option("duration", timeToLive, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
+    ttl: option("duration", ttlWithUnit, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
     lease: option("id", integer(1), "attach the key to this lease; exit 5 if it does not exist"),
     requestId,
     keyEncoding,
@@ -65,7 +66,7 @@ const get = command({
   options: {
     prefix: prefixOption("all keys with this prefix; without a value, the key argument is the prefix"),
     raw: flag("write raw bytes even to a terminal"),
-    rev: option("revision", integer(1), "the value that the key had at this revision"),
+    rev: option("revision", revisionNumber, "the value that the key had at this revision"),
     at: atOption("the value at this time"),
     default: option("text", text, "print this if the key does not exist, and exit with 0"),
     consistency,
@@ -168,7 +169,7 @@ const ls = command({
     values: flag("print the value after each key, with a tab between"),
     keysOnly: flag("leave values out of JSON"),
     count: flag("print only how many keys there are"),
-    rev: option("revision", integer(1), "the keys as they were at this revision"),
+    rev: option("revision", revisionNumber, "the keys as they were at this revision"),
     at: atOption("the keys at this time"),
     consistency,
     keyEncoding,

@@ -2,8 +2,8 @@
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { command, flag, option, optional, required } from "../../parser/command.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
-import { integer, text } from "../../parser/values.ts";
-import { atOption, revisionOrMoment } from "./time_options.ts";
+import { text } from "../../parser/values.ts";
+import { atOption, revisionNumber, revisionOrMoment } from "./time_options.ts";
 
 const edit = command({
   path: ["kv", "edit"],
@@ -28,7 +28,7 @@ const span = {
   prefix: { ...prefixOption("all keys with this prefix"), onRepeat: "reject" as const },
   start: option("key", text, "the first key of a range"),
   end: option("key", text, "the end of a range, exclusive"),
-  rev: option("revision", integer(1), "the older revision", { defaultText: "for one key, its previous version" }),
+  rev: option("revision", revisionNumber, "the older revision", { defaultText: "for one key, its previous version" }),
   at: atOption("instead of --rev"),
   until: option("revision", revisionOrMoment, "the newer revision, or a time as for --at", {
     defaultText: "the current revision",

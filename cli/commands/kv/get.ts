@@ -13,7 +13,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { kvCommand } from "./hints.ts";
 import { ls } from "./ls.ts";
 import { prefixWithKeys } from "./missing_key.ts";
-import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
+import { chosenRevision, localMomentText, type RevisionChoice } from "./revision_at.ts";
 
 export interface GetRequest extends RevisionChoice {
   readonly key: string | undefined;
@@ -48,7 +48,7 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
     .catch(defaultIfNotFound(request.default))
     .catch(async (error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
-      throw await missingKeyError(error, key, { text, keyEncoding, revision }, context);
+      throw await missingKeyError(error, key, { text, keyEncoding, revision, at: request.at }, context);
     });
   if (context.output.mode !== "table") {
     out(jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value), ...facts }));
@@ -66,12 +66,17 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
 async function missingKeyError(
   error: ProaError,
   key: Uint8Array,
-  typed: Parameters<typeof prefixWithKeys>[1],
+  typed: Parameters<typeof prefixWithKeys>[1] & Pick<RevisionChoice, "at">,
   context: Context,
 ): Promise<ProaError> {
-  const { text, keyEncoding, revision } = typed;
-  const message = `Cannot get ${escapeBytes(key)}: there is no such key${revision === undefined ? "" : ` at revision ${revision}`}`;
-  const options = revision === undefined ? [] : ["--rev", revision];
+  const { text, keyEncoding, revision, at } = typed;
+  const [when, options] =
+    at !== undefined
+      ? [` at ${localMomentText(at)}`, ["--at", at.text]]
+      : revision !== undefined
+        ? [` at revision ${revision}`, ["--rev", revision]]
+        : ["", []];
+  const message = `Cannot get ${escapeBytes(key)}: there is no such key${when}`;
   const prefix = await prefixWithKeys(key, typed, context);
   if (prefix !== null) {
     const hint = `keys exist under this prefix: ${kvCommand("get", { prefix, keyEncoding }, options)}`;

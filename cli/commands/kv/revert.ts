@@ -8,20 +8,24 @@ import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
 import { kvCommand } from "./hints.ts";
 import { rangeFromOptions, type RangeOptions } from "./range.ts";
-import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
+import { chosenRevision, localMomentText, type RevisionChoice } from "./revision_at.ts";
+import type { TypedMoment } from "./time_options.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import type { Moment } from "../../../src/lib/moment.ts";
+import { localTimeText, type Moment } from "../../../src/lib/moment.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 interface SpanRequest extends RangeOptions, RevisionChoice {
   readonly key: string | undefined;
-  readonly until: number | Moment | undefined;
+  readonly until: number | TypedMoment | undefined;
   readonly dryRun?: boolean;
 }
+
+/** The revision of a space before its first write. */
+const emptyRevision = 1;
 
 const skipReasons = {
   conflict: "it has been changed since",
@@ -51,6 +55,8 @@ export async function revertKeys(
   const { output } = context;
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert", context);
+  if (request.at !== undefined && span.from === emptyRevision)
+    throw await beforeFirstWriteError(client, request.at, request);
   if (request.dryRun) {
     const reverseChanges = differences(client, selection, { from: span.until, until: span.from });
     await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
@@ -88,6 +94,35 @@ export async function revertKeys(
     hint: `to see the remaining differences: ${kvCommand("diff", request, ["--rev", span.from])}`,
     applied: isChanged ? "yes" : "no",
   });
+}
+
+/** A revert to such a time would delete every selected key, which a duration that is too long must not do. */
+async function beforeFirstWriteError(client: Client, at: Moment, request: SpanRequest): Promise<ProaError> {
+  const timeMs = await firstWriteTimeMs(client);
+  const reason = timeMs === null ? "that is before the first write" : `the first write was at ${localTimeText(timeMs)}`;
+  const { until, dryRun = false } = request;
+  const options = [
+    ...["--rev", emptyRevision],
+    ...(until === undefined ? [] : ["--until", typeof until === "number" ? until : until.text]),
+    ...(dryRun ? ["--dry-run"] : []),
+  ];
+  return new ProaError("TIME_UNKNOWN", `Cannot revert to ${localMomentText(at)}: ${reason}`, {
+    hint: `give a later time; to revert to the empty state, which deletes the keys: ${kvCommand("revert", request, options)}`,
+  });
+}
+
+/** Null if nothing has been written, or if the user may not list all keys. */
+async function firstWriteTimeMs(client: Client): Promise<number | null> {
+  const revision = emptyRevision + 1;
+  try {
+    const [first] = (await client.range({ prefix: "" }, { revision, limit: 1, keysOnly: true })).items;
+    if (first === undefined) return null;
+    const { versions } = await client.history(first.key, { below: revision + 1, limit: 1, times: true });
+    return versions[0]?.timeMs ?? null;
+  } catch (error) {
+    if (error instanceof ProaError) return null;
+    throw error;
+  }
 }
 
 /** The keys and the two revisions. Without --rev and --at, a single key is compared with its previous version. */

@@ -11,10 +11,9 @@ import { Admin } from "../../../src/client/admin.ts";
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
-  const { isInteractive, askConfirmation } = await import("../../input/confirmation.ts");
+  const { confirmAtTerminal } = await import("../../input/confirmation.ts");
   const scope = `the space ${context.globals.space ?? "default"} at ${endpointsOf(context).join(",")}`;
-  if (!isInteractive({ mode: "table" }) || (await askConfirmation(`${action} of ${scope}?`))) return;
-  throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });
+  await confirmAtTerminal({ yes: false }, { mode: "table" }, () => `${action} of ${scope}?`);
 }
 
 /** Prints the command that undoes the changes after revision `from`, up to `until`. */
