@@ -23,8 +23,19 @@ export async function confirmAtTerminal(
   throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });
 }
 
+/**
+ * An error handler for a lookup that prepares a question. Its error names `operation`, because the user did not ask for
+ * the lookup.
+ */
+export function failAs(operation: string): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof ProaError)) throw error;
+    throw error.with({ message: error.message.replace(/^Cannot [^:]*/, () => `Cannot ${operation}`) });
+  };
+}
+
 /** Whether the answer to `question` is yes. */
-export async function askConfirmation(question: string): Promise<boolean> {
+async function askConfirmation(question: string): Promise<boolean> {
   err(`${question} [y/N] `);
   const answer = await readTerminalLine();
   if (answer === "") err("\n");

@@ -1,6 +1,11 @@
 /** At a terminal, a command that cannot be undone asks first, and changes nothing unless the answer is yes. */
 import { expect, test } from "bun:test";
 import { retentionQuestion } from "../../cli/commands/cluster/setting_text.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { cleanEnvironment, proa, proaCommand } from "../cli/proa.ts";
+import { report } from "../cli/reports.ts";
+import { foreignNode, ok, withServers } from "../client/foreign_server.ts";
+import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { Terminal, withDemo } from "./local_demo.ts";
@@ -20,7 +25,10 @@ test.skipIf(noTerminal !== null)(
         }
         return { status: await terminal.ended, output: terminal.output };
       };
-      for (const line of ["demo up", "put a 1", "put a 2", "user add ada --no-password", "lease grant 1h --id 7"])
+      for (const line of [
+        ...["demo up", "put a 1", "put a 2", "user add ada --no-password", "lease grant 1h --id 7"],
+        "put held 1 --lease 7",
+      ])
         expect((await demo.proa(line)).status).toBe(0);
       const state = (): Promise<unknown> =>
         Promise.all(["cluster members", "cluster set", "user ls", "kv history a"].map((line) => demo.json(line)));
@@ -31,10 +39,32 @@ test.skipIf(noTerminal !== null)(
         ["cluster compact", "Discard the history of the space default"],
         ["cluster set history_bytes=1MiB", "Lower history_bytes from 256MiB to 1MiB"],
         ["user rm ada", "Delete the user ada"],
-        ["lease revoke 7", "Revoke the lease 7"],
+        ["lease revoke 7", "Revoke the lease 7, and delete its key held?"],
+        [`node repair --data ${(await demo.status()).nodes[1].data}`, "Stop node 2"],
         ["demo down --wipe", "Delete the demo"],
-      ] as const)
-        expect([line, (await converse(line, [question, "n"])).status]).toEqual([line, 2]);
+      ] as const) {
+        const { status, output } = await converse(line, [question, "n"]);
+        expect([line, status, output]).toEqual([line, 2, expect.stringContaining("Cancelled: nothing was changed")]);
+      }
+      /** The command fails without a question. */
+      const rejects = async (line: string, message: string): Promise<void> => {
+        const terminal = new Terminal(demo, line);
+        await until(`${line} to fail or ask`, () => /error:|y\/N/.test(terminal.output));
+        expect(terminal.output).not.toContain("y/N");
+        await terminal.ended;
+        expect(terminal.output).toContain(message);
+      };
+      await demo.proa("space create team");
+      expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");
+      await demo.proa("space rm team --yes");
+      await rejects("cluster set history_revisions=0", "history_revisions");
+      await rejects("cluster set history_revisions=5 history_age=garbage", "a duration");
+      await rejects("cluster compact 99", "Cannot compact the history");
+      await rejects("space rm default", "Cannot remove the space default");
+      await rejects("space rm ghost", "Cannot remove the space ghost");
+      await rejects("user rm ghost", "Cannot delete the user ghost");
+      await rejects("lease revoke 6", "Cannot revoke lease 6");
+      expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
       expect(await state()).toEqual(before);
 
       for (const line of ["cluster set-voters 1,2,3", "cluster remove 2 --dry-run", "lease revoke 7 --yes"])
@@ -44,6 +74,10 @@ test.skipIf(noTerminal !== null)(
       const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
       expect(afterPassword.output).toContain("ok deleted user ada");
 
+      for (const line of ["user add root:pw", "auth enable"]) expect((await demo.proa(line)).status).toBe(0);
+      await rejects("user rm root --user root:pw", "no user with the role root would be left");
+      expect((await converse("auth disable --user root:pw", ["Disable authentication", "y"])).status).toBe(0);
+
       // The removed nodes keep running, but doctor does not count them, and a start does not wait for them.
       expect((await converse("cluster set 3", ["[y/N]", "y"])).status).toBe(0);
       expect((await demo.proa("doctor")).stderr).not.toContain("3 of 1");
@@ -51,6 +85,29 @@ test.skipIf(noTerminal !== null)(
     }),
   60_000,
 );
+
+/** Node 1 of a cluster whose node 2 is down. */
+function nodeAtLevel(level: { readonly known: number; readonly agreed: number }): ReturnType<typeof foreignNode> {
+  return foreignNode(({ headers }) => {
+    // Both members have the stub's address, so node 2 never reports.
+    const servers = [1, 2].map((id) => ({ id, replicate: headers.host, service: headers.host }));
+    return ok({ ...report({ id: 1, role: "leader", term: 1, leader: 1 }), servers, level });
+  });
+}
+
+test.skipIf(noTerminal !== null)(`cluster upgrade does not ask if a member is down${leftOut(noTerminal)}`, () =>
+  withServers([nodeAtLevel({ known: 6, agreed: 4 })], async ({ endpoint }) => {
+    const command = quoteLine([...proaCommand, "cluster", "upgrade", "-e", endpoint]);
+    const { stdout } = await run("script", ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin: "n\n" });
+    expect(stdout).toContain("no response at node 2");
+  }),
+);
+
+test("cluster upgrade notes that the nodes are older than this build", () =>
+  withServers([nodeAtLevel({ known: 4, agreed: 4 })], async ({ endpoint }) => {
+    const { stdout, stderr } = await proa(["cluster", "upgrade", "--dry-run", "-e", endpoint]);
+    expect([stdout, stderr]).toEqual(["feature level 4 already\n", expect.stringContaining("upgrade the nodes first")]);
+  }));
 
 test("only a lower retention needs confirmation", () => {
   const current = { history_revisions: 100, backup_keep: 24, request_answers: 500 };

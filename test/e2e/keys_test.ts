@@ -101,6 +101,39 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
     expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
   }));
 
+test("a revert to a time before the first write is rejected, and errors about times use the local zone", () =>
+  onNode(async ({ client, sh }) => {
+    await sh("proa cluster upgrade");
+    await client.put("app/a", "1");
+    const [first] = (await client.history("app/a", { times: true })).versions;
+    const inTokyo = `${new Date((first?.timeMs ?? 0) + 9 * 3_600_000).toISOString().slice(0, 19)}+09:00`;
+    const rejected = await sh("TZ=Asia/Tokyo proa kv revert --prefix app/ --at 1h");
+    expect(rejected).toContain(`the first write was at ${inTokyo}`);
+    expect(rejected).toMatch(/: proa kv revert --prefix app\/ --rev 1\nexit 5$/);
+    expect(await client.revision()).toBe(2);
+    expect(await sh("proa get app/a --at 1w")).toMatch(/no such key at 2\d{3}-.*\n.*: proa kv ls app\/ --at 1w\n/);
+    expect(await sh("TZ=Asia/Tokyo proa get a --at 2999-01-01")).toMatch(/at 2999-01-01T00:00:00\+09:00.*\+09:00\n/);
+    expect(await sh("TZ=UTC0 proa get a --at 2999-01-01")).toContain("in the future");
+    expect(await sh("TZ=UTC-3 proa get a --at 2999-01-01T00:00+03")).toContain("in the future");
+  }));
+
+test("a mistyped time, duration or setting is rejected with the correction", () =>
+  onNode(async ({ sh }) => {
+    for (const [line, correction] of [
+      ["TZ=UTC-3 proa get a --at 13:17", "TZ=UTC-3"],
+      ["proa get a --at 1M", "M is ambiguous"],
+      ["proa cluster set history_age=1M", "M is ambiguous"],
+      ["proa kv diff a --rev 2m", "--at 2m"],
+      ["proa cluster set history-age=1d", "proa cluster set history_age=1d"],
+      ["proa lease grant 60", "60s"],
+      ["proa put a 1 --ttl 60", "60s"],
+    ] as const) {
+      const output = await sh(line);
+      expect(output).toContain(correction);
+      expect(output).toMatch(/exit 2$/);
+    }
+  }));
+
 test("a revert keeps later changes and lists the keys that it could not restore", () =>
   onNode(async ({ client, sh }) => {
     await client.txn({ then: ["a/1", "a/2", "a/3"].map((put) => ({ put, value: "old" })) });

@@ -149,6 +149,9 @@ test(
     await a.ok("proa space rm solo --yes");
     await c.logs("is a voter");
     expect(await a.ok("proa space show trio")).toContain("1,2,4");
+    expect(await a.ok("proa node stop -q && proa node recover --yes")).toMatch(
+      /: proa node start --existing --data \S+$/,
+    );
   }),
   120_000,
 );

@@ -133,7 +133,7 @@ test.skipIf(process.platform !== "linux" || !existsSync(terminalProgram))(
         run(terminalProgram, ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin });
       for (const no of ["yesterday\n"]) {
         const { status, stdout } = await answer(no);
-        expect([no, status, stdout]).toEqual([no, 2, expect.stringContaining("the answer was not yes")]);
+        expect([no, status, stdout]).toEqual([no, 2, expect.stringContaining("Cancelled: nothing was changed")]);
         expect(readdirSync(parent)).toEqual(["n"]);
       }
       const { status, stdout } = await answer("y\n");

@@ -1,5 +1,5 @@
 /** `proa auth`: authentication and access tokens. */
-import { command, option } from "../../parser/command.ts";
+import { command, option, yesFlag } from "../../parser/command.ts";
 import { text } from "../../parser/values.ts";
 
 const enable = command({
@@ -16,16 +16,16 @@ const enable = command({
       description: "create the root user, then require authentication",
     },
   ],
-  run: async (_input, context) => (await import("./subcommands.ts")).setEnabled(true, context),
+  run: async (_input, context) => (await import("./subcommands.ts")).enable(context),
 });
 
 const disable = command({
   path: ["auth", "disable"],
   summary: "Disable authentication; users and roles are kept",
   args: {},
-  options: {},
+  options: { yes: yesFlag },
   examples: [{ command: "proa auth disable --user root", description: "needs the role root" }],
-  run: async (_input, context) => (await import("./subcommands.ts")).setEnabled(false, context),
+  run: async ({ options }, context) => (await import("./subcommands.ts")).disable(options, context),
 });
 
 const status = command({

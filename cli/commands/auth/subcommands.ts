@@ -2,10 +2,20 @@
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 
-export async function setEnabled(enabled: boolean, context: Context): Promise<void> {
-  const response = await adminOf(context).setAuth(enabled);
-  context.output.confirmation(response, enabled ? "ok every request needs a user" : "ok no request needs a user");
+export async function enable(context: Context): Promise<void> {
+  context.output.confirmation(await adminOf(context).setAuth(true), "ok every request needs a user");
+}
+
+export async function disable(options: { readonly yes: boolean }, context: Context): Promise<void> {
+  const admin = adminOf(context);
+  await confirmAtTerminal(options, context.output, async () => {
+    // Like the change, the list of users needs the role root.
+    const [{ enabled }] = await Promise.all([admin.auth(), admin.users()]).catch(failAs("disable authentication"));
+    return enabled ? "Disable authentication, invalidate all tokens, and give every client full access?" : null;
+  });
+  context.output.confirmation(await admin.setAuth(false), "ok no request needs a user");
 }
 
 export async function status(context: Context): Promise<void> {

@@ -1,7 +1,8 @@
 /** `proa cluster compact`. */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
-import { adminOf } from "../../client/client.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
+import { adminOf, clientOf } from "../../client/client.ts";
+import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function compact(
@@ -10,12 +11,23 @@ export async function compact(
 ): Promise<void> {
   const limit = revision === undefined ? "the current revision" : `revision ${revision}`;
   const question = `Discard the history of the space ${context.globals.space ?? "default"} before ${limit}?`;
-  await confirmAtTerminal({ yes }, context.output, () => question);
-  const result = await adminOf(context)
-    .compact(revision)
-    .catch((error: unknown) => {
-      if (!(error instanceof ProaError) || error.code !== "FUTURE_REVISION") throw error;
-      throw error.with({ hint: "to keep only the current values: proa cluster compact" });
+  try {
+    await confirmAtTerminal({ yes }, context.output, async () => {
+      if (revision !== undefined) await checkRevision(revision, context);
+      return question;
     });
-  context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
+    const result = await adminOf(context).compact(revision);
+    context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "FUTURE_REVISION") throw error;
+    throw error.with({ hint: "to keep only the current values: proa cluster compact" });
+  }
+}
+
+/** Throws if the revision is compacted or in the future. */
+async function checkRevision(revision: number, context: Context): Promise<void> {
+  const range = prefixRange(new Uint8Array());
+  await listKeys(clientOf(context), { range, revision, limit: 1, keysOnly: true, consistency: "linearizable" }).catch(
+    failAs("compact the history"),
+  );
 }

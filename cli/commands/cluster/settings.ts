@@ -1,15 +1,13 @@
 /** `proa cluster set`. */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
+import { checkChanges, parseAssignment, unsetBackupSettings } from "./setting_changes.ts";
 import { retentionQuestion, settingText } from "./setting_text.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
 import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 
-const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
-
-/** Each assignment is NAME=VALUE. The node validates the names. */
+/** Each assignment is NAME=VALUE. */
 export async function set(
   assignments: readonly string[],
   options: { readonly yes: boolean },
@@ -20,10 +18,15 @@ export async function set(
   const changes = Object.fromEntries(assignments.map(parseAssignment));
   const isChange = assignments.length > 0;
   if (isChange)
-    await confirmAtTerminal(options, output, async () => retentionQuestion(await admin.settings(), changes));
+    await confirmAtTerminal(options, output, async () => {
+      const question = retentionQuestion(await admin.settings().catch(failAs("change settings")), changes);
+      if (question !== null) await checkChanges(changes);
+      return question;
+    });
   const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
-  // Scripts get sizes in bytes.
-  const lines = Object.entries(settings).map(
+  // Scripts get sizes in bytes, and only the settings that are set.
+  const listsAll = !isChange && stdoutIsTerminal() && output.mode === "table";
+  const lines = Object.entries(listsAll ? await withUnset(settings, context) : settings).map(
     ([name, value]) => `${name}=${stdoutIsTerminal() ? settingText(name, value) : String(value)}`,
   );
   if (isChange) output.confirmation(settings, lines.join("\n"));
@@ -38,17 +41,10 @@ export async function set(
     noteCommand("the first backup starts now; see its result with proa backup status", context);
 }
 
-function parseAssignment(text: string): readonly [string, number | string] {
-  const [, textual, value = ""] = /^(history_age|backup_to|backup_interval|backup_recipients)=(.*)$/s.exec(text) ?? [];
-  if (textual !== undefined) return [textual, value];
-  const [, name, digits, unit] = /^([a-z_]+)=(\d{1,15})(|KiB|MiB|GiB)$/.exec(text) ?? [];
-  const factor = bytesOfUnit[unit ?? ""];
-  if (name !== undefined && factor !== undefined) return [name, Number(digits) * factor];
-  throw new ProaError(
-    "USAGE",
-    `Cannot set ${JSON.stringify(text)}: expected NAME=NUMBER, such as history_bytes=64MiB`,
-    {
-      hint: "proa cluster set shows the names",
-    },
-  );
+/** The node omits the backup settings for other spaces and without the role root, so they are not known to be unset. */
+async function withUnset(settings: object, context: Context): Promise<object> {
+  const { enabled, roles } = await adminOf(context).auth();
+  const seesBackups = (context.globals.space ?? "default") === "default" && (!enabled || roles.includes("root"));
+  const store = Object.entries(settings).filter(([name]) => !(name in unsetBackupSettings));
+  return { ...Object.fromEntries(store), history_age: "none", ...(seesBackups && unsetBackupSettings), ...settings };
 }

@@ -1,10 +1,10 @@
 /** `proa cluster upgrade`: raises the feature level to the highest that a node supports. */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { featuresBetween } from "../../../src/wire/mod.ts";
+import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function upgrade(
@@ -22,7 +22,8 @@ export async function upgrade(
   const blocking = own.servers.filter(
     ({ id }) => (reports.find(({ node_id }) => node_id === id)?.level?.known ?? 0) < after,
   );
-  if (plan && after > before && blocking.length > 0) {
+  const wouldAsk = !yes && isInteractive(context.output);
+  if ((plan || wouldAsk) && after > before && blocking.length > 0) {
     const nodes = blocking.map(({ id }) => `node ${id}`).join(", ");
     throw new ProaError("UPGRADE_NEEDED", `Cannot raise the feature level: an older build or no response at ${nodes}`, {
       hint: "upgrade and start all members first: proa cluster status",
@@ -37,4 +38,8 @@ export async function upgrade(
   const text = after > before ? change : `feature level ${before} already`;
   if (plan) context.output.result({ changed, before, after, adds }, () => `${text}\n`);
   else context.output.confirmation({ changed, before, after, adds }, text);
+  if (after < supportedLevel)
+    context.output.note(
+      `this build supports feature level ${supportedLevel}, but the nodes only level ${after}: upgrade the nodes first`,
+    );
 }

@@ -1,7 +1,7 @@
 /** The subcommands of `proa lease`, except `keepalive`. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
@@ -9,6 +9,7 @@ import { bytesOfJson, percentEncode } from "../../../src/client/keys/key_text.ts
 import { grantLease, listLeases, revokeLease, showLease } from "../../../src/client/http/lease_requests.ts";
 import type { LeaseInfo, LeasePage, LeasesPage } from "../../../src/client/http/lease_requests.ts";
 import { durationText } from "../../../src/lib/duration.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 
 export interface GrantRequest {
   /** Milliseconds. */
@@ -26,9 +27,28 @@ export async function revoke(
   { id, requestId, yes }: { readonly id: number; readonly requestId: string | undefined; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
-  await confirmAtTerminal({ yes }, context.output, () => `Revoke the lease ${id}, and delete its keys?`);
+  await confirmAtTerminal({ yes }, context.output, () => revocationQuestion(id, requestId, context));
   const revoked = await revokeLease(clientOf(context), { id, requestId });
   context.output.confirmation(revoked, `ok rev=${revoked.revision} deleted=${revoked.deleted}`);
+}
+
+/** The question counts the keys of a lease that has more than this many. */
+const namedKeysMax = 3;
+
+async function revocationQuestion(id: number, requestId: string | undefined, context: Context): Promise<string> {
+  const space = context.globals.space ?? "default";
+  const revocation = `Revoke the lease ${id}${space === "default" ? "" : ` of the space ${space}`}`;
+  const page = await showLease(clientOf(context), { id, start: "", limit: namedKeysMax }).catch((error: unknown) => {
+    // A revocation needs no read permission, and a repeated request returns its result after the lease is gone.
+    if (error instanceof ProaError && (error.code === "FORBIDDEN" || requestId !== undefined)) return null;
+    return failAs(`revoke lease ${id}`)(error);
+  });
+  if (page === null) return `${revocation}, and delete its keys?`;
+  const count = page.lease.key_count;
+  if (count === 0) return `${revocation}, which has no keys?`;
+  if (count > page.keys.length) return `${revocation}, and delete its ${count} keys?`;
+  const names = page.keys.map((key) => escapeBytes(bytesOfJson("key", key) ?? new Uint8Array()));
+  return `${revocation}, and delete its ${count === 1 ? "key" : "keys"} ${names.join(", ")}?`;
 }
 
 export async function ls({ limit }: { readonly limit: number | undefined }, context: Context): Promise<void> {

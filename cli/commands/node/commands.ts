@@ -164,7 +164,7 @@ const repair = command({
     "The node keeps its id and certificates, and the old data is copied to the subdirectory before-repair. " +
     "Every other voter must respond. Start the node afterwards.",
   args: {},
-  options: { data, config: nodeConfig },
+  options: { data, config: nodeConfig, yes: yesFlag },
   examples: [
     { command: "proa node repair --data ./n3", description: "after a CORRUPT or ROLLBACK alarm" },
     {

@@ -3,7 +3,7 @@
  * confirmed the possible data loss.
  */
 import type { Context } from "../../context.ts";
-import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
+import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
@@ -15,6 +15,7 @@ import { type MissingSpace, isEtcdMemberDirectory } from "../../../src/storage/m
 import { type DirectoryFlags, nodeDirectoryOf } from "../../config/resolve.ts";
 import { recoverDirectory, type Recovered } from "../../../src/recovery/recover.ts";
 import { restartCommand } from "../../../src/host/node_process.ts";
+import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import { configFlagOf } from "../../config/config_file.ts";
 
 export interface RecoverFlags extends DirectoryFlags {
@@ -36,12 +37,13 @@ export async function recoverNode(flags: RecoverFlags, { runtime, output, env }:
       const isCorrupt = [survivor, ...spaces.map((entry) => entry.survivor)].some(
         ({ leftOut, alarm }) => leftOut.length > 0 || alarm !== null,
       );
-      if (!flags.yes) await confirm(risk, { ...flags, data }, isInteractive(output));
+      if (!flags.yes) await confirm(risk, { ...flags, data }, output);
       else if ((isCorrupt || contents.missing.length > 0) && output.mode === "table") err(`${risk}\n`); // even with --quiet
       else output.note(risk);
     },
   });
-  printResult(recovered, { data, contents, config: flags.config }, output);
+  const needsServers = servers !== undefined || new PkiDirectory(data).readMember() === null;
+  printResult(recovered, { data, contents, config: flags.config, needsServers }, output);
 }
 
 interface SpacesSummary {
@@ -70,17 +72,23 @@ function printResult(
     data,
     contents,
     config,
-  }: { readonly data: string; readonly contents: SpacesSummary; readonly config: string | undefined },
+    needsServers,
+  }: {
+    readonly data: string;
+    readonly contents: SpacesSummary;
+    readonly config: string | undefined;
+    readonly needsServers: boolean;
+  },
   output: Context["output"],
 ): void {
   const { store, replica, revision, last, identity } = survivor;
   const { cluster, nodeId } = identity;
-  // The list replaces one in the node's configuration, which names the old members.
-  const flags = ["--servers", servers];
+  // The list replaces one in the node's configuration, which names the old members. A managed node has no list.
+  const serversFlag = needsServers ? ` ${quoteLine(["--servers", servers])}` : "";
   const next =
     replica !== null
       ? `servers: ${JSON.stringify(servers)}`
-      : restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : `${configFlagOf(config)} ${quoteLine(flags)}`);
+      : restartCommand(data) + (isEtcdMemberDirectory(data) ? "" : configFlagOf(config) + serversFlag);
   const json = {
     directory,
     old_directory: kept,
@@ -139,7 +147,7 @@ function countText({ store, replica, revision }: Survivor): string {
 async function confirm(
   risk: string,
   { data, servers, config }: RecoverFlags & { readonly data: string },
-  canPrompt: boolean,
+  output: Context["output"],
 ): Promise<void> {
   const serverFlags = servers === undefined ? [] : ["--servers", formatServers(servers)];
   const retryCommand = quoteLine([
@@ -153,10 +161,9 @@ async function confirm(
     "--yes",
   ]);
   const hint = `nothing was changed; to continue anyway: ${retryCommand}`;
-  if (!canPrompt) {
+  if (!isInteractive(output)) {
     const reason = `this needs confirmation: ${risk.replaceAll("\n", "; ")}`;
     throw new ProaError("USAGE", `Cannot recover ${data} without --yes: ${reason}`, { hint });
   }
-  if (await askConfirmation(`${risk}\nCreate a new cluster from this node alone?`)) return;
-  throw new ProaError("USAGE", `Cannot recover ${data}: the answer was not yes`, { hint });
+  await confirmAtTerminal({ yes: false }, output, () => `${risk}\nCreate a new cluster from this node alone?`);
 }

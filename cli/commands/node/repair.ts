@@ -2,8 +2,10 @@
 import { resolve } from "node:path";
 import { type DirectoryFlags, nodeDirectoryOf } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
+import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { repairDirectory } from "../../../src/recovery/repair.ts";
+import { readIdentity } from "../../../src/storage/mod.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { findNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
@@ -14,7 +16,7 @@ import { configFlagOf } from "../../config/config_file.ts";
 
 const stopTimeoutMs = 15_000;
 
-export async function repairNode(flags: DirectoryFlags, given: Context): Promise<void> {
+export async function repairNode(flags: DirectoryFlags & { readonly yes: boolean }, given: Context): Promise<void> {
   const { runtime, output, env } = given;
   const settings = await nodeDirectoryOf(flags, env);
   const directory = resolve(settings.data);
@@ -24,7 +26,13 @@ export async function repairNode(flags: DirectoryFlags, given: Context): Promise
     ...{ runtime, directory, ...access },
     survey: async (space) => (await surveyAll(access.clientFor(space), endpointsOf(context))).reports,
     async stopNode() {
-      const running = findNode(runtime, directory);
+      await confirmAtTerminal(flags, output, () => {
+        const node = findNode(runtime, directory);
+        if (node === null) return null;
+        verifiedProcess(directory, node);
+        return `Stop node ${readIdentity(directory)?.nodeId ?? "?"}, and replace its data in ${directory} by a copy from the cluster?`;
+      });
+      const running = findNode(runtime, directory); // the process may have changed during the question
       if (running !== null) await stopNode(verifiedProcess(directory, running), performance.now() + stopTimeoutMs);
     },
   });

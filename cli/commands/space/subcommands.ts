@@ -1,12 +1,13 @@
 /** The implementation of `proa space`. */
 import type { Context } from "../../context.ts";
-import { isInteractive, askConfirmation } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs, isInteractive } from "../../input/confirmation.ts";
 import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference, Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
 import { adminOf } from "../../client/client.ts";
 
 interface SpaceOptions {
@@ -81,22 +82,23 @@ export async function remove(
   { name, yes }: { readonly name: string; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
-  if (!yes) await confirm(name, context);
+  // The node always rejects the removal of the default space.
+  if (!yes && name !== defaultSpace) await confirm(name, context);
   const response = await adminOf(context).removeSpace(name);
   context.output.confirmation(response, `ok removed space ${name}`);
 }
 
 /** Returns if the user confirms. Throws USAGE for any other answer, or if there is no terminal to prompt on. */
 async function confirm(name: string, context: Context): Promise<void> {
-  const { keys } = await adminOf(context).space(name);
+  const { keys } = await adminOf(context)
+    .space(name)
+    .catch(failAs(`remove the space ${name}`));
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
-  const usageErrorOf = (reason: string): ProaError =>
-    new ProaError("USAGE", `Cannot remove the space ${name}${reason}`, {
+  if (!isInteractive(context.output))
+    throw new ProaError("USAGE", `Cannot remove the space ${name} without --yes: ${lost} would be lost`, {
       hint: `nothing was changed; to continue anyway: proa space rm ${name} --yes`,
     });
-  if (!isInteractive(context.output)) throw usageErrorOf(` without --yes: ${lost} would be lost`);
-  if (!(await askConfirmation(`Remove the space ${name} with ${lost}?`)))
-    throw usageErrorOf(": the answer was not yes");
+  await confirmAtTerminal({ yes: false }, context.output, () => `Remove the space ${name} with ${lost}?`);
 }
 
 function bodyOf({ voters, quota }: SpaceOptions): Parameters<Admin["changeSpace"]>[1] {

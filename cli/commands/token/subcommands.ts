@@ -1,10 +1,11 @@
 /** Implements `proa token`. */
 import { type JoinToken, parseJoinToken } from "../../../src/auth/join_token.ts";
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/client.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
 import { readOnce } from "../../../src/host/pipes.ts";
 
 export async function create(
@@ -32,11 +33,12 @@ export async function revoke(
   context: Context,
 ): Promise<void> {
   const id = /^\w{1,12}$/.test(token.trim()) ? token.trim().toLowerCase() : parseJoinToken(token).id;
-  await confirmAtTerminal(
-    { yes },
-    context.output,
-    () => `Revoke the join token ${id}, so that no host can join with it?`,
-  );
+  await confirmAtTerminal({ yes }, context.output, async () => {
+    const operation = `revoke the join token ${id}`;
+    const { tokens } = await adminOf(context).joinTokens().catch(failAs(operation));
+    if (tokens.some((each) => each.id === id)) return `Revoke the join token ${id}, so that no host can join with it?`;
+    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: "proa token ls" });
+  });
   context.output.confirmation(await adminOf(context).revokeJoinToken(id), `ok revoked join token ${id}`);
 }
 

@@ -1,6 +1,6 @@
 /** Implements `proa user`. */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { newPassword } from "../../input/password.ts";
 import { table } from "../../output/table.ts";
 import { permissionCells } from "../role/permission_text.ts";
@@ -73,10 +73,22 @@ export async function remove(
   { name, yes }: { readonly name: string; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
-  await confirmAtTerminal({ yes }, context.output, async () => {
-    const { roles } = await adminOf(context).user(name);
-    return `Delete the user ${name} (roles: ${roles.join() || "none"}), and invalidate its tokens?`;
-  });
+  await confirmAtTerminal({ yes }, context.output, () => removalQuestion(name, context));
   const response = await adminOf(context).removeUser(name);
   context.output.confirmation(response, `ok deleted user ${name}`);
+}
+
+/** Throws if the node would reject the removal. */
+async function removalQuestion(name: string, context: Context): Promise<string> {
+  const admin = adminOf(context);
+  const operation = `delete the user ${name}`;
+  const [{ users }, { enabled }] = await Promise.all([admin.users(), admin.auth()]).catch(failAs(operation));
+  const user = users.find((each) => each.name === name);
+  if (user === undefined)
+    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: "proa user ls" });
+  if (enabled && !users.some((each) => each !== user && each.roles.includes("root")))
+    throw new ProaError("INVALID_REQUEST", `Cannot ${operation}: no user with the role root would be left`, {
+      hint: "give the role to another user first, or: proa auth disable",
+    });
+  return `Delete the user ${name} (roles: ${user.roles.join() || "none"}), and invalidate its tokens?`;
 }
