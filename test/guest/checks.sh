@@ -16,8 +16,9 @@ main() {
     client -q put greeting hello
     passed "three nodes form a cluster with TLS and users"
     check_killed_leader
-    check_memory_limit
-    "${deployment}_finish"
+    "${deployment}_check_procedures"
+    check_memory_limit # last, because replaying its writes takes minutes under emulation
+    "${deployment}_stop"
   done
   echo "All checks passed"
 }
@@ -57,8 +58,6 @@ check_memory_limit() {
   eventually client put after limit
   eventually is_healthy
   passed "writes resume when the limit is raised"
-  client -q kv del --prefix fill/
-  client -q cluster compact
 }
 
 # Host 1 runs proa.service, and hosts 2 and 3 run instances of the template.
@@ -88,7 +87,7 @@ CONFIG
   timeout 600 systemctl -q enable --now proa proa@2 proa@3
 }
 
-systemd_finish() {
+systemd_check_procedures() {
   local pid
   pid=$(systemd_pid 2)
   systemctl reload proa@2
@@ -123,7 +122,6 @@ systemd_finish() {
   systemd_proa -q backup restore - --config /etc/proa/node.toml --data /var/lib/proa --timeout 5m <backup.snapshot
   systemd_rejoin
   passed "the cluster is restored from a backup"
-  systemctl -q disable --now proa proa@2 proa@3
 }
 
 systemd_lose_hosts() {
@@ -137,6 +135,7 @@ systemd_rejoin() {
   has_greeting
 }
 
+systemd_stop() { systemctl -q disable --now proa proa@2 proa@3; }
 systemd_proa() { sudo -Hu proa /usr/local/bin/proa "$@"; }
 systemd_unit() { if [ "$1" = 1 ]; then echo proa; else echo "proa@$1"; fi; }
 systemd_pid() { systemctl show -P MainPID "$(systemd_unit "$1")"; }
@@ -148,21 +147,24 @@ compose_start() {
   echo "PROA_JOIN_TOKEN=$(openssl rand -hex 32)" >deploy/compose/.env
   image=$(compose config --images | sed -n 1p)
   skopeo copy -q oci:./image:latest "docker-daemon:$image"
-  compose up -d --wait --wait-timeout 600
+  compose_up
 }
 
-compose_finish() {
+compose_check_procedures() {
   compose down
-  compose up -d --wait --wait-timeout 600
+  compose_up
   has_greeting
   passed "new containers start with the data of their volumes"
 
   compose cp proa-1:/data/pki/ca.crt .
   dist/proa wait ready -q -e https://127.0.0.1:5002 --ca ca.crt --timeout 1m
   passed "a published port serves a client outside the containers"
-  compose down --volumes
 }
 
+# `up --wait` would give up on a container that starts slowly and is unhealthy for a while.
+compose_up() { compose up -d && eventually compose_is_healthy; }
+compose_is_healthy() { [ "$(docker ps -q --filter health=healthy | wc -l)" = 3 ]; }
+compose_stop() { compose down --volumes; }
 compose() { docker compose --progress quiet --project-directory deploy/compose "$@"; }
 compose_proa() { docker exec -i proa-proa-1-1 proa "$@"; }
 compose_pid() { docker inspect -f '{{.State.Pid}}' "proa-proa-$1-1"; }

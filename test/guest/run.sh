@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 suite=trixie
 packages=systemd-sysv,udev,dbus,linux-image-cloud-amd64,docker.io,docker-cli,docker-compose,apparmor,iptables,skopeo,sudo,jq,openssl
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proa-guest-$suite-$(cksum <<<"$packages" | cut -d' ' -f1)
-minutes_max=45
+minutes_max=60
 
 main() {
   for part; do
