@@ -98,6 +98,7 @@ test("history_age retains more than history_revisions, even if the leader's cloc
 
 test("a new leader keeps the history that is younger than history_age", () =>
   withTimes(async ({ cluster, client, leader }) => {
+    expect(await failure(client.admin.changeSettings({ history_age: "1M" }))).toMatch(/^INVALID_REQUEST/);
     await client.admin.changeSettings({ history_age: "30s", history_revisions: 1 });
     for (const ms of [0, 0, 20_000, 0, 0]) await client.put("a", "1").then(() => wait(cluster, ms));
     cluster.kill(leader);

@@ -61,7 +61,7 @@ function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> 
 
 function ageSecondsOf(value: unknown): number {
   const text = String(value).trim().toLowerCase();
-  const ageMs = ["none", "off", "0"].includes(text) ? 0 : typeof value === "string" ? spanMs(text) : null;
+  const ageMs = ["none", "off", "0"].includes(text) ? 0 : typeof value === "string" ? spanMs(value.trim()) : null;
   if (ageMs !== null && ageMs <= 1000 * settingBounds.history_age.max) return Math.ceil(ageMs / 1000);
   throw invalidRequest(
     "change settings",
