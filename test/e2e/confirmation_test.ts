@@ -63,6 +63,8 @@ test.skipIf(noTerminal !== null)(
       await rejects("space rm default", "Cannot remove the space default");
       await rejects("space rm ghost", "Cannot remove the space ghost");
       await rejects("user rm ghost", "Cannot delete the user ghost");
+      await rejects("role rm ghost", "Cannot delete the role ghost");
+      await rejects("role rm root", "Cannot delete the role root");
       await rejects("lease revoke 6", "Cannot revoke lease 6");
       expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
       expect(await state()).toEqual(before);

@@ -1,7 +1,7 @@
 /** Implements `proa role`. */
 import type { Context } from "../../context.ts";
 import { type KeyEncoding, parseBound, parseKey } from "../../input/key_encoding.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { permissionCells } from "./permission_text.ts";
@@ -137,7 +137,15 @@ export async function remove(
   { name, yes }: { readonly name: string; readonly yes: boolean },
   context: Context,
 ): Promise<void> {
-  await confirmAtTerminal({ yes }, context.output, () => `Delete the role ${name}, and revoke it from all users?`);
+  await confirmAtTerminal({ yes }, context.output, () => removalQuestion(name, context));
   const response = await adminOf(context).removeRole(name);
   context.output.confirmation(response, `ok deleted role ${name}`);
+}
+
+/** Throws if the node would reject the removal. */
+async function removalQuestion(name: string, context: Context): Promise<string> {
+  const operation = `delete the role ${name}`;
+  if (name === "root") throw new ProaError("INVALID_REQUEST", `Cannot ${operation}: it is built in`);
+  await adminOf(context).role(name).catch(failAs(operation));
+  return `Delete the role ${name}, and revoke it from all users?`;
 }
