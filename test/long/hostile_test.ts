@@ -175,7 +175,7 @@ test("an invalid flag, subcommand or value exits with 2 and prints a hint", asyn
     [["kv", "gte", "a"], /did you mean get/],
     [["kv", "put", "a"], /VALUE|value/],
     [["kv", "get", "a", "--timeout", "5 parsecs"], /--timeout/],
-    [["kv", "get", "a", "--endpoints", "not an address"], /--endpoints/],
+    [["kv", "get", "a", "--endpoints", "host:port"], /--endpoints/],
     [["node", "start", "--id", "0", "--servers", "1,127.0.0.1:4001", "--data", "x"], /--id/],
     [["node", "start", "--id", "1", "--servers", "1;127.0.0.1:4001", "--data", "x"], /server list/],
   ];

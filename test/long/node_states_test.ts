@@ -239,7 +239,9 @@ function stateOf(cluster: ConformanceCluster) {
   const stores = [0, cluster.team].map((group) => {
     const store = node.storeOf(group);
     const leases = [...store.leases()].map(({ id, renewal }) => [id, renewal]);
-    return { revision: store.revision, leases, hash: group === 0 ? null : store.stateHash() };
+    // Not the state hash: a lease command that the store denies is in the log, and so is the time before it.
+    const { revision, settings, level, memory } = store;
+    return { revision, leases, settings, level, dataBytes: memory.data, historyBytes: memory.history };
   });
   const isOfJoiner = (name: string): boolean => name.endsWith("4");
   return {
@@ -251,8 +253,6 @@ function stateOf(cluster: ConformanceCluster) {
     files: readdirSync(cluster.directory)
       .filter((name) => !isOfJoiner(name))
       .sort(),
-    // Settings and compactions are part of the hash, which the record of a joining node changes as well.
-    hash: cluster.has(4) ? null : node.storeOf(0).stateHash(),
   };
 }
 

@@ -272,6 +272,8 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
     await ask("GET /v1/settings");
   }
   expect((await ask("GET /v1/kv?at=0s")).status).toBe(200);
+  for (const method of ["PUT", "DELETE"]) await ask(`${method} /v1/kv/dated`);
+  await ask("GET /v1/history?key=dated");
   for (const [revision, status] of [
     [3, 200],
     [3, 410],
