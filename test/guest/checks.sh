@@ -77,7 +77,7 @@ join = ["proa-1", "proa-2", "proa-3"]
 advertise = "proa-$host"
 token_file = "/etc/proa/token"
 listen = "127.0.0.1$host"
-listen_service = "127.0.0.1$host"
+listen_client = "127.0.0.1$host"
 
 [audit]
 log = "/var/log/proa${host#1}/audit.jsonl"
