@@ -99,6 +99,7 @@ async function limitsUser(page: Page, url: string): Promise<void> {
   await page.getByText("needs the role root, which ada lacks").waitFor();
   await page.locator("pre", { hasText: "1" }).waitFor();
   await page.getByText("none held that you may read").waitFor();
+  await page.locator('[data-key="app/a"]').waitFor();
   expect(await page.locator("[data-key]").count()).toBe(1);
   expect(await page.getByRole("button", { name: /Add a node|Remove/ }).count()).toBe(0);
 }
