@@ -7,6 +7,7 @@ import { runsAllSetups } from "../helpers/all_setups.ts";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { writeQuarantine } from "../../src/storage/quarantine.ts";
+import { RevisionTimes } from "../../src/store/revision_times.ts";
 import { accessSamples, type Sample, secretLease } from "../conformance/access_calls.ts";
 import { AccessClient, type Attempt } from "../conformance/access_client.ts";
 import { callNames } from "../conformance/call_names.ts";
@@ -239,9 +240,7 @@ function stateOf(cluster: ConformanceCluster) {
   const stores = [0, cluster.team].map((group) => {
     const store = node.storeOf(group);
     const leases = [...store.leases()].map(({ id, renewal }) => [id, renewal]);
-    // Not the state hash: a lease command that the store denies is in the log, and so is the time before it.
-    const { revision, settings, level, memory } = store;
-    return { revision, leases, settings, level, dataBytes: memory.data, historyBytes: memory.history };
+    return { revision: store.revision, leases, hash: group === 0 ? null : hashWithoutTimes(store) };
   });
   const isOfJoiner = (name: string): boolean => name.endsWith("4");
   return {
@@ -253,7 +252,15 @@ function stateOf(cluster: ConformanceCluster) {
     files: readdirSync(cluster.directory)
       .filter((name) => !isOfJoiner(name))
       .sort(),
+    // Settings and compactions are part of the hash, which the record of a joining node changes as well.
+    hash: cluster.has(4) ? null : hashWithoutTimes(node.storeOf(0)),
   };
+}
+
+/** A lease command that the store denies is in the log, and so is the time before it. Nothing else may change. */
+function hashWithoutTimes({ state }): string {
+  const keys = Object.create(state.keys, { times: { value: new RevisionTimes() } });
+  return Object.create(state, { keys: { value: keys } }).hash();
 }
 
 test("a node that cannot get the newest policy transfers leadership of its space", async () => {
