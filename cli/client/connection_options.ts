@@ -21,7 +21,7 @@ export function connectionFlags({ globals, env }: Context): readonly string[] {
   return context !== undefined && isContextTyped === true ? ["--context", context, ...flags] : flags;
 }
 
-/** As flags for another user, who has other contexts and credentials. The endpoints stand in for `--context`. */
+/** As flags for another user, who has other contexts and credentials. The endpoints replace `--context`. */
 export function connectionFlagsForOthers(context: Context): readonly string[] {
   const own = connectionFlags(context);
   const flags = own.filter((_, at) => ["--endpoints", "--ca", "--space"].includes(own[at - (at % 2)] ?? ""));
