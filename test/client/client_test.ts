@@ -382,7 +382,9 @@ test("aborting a call rejects with the abort reason before sending, and with an 
       expect(server.requests[0]?.count).toBe(1);
       late.abort(new Error("too long"));
       expect(String((await unknown(sent)).cause)).toBe("Error: too long");
-      expect((await unknown(client.put("c", "3", { timeoutMs: 20 }))).tried).toEqual(["no response in time"]);
+      // The attempt and the call have the same deadline. If the attempt's timer fires first, the line names the node.
+      const { tried } = await unknown(client.put("c", "3", { timeoutMs: 400 }));
+      expect(tried.map((line) => line.replace(/^127\.0\.0\.1:\d+: /, ""))).toEqual(["no response in time"]);
     },
   ));
 
