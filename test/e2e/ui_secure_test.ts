@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, type Page, withPage } from "./browser.ts";
+import { browserIsMissing, type Page, type Route, withPage } from "./browser.ts";
 import { type LocalHost, withHosts } from "./host.ts";
 import { Terminal, withDemo } from "./local_demo.ts";
 
@@ -24,6 +24,7 @@ test.skipIf(reason !== null)(
       await withUi(a, "proa ui --port 0", async (url) => {
         await opensWithoutTicketInArguments(page, a, url);
         await showsHostsAndLocks(page, a);
+        await repeatsIncompleteExamination(page);
         await addsNode(page, b);
       });
       await a.ok("proa role add app && proa role grant app read app/ --prefix");
@@ -83,6 +84,17 @@ async function showsHostsAndLocks(page: Page, host: LocalHost): Promise<void> {
   await page.locator('[data-lock="job"]', { hasText: /<b>h<\/b> \(pid 42\).*next/ }).waitFor();
 }
 
+/** The page polls 30 times between two complete examinations. */
+async function repeatsIncompleteExamination(page: Page): Promise<void> {
+  await page.route("**/v1/machine", (route) => route.abort(), { times: 1 });
+  await page.reload();
+  await page.getByText("Signed in as root").waitFor();
+  let polls = 0;
+  page.on("request", (request) => (polls += Number(request.url().endsWith("/v1/nodes"))));
+  await page.locator('[data-host="1"]', { hasText: "free of" }).waitFor();
+  expect(polls).toBeLessThan(25);
+}
+
 async function addsNode(page: Page, host: LocalHost): Promise<void> {
   await page.getByRole("button", { name: "Add a node" }).click();
   const command = await page.locator("#hosts code", { hasText: "PROA_JOIN_TOKEN=" }).innerText();
@@ -90,12 +102,18 @@ async function addsNode(page: Page, host: LocalHost): Promise<void> {
   await page.locator('[data-host="2"]', { hasText: "follower" }).waitFor();
 }
 
-/** A link to a key waits for the sign-in. */
+/** A link to a key waits for the sign-in. A rejection that arrives after the sign-in does not undo it. */
 async function limitsUser(page: Page, url: string): Promise<void> {
   const { origin, hash } = new URL(url);
+  const notSignedIn = page.getByRole("heading", { name: "Not signed in" });
+  const delayed = Promise.withResolvers<Route>();
+  await page.route(`${origin}/v1/demo`, delayed.resolve, { times: 1 });
   await page.goto(`${origin}/?key=app/a`);
-  await page.getByRole("heading", { name: "Not signed in" }).waitFor();
+  await notSignedIn.waitFor();
+  const sentBeforeSignIn = await delayed.promise;
   await page.goto(`${origin}/?key=app/a${hash}`);
+  await notSignedIn.waitFor({ state: "detached" });
+  await sentBeforeSignIn.continue();
   await page.getByText("needs the role root, which ada lacks").waitFor();
   await page.locator("pre", { hasText: "1" }).waitFor();
   await page.getByText("none held that you may read").waitFor();

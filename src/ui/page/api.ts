@@ -4,7 +4,7 @@
 import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
-import { setSession, session, sessionHeaders } from "./session.ts";
+import { setSession, sessionHeaders } from "./session.ts";
 import { pathInSpace as inSpace } from "../../client/space_path.ts";
 import type { DemoState, KeyItem, NodeReply, Permission, Version } from "./shapes.ts";
 import { pathInSpace, space } from "./location.ts";
@@ -51,11 +51,11 @@ export const isProxied = proxyPrefix !== "";
 
 async function request<T>(path: string, options: RequestOptions = {}, at = base.value): Promise<ApiResponse<T>> {
   const { method = "GET", headers = {}, body = null, timeoutMs = 5000, reads = 0 } = options;
-  const requestSession = session.peek();
+  const credentials = sessionHeaders();
   try {
     const response = await fetch((at || homeUrl) + path, {
       method,
-      headers: { accept: "application/json", ...sessionHeaders(), ...headers },
+      headers: { accept: "application/json", ...credentials, ...headers },
       body,
       cache: "no-store",
       signal: AbortSignal.timeout(timeoutMs + 500),
@@ -69,15 +69,19 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     // The page cannot follow the hint to read at a revision.
     const hint = code === "TIME_UNKNOWN" && value.error?.["revision"] !== undefined ? "" : given;
     const failure = { ok: false, status: code === "UNREACHABLE" ? 0 : response.status, code, message, hint } as const;
-    // Another node may only be behind, so only the connected node ends the session.
-    if (response.status === 401 && at === base.peek()) {
+    // Another node may only be behind, and the user may have signed in since the request was sent.
+    if (response.status === 401 && at === base.peek() && areCurrent(credentials)) {
       if (isGateway) gatewayRejection.value = failureText(failure);
-      else if (path !== "/v1/auth/token" && requestSession === session.peek()) setSession(null);
+      else if (path !== "/v1/auth/token") setSession(null);
     }
     return failure;
   } catch {
     return { ok: false, status: 0, code: "NO_RESPONSE", message: "The node did not respond", hint: "" };
   }
+}
+
+function areCurrent(credentials: Readonly<Record<string, string>>): boolean {
+  return JSON.stringify(credentials) === JSON.stringify(sessionHeaders());
 }
 
 /** Calls a route of the table, in the space that the page shows. */

@@ -31,6 +31,8 @@ export interface Diagnosis {
   readonly user: string | null;
   /** Whether the user may see the hosts and change the members. */
   readonly isRoot: boolean;
+  /** False if a node responds, and yet a report that the user may see is missing. */
+  readonly isComplete: boolean;
 }
 
 /** Null until the first examination has ended. */
@@ -53,20 +55,27 @@ const condition = computed(() => {
   return JSON.stringify([session.value?.user, health.verdict, nodes.map(({ id, state }) => [id, state]), alarms]);
 });
 
-/** Examines the cluster periodically and after each change of its health, while the page is visible. */
+/**
+ * Examines the cluster periodically and after each change of its health, while the page is visible. An incomplete
+ * examination is repeated sooner, with a backoff because the browser may never reach some nodes.
+ */
 export function watchDiagnosis(): void {
   let endedAt = -Infinity;
   let examined: string | null = null;
+  let pauseMs = intervalMs;
+  let incompleteCount = 0;
   session.subscribe(() => (diagnosis.value = null));
   effect(() => {
     if (latest.value === null || isHidden.value) return;
     const current = condition.value;
-    if (performance.now() < endedAt + (current === examined ? intervalMs : pauseMsMin)) return;
+    if (performance.now() < endedAt + (current === examined ? pauseMs : pauseMsMin)) return;
     endedAt = Infinity;
     const user = session.peek();
     void examine(diagnosis.peek()).then((result) => {
       endedAt = performance.now();
       examined = result === null ? null : current;
+      incompleteCount = result?.isComplete === false ? incompleteCount + 1 : 0;
+      pauseMs = incompleteCount === 0 ? intervalMs : Math.min(intervalMs, pauseMsMin * 2 ** (incompleteCount - 1));
       if (result !== null && user === session.peek()) diagnosis.value = result;
     });
   });
@@ -115,7 +124,12 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
     isDemo: isDemo.peek(),
     isManaged,
   };
-  return { sample, examination, findings: diagnose(examination), names: namesOf(members), user: auth.user, isRoot };
+  const isComplete =
+    machines.size === reports.length &&
+    (!isRoot ||
+      (backup !== null && [...machines.values()].every(({ disk, memory }) => disk !== null && memory !== null)));
+  const findings = diagnose(examination);
+  return { sample, examination, findings, names: namesOf(members), user: auth.user, isRoot, isComplete };
 }
 
 function namesOf(members: Json<"members"> | null): ReadonlyMap<number, string> {
