@@ -3,10 +3,13 @@ import { type Examination, isReplica } from "./examination.ts";
 import type { Finding } from "./finding.ts";
 import { quoteLine } from "../lib/shell_quote.ts";
 
-/** The command that restarts nodes. Outside a demo, the operator has to fill in the directory. */
+/** Restarts the node of the default data directory. It can never found a cluster. */
+const existingNodeCommand = "proa node start --existing";
+
+/** The command that starts nodes that have stopped. */
 export function startCommand({ isDemo, reports }: Examination): string {
   if (reports.some(isReplica)) return "start the program of the replica";
-  return isDemo ? "proa demo up" : "proa node start --existing --data DIRECTORY …";
+  return isDemo ? "proa demo up" : existingNodeCommand;
 }
 
 /** The commands that stop a node and start it with `change`: additional flags, or commands that contain `&&`. */
@@ -23,6 +26,8 @@ export function restartCommandWith(examination: Examination, id: number, change:
 
 /** Nodes do not report their command lines, so a suggested start lacks their other flags. */
 export function withFlagsReminder(finding: Finding): Finding {
+  if (finding.command === existingNodeCommand)
+    return { ...finding, message: `${finding.message}; to restart a node, run this on its host with its usual flags` };
   if (!/^proa node stop .*proa node start .*[^…]$/.test(finding.command)) return finding;
   return { ...finding, message: `${finding.message}; keep the node's other flags when you restart it` };
 }

@@ -109,9 +109,7 @@ function fixForMissing(examination: Examination, missing: readonly NodeRow[]): s
     return areAllCutOff || missing.some((node) => isUnresponsive(examination, node))
       ? "proa demo heal"
       : "proa demo up";
-  if (!areAllCutOff) {
-    return startCommand(examination);
-  }
+  if (!areAllCutOff) return startCommand(examination);
   const [first] = missing;
   const server = examination.reports[0]?.servers.find(({ id }) => id === first?.id);
   const [, host = "HOST", port = "PORT"] = /^(.*):(\d+)$/.exec(server?.replicate ?? "") ?? [];
@@ -126,8 +124,7 @@ function isUnresponsive({ silent }: Examination, { service }: NodeRow): boolean 
 function noResponseFinding(examination: Examination): Finding {
   const reasons = examination.silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`).join("; ");
   const message = `no node responds (${reasons})`;
-  const command = examination.isDemo ? "proa demo up" : "proa node start --existing --config FILE";
-  return { ...common, severity: "critical", nodes: [], message, command };
+  return { ...common, severity: "critical", nodes: [], message, command: startCommand(examination) };
 }
 
 function conflictFindings({ view, reports }: Examination): readonly Finding[] {
