@@ -3,6 +3,7 @@ import { createServer as createHttpServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
+import { freePort } from "../helpers/free_port.ts";
 
 export interface ForeignServer {
   /** `host:port`. */
@@ -74,11 +75,9 @@ export function silentServer(): Promise<ForeignServer> {
   );
 }
 
-/** An endpoint that refuses connections. */
+/** An endpoint that refuses connections. A closed ephemeral port would not do, because another test could get it. */
 export async function desertedEndpoint(): Promise<string> {
-  const server = await silentServer();
-  await server.close();
-  return server.endpoint;
+  return `127.0.0.1:${await freePort()}`;
 }
 
 /** A success with a JSON body. */
