@@ -5,7 +5,8 @@ import { KeyHistory } from "../../cli/commands/bench/history.ts";
 import { type BenchRequest, planOf } from "../../cli/commands/bench/plan.ts";
 import { optionsOf, rowsText } from "../../cli/commands/bench/transports.ts";
 import { benchJson, benchText, progressText } from "../../cli/commands/bench/report.ts";
-import { Tally } from "../../cli/commands/bench/tally.ts";
+import { waitForFirstSuccess } from "../../cli/commands/bench/run.ts";
+import { Counters, Tally } from "../../cli/commands/bench/tally.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { defaultCommandLimits, validateCommands, validateQueries, writeGetResponse } from "../../src/wire/mod.ts";
@@ -168,4 +169,14 @@ test("the report has exactly the documented JSON fields and a human-readable for
   expect(progressText(plan, tally, { second: 1, seconds: 2, spanMs: 1000 })).toBe(
     "[##########..........] 1/2 s   1,000 puts/s   500 gets/s   p50 150 µs   p99 150 µs",
   );
+});
+
+test("a run in which every request has failed so far continues until one succeeds", async () => {
+  const counters = new Counters();
+  counters.begin(performance.now());
+  const requests = { op: "put", count: 1, first: performance.now(), step: 0 } as const;
+  counters.record("unknown", requests);
+  setImmediate(() => counters.record("ok", requests));
+  await waitForFirstSuccess(counters, { isReached: () => false, before: (work) => work });
+  expect([counters.total.unknown, counters.total.ok]).toEqual([1, 1]);
 });

@@ -16,7 +16,7 @@ import { benchJson, benchText, progressText } from "./report.ts";
 import { Route } from "./route.ts";
 import { Counters } from "./tally.ts";
 
-/** The default timeout for finding a leader and for the first request, in milliseconds. */
+/** The default timeout for finding a leader and for the first success, in milliseconds. */
 const leaderTimeoutMs = 5000;
 const progressIntervalMs = 1000;
 
@@ -75,7 +75,7 @@ async function measure(
   await end.before(sleep(times.warmup));
   counters.begin(performance.now());
   await reportProgress(plan, times.duration, { context, end, counters });
-  await waitForFirstOutcome(counters, end);
+  await waitForFirstSuccess(counters, end);
   counters.end(performance.now());
   await load.stop();
   const measurement = { tally: counters.total, elapsedMs: counters.elapsedMs(performance.now()) };
@@ -103,11 +103,13 @@ async function reportProgress(
   }
 }
 
-/** Extends the measurement, up to a limit, until the first request has completed. */
-async function waitForFirstOutcome({ total }: Counters, end: StopCondition): Promise<void> {
+/** Extends the measurement, up to a limit, until a request has succeeded. An election can outlast a short run. */
+export async function waitForFirstSuccess(
+  { total }: Counters,
+  end: Pick<StopCondition, "isReached" | "before">,
+): Promise<void> {
   const deadline = performance.now() + leaderTimeoutMs;
-  const isEmpty = (): boolean => total.ok + total.notApplied + total.unknown === 0;
-  while (isEmpty() && !end.isReached() && performance.now() < deadline) await end.before(sleep(10));
+  while (total.ok === 0 && !end.isReached() && performance.now() < deadline) await end.before(sleep(10));
 }
 
 function notLinearizableError(keys: readonly string[]): ProaError {
