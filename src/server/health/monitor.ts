@@ -28,13 +28,14 @@ interface Peer {
   readonly directory: number;
   readonly incarnations: Incarnations;
   readonly report: Report;
+  /** In the running time of this node. */
   readonly heardAt: Millis;
 }
 
 const reportIntervalMs = 1000;
 /** Changes of leadership are reported after this delay, so that many of them share one report. */
 const changeDelayMs = 50;
-/** A report expires after this time: a node that is down must not block writes. */
+/** A report expires after this much running time: a node that is down must not block writes. */
 const reportTtlMs = 5000;
 /** Older builds log each report as an unknown message, so a peer that has never reported gets few of them. */
 const probeIntervalMs = 300_000;
@@ -69,6 +70,7 @@ export class HealthMonitor implements NodeHealth {
   private memoryLimitReadAt: Millis;
   /** By group, for the groups that this node leads. */
   private readonly historyLimits = new Map<GroupId, number>();
+  private lastTick: { readonly at: Millis; readonly runningTime: Millis };
   private dueAt: Millis = Infinity;
   private cancelTimer: () => void = () => undefined;
 
@@ -79,6 +81,7 @@ export class HealthMonitor implements NodeHealth {
     this.capacity = new Capacity(node, options);
     this.compactor = new EmergencyCompactor(node);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
+    this.lastTick = { at: this.startedAt, runningTime: 0 };
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
     this.quarantine = options.quarantine;
     options.transport.onReport = (message) => this.receive(message);
@@ -172,6 +175,7 @@ export class HealthMonitor implements NodeHealth {
 
   private tick(): void {
     const now = this.options.clock.now();
+    this.lastTick = { at: now, runningTime: this.runningTime };
     if (now - this.memoryLimitReadAt >= memoryLimitIntervalMs) {
       this.memoryLimitReadAt = now;
       this.capacity.memoryLimitBytes = this.options.readMemoryLimit();
@@ -248,7 +252,7 @@ export class HealthMonitor implements NodeHealth {
     const incarnations = known?.directory === directory ? known.incarnations : new Incarnations();
     const wasTruncated = incarnations.truncatedLogs.length > 0;
     const isNew = incarnations.add(report, options.clock.now());
-    this.peers.set(from, { directory, incarnations, report, heardAt: options.clock.now() });
+    this.peers.set(from, { directory, incarnations, report, heardAt: this.runningTime });
     if (isNew) this.schedule(0);
     if ((isNew || !wasTruncated) && incarnations.truncatedLogs.length > 0)
       options.logger.log("error", rollbackOf(from).message);
@@ -357,8 +361,17 @@ export class HealthMonitor implements NodeHealth {
     );
   }
 
+  /**
+   * The time since the start, without the time by which ticks were late. A paused or blocked process receives no
+   * reports. If they expired meanwhile, it would resume without the alarms of its peers and trust an outdated policy.
+   */
+  private get runningTime(): Millis {
+    const { at, runningTime } = this.lastTick;
+    return runningTime + Math.min(this.options.clock.now() - at, reportIntervalMs);
+  }
+
   private get livePeers(): readonly (readonly [NodeId, Peer])[] {
-    const now = this.options.clock.now();
+    const now = this.runningTime;
     return [...this.peers].filter(([id, { heardAt }]) => now - heardAt < reportTtlMs && this.isPeer(id));
   }
 

@@ -145,7 +145,7 @@ export class TestCluster {
     return store;
   }
 
-  private clockOf(id: number): Clock {
+  clockOf(id: number): Clock {
     const { clock } = this;
     const run = (callback: () => void): void => {
       const held = this.held.get(id);
