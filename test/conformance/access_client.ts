@@ -145,8 +145,6 @@ function httpOutcome(response: string): string {
   const status = Number(/^HTTP\/1\.1 (\d+)/.exec(response)?.[1] ?? 0);
   if (status === 401 || status === 403 || denial.test(response)) return "denied";
   if (status === 400) return "invalid";
-  // On a busy machine, a call of the JSON gateway can reach the node's own time limit before it has a verdict.
-  if (response.includes("etcdserver: request timed out")) return "cut off";
   if (/"error":(\{"code"|")/.test(response)) return "failed";
   const isPending = /chunked/.test(response) && /application\/json/.test(response) && !response.includes('"header"');
   if (isPending) return "cut off"; // a late error of the JSON gateway can only close the connection

@@ -21,6 +21,10 @@ const spaces = ["default", "team"];
 /** Long enough for a local response, and short enough to wait for. A later response only goes unchecked. */
 const briefMs = 700;
 const patientMs = 30_000;
+/** Errors that are no verdict on permissions, as proa and etcd name them. */
+const unavailable =
+  /NO_LEADER|NOT_LEADER|NO_QUORUM|READ_TIMEOUT|OUTCOME_UNKNOWN|etcdserver: (no leader|leader changed|request timed out)/;
+const attemptsMax = 3;
 
 /** What the node under test may still believe. */
 const disabled = "authentication is disabled";
@@ -134,6 +138,7 @@ for (const [name, state] of Object.entries(states)) {
 
         const waiting = state.recover === undefined ? [] : await send(patientMs);
         const brief = await send(state.serves === undefined ? patientMs : (state.briefMs ?? briefMs));
+        if (state.serves === undefined) await repeatUnavailable(brief);
         const faults = await faultsOf(brief, state, { isBehind: state.serves === "probe" });
         await state.recover?.(cluster);
         faults.push(...(await faultsOf(waiting, state, { isBehind: false })));
@@ -190,7 +195,8 @@ interface Sent {
   readonly title: string;
   readonly sample: Sample;
   readonly isAllowed: boolean;
-  readonly attempt: Attempt;
+  attempt: Attempt;
+  readonly repeat: () => Attempt;
 }
 
 async function sendAll(
@@ -210,13 +216,30 @@ async function sendAll(
             cluster.node(1).storeOf(space === "team" ? cluster.team : 0).keyCount < 2 &&
             /lease/i.test(name + JSON.stringify(sample));
           if ((isAllowed && sample.changes) || (usesMissingLease && caller === "limited")) continue;
-          for (const attempt of client.send(name, sample))
-            sent.push({ title: `${name} (${attempt.protocol}, ${space}, ${caller})`, sample, isAllowed, attempt });
+          for (const [index, attempt] of client.send(name, sample).entries()) {
+            const title = `${name} (${attempt.protocol}, ${space}, ${caller})`;
+            sent.push({ title, sample, isAllowed, attempt, repeat: () => client.send(name, sample)[index] });
+          }
         }
       }
     }
   }
   return sent;
+}
+
+/**
+ * The nodes share their event loop with the test. On a busy machine, the burst of calls can therefore cause an election,
+ * or outlast the fixed time limit of an etcd call. A forbidden call that ends this way must be denied when repeated.
+ */
+async function repeatUnavailable(sent: readonly Sent[]): Promise<void> {
+  for (const call of sent.filter(({ isAllowed }) => !isAllowed)) {
+    for (let attempts = 1; attempts < attemptsMax; attempts++) {
+      const outcome = await call.attempt.outcome;
+      if (outcome === "served" || !unavailable.test(`${outcome} ${call.attempt.received}`)) break;
+      expect(call.attempt.received).not.toMatch(secretPattern);
+      call.attempt = call.repeat();
+    }
+  }
 }
 
 async function faultsOf(sent: readonly Sent[], { serves }: NodeState, { isBehind }: { isBehind: boolean }) {
