@@ -100,8 +100,9 @@ export class Terminal {
   private readonly child: ChildProcessByStdio<Writable, Readable, null>;
 
   constructor(demo: LocalDemo, line: string, term = "dumb") {
-    const env = { ...demo.environment, TERM: term };
-    this.child = spawn("script", ["-qec", `${proaBinary()} ${line}`, "/dev/null"], {
+    const env = { ...demo.environment, TERM: term, SHELL: "/bin/sh" };
+    // Without exec, dash stays as the parent, dies of Ctrl-C, and script reports its status instead of proa's.
+    this.child = spawn("script", ["-qec", `exec ${proaBinary()} ${line}`, "/dev/null"], {
       stdio: ["pipe", "pipe", "ignore"],
       env,
     });
