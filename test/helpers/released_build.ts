@@ -12,6 +12,13 @@ export const releasedCommits = ["f3a0b72", "157292b", "beb5d7d", "618c0cf", "7f6
 /** Version 0.2.0. */
 export const previousRelease = "f0320a97";
 
+/** Version 0.3.0. */
+export const latestRelease = "f19bdd1e";
+
+export const allReleases = [...releasedCommits, previousRelease, latestRelease] as const;
+
+export type Release = (typeof allReleases)[number];
+
 export type ReleasedCommit = (typeof releasedCommits)[number];
 
 export function isReleased(commit: string): commit is ReleasedCommit {
@@ -23,12 +30,12 @@ export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
   const isHere = (commit: string): boolean =>
     spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
-  const missing = [...releasedCommits, previousRelease].find((commit) => !isHere(commit));
+  const missing = allReleases.find((commit) => !isHere(commit));
   return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
 }
 
 /** The path of a released executable. Takes three seconds the first time. */
-export function releasedBinary(released: ReleasedCommit | typeof previousRelease): string {
+export function releasedBinary(released: Release): string {
   const sources = join(root, "dist", "released", released);
   const binary = join(sources, "dist", "proa");
   if (existsSync(binary)) return binary;
@@ -49,7 +56,7 @@ export function releasedBinary(released: ReleasedCommit | typeof previousRelease
 }
 
 /** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
-export function releasedFiles(released: ReleasedCommit | typeof previousRelease): string {
+export function releasedFiles(released: Release): string {
   const directory = join(root, "dist", "released", `${released}-files`);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
