@@ -58,6 +58,7 @@ export const backupStatus = z.object({
     .describe("the outcome of each step; null for a step that was not attempted"),
   error: text.nullable().describe("why the last run failed"),
   warning: text.nullable().describe("set if a node had to create the directory"),
+  unpruned: text.optional().describe("why the target has backups that are exempt from the retention"),
 });
 
 export const transferResult = z.object({

@@ -45,6 +45,11 @@ test("partial backups never displace complete ones", () => {
   expect(keptHours([...backups, backupAt(7), backupAt(8)], {})).toEqual([7, 8]);
 });
 
+test("a backup whose header cannot be read expires by the time in its name", () => {
+  const unreadable = [1, 4].map((hour) => backupAt(hour, { index: null }));
+  expect(keptHours([...unreadable, backupAt(2), backupAt(3), backupAt(5)], {})).toEqual([4, 3, 5]);
+});
+
 /** Writes a file with the header of `contents` under the name of `backup`. */
 function store(directory: string, backup: StoredBackup, contents: BackupName = backup): string {
   const chunks: Uint8Array[] = [];

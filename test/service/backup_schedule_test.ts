@@ -2,7 +2,10 @@
 import { expect, test } from "bun:test";
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { backupStatus } from "../../src/service/backup/schedule.ts";
+import { ownCaller } from "../../src/service/access/access.ts";
+import { backupName } from "../../src/service/backup/listing.ts";
+import { changeRecords } from "../../src/service/cluster/records.ts";
+import { backupStatus, resultRecord, scheduleRecord } from "../../src/service/backup/schedule.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
 import { until, withCluster } from "./service_cluster.ts";
@@ -158,4 +161,70 @@ test("a backup that lacks a space is repeated before the next interval", () =>
     follower.wakeUp();
     await cluster.sleep(60_000);
     expect(files().map((name) => name.includes(".partial."))).toEqual([true, false]);
+  }));
+
+test("a schedule that is turned off and on keeps its interval and retention", () =>
+  inVirtualTime(async (scene) => {
+    const { admin } = scene.newSession().library;
+    const { files, status } = await schedule(scene, "1s", 30);
+    await admin.changeSettings({ backup_keep_daily: 7 });
+    await scene.cluster.sleep(40_000);
+    const retention = { backup_interval: "1s", backup_keep: 30, backup_keep_daily: 7 };
+    for (let times = 0; times < 2; times++)
+      expect(await admin.changeSettings({ backup_to: "none" })).toMatchObject(retention);
+    await admin.changeSettings({ backup_keep_weekly: 2 });
+    expect((await status()).state).toBe("off");
+    expect(await admin.changeSettings({ backup_to: "/backups" })).toMatchObject({
+      ...retention,
+      backup_keep_weekly: 2,
+    });
+    const [oldest] = files();
+    await scene.cluster.sleep(3000);
+    expect([files().length >= 30, files()[0] === oldest]).toEqual([true, false]);
+  }));
+
+/** Turns the schedule off as version 0.3.0 does. */
+async function forgetSchedule({ cluster, leader }: VirtualCluster): Promise<unknown> {
+  const context = cluster.wholeNodeOf(leader)?.service?.context;
+  const changes = [scheduleRecord, resultRecord].map((name) => ({ name, value: null }));
+  return context && changeRecords({ context, caller: ownCaller, deadline: context.clock.now() + 3000 }, changes);
+}
+
+const useOtherTarget = ({ newSession }: VirtualCluster): Promise<unknown> =>
+  newSession().library.admin.changeSettings({ backup_to: "/other", backup_keep: 1 });
+
+for (const [cause, leave] of [
+  ["0.3.0 turned the schedule off", forgetSchedule],
+  ["another target was used", useOtherTarget],
+] as const) {
+  test(`after ${cause}, earlier backups stay until backup_keep is set`, () =>
+    inVirtualTime(async (scene) => {
+      const { admin } = scene.newSession().library;
+      const { files, status } = await schedule(scene, "1s", 100);
+      await scene.cluster.until(() => files().length > 26, 100_000);
+      await leave(scene);
+      const earlier = files();
+      await admin.changeSettings({ backup_to: "/backups", backup_interval: "1s" });
+      await scene.cluster.sleep(5000);
+      expect(files()).toEqual(expect.arrayContaining(earlier));
+      expect((await status()).unpruned).toContain("backup_keep");
+      await admin.changeSettings({ backup_keep: 2 });
+      await scene.cluster.sleep(5000);
+      expect([files().length <= 3, (await status()).unpruned]).toEqual([true, undefined]);
+    }));
+}
+
+test("the backups of an earlier cluster with the same id are neither pruned nor counted", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, leader } = scene;
+    const parts = { cluster: leader.node?.clusterId ?? "", complete: true, encrypted: true };
+    const earlier = [2, 20, 21].map((index) => backupName({ ...parts, at: index, index }));
+    for (const name of earlier) cluster.backupsAt("/backups").set(name, new Uint8Array(1));
+    const { files, status } = await schedule(scene, "1s", 2);
+    await cluster.sleep(20_000);
+    cluster.kill(leader);
+    await cluster.sleep(10_000);
+    await cluster.until(() => files().length === 5, 3000);
+    expect([files().slice(0, 3), files().length]).toEqual([earlier, 5]);
+    expect((await status()).unpruned).toContain("same id");
   }));

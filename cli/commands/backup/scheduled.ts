@@ -34,6 +34,7 @@ export async function showStatus(context: Context): Promise<void> {
     file: last?.address ?? null,
     error,
     warning,
+    unpruned: status.unpruned ?? null,
   };
   context.output.result(status, () =>
     Object.entries(rows)

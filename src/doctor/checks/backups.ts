@@ -18,6 +18,7 @@ export function backupFindings({ backup, isManaged }: Examination): readonly Fin
   if (state === "overdue") add(`the scheduled backup is overdue: ${age}`);
   if (state === "paused") add("scheduled backups are paused, because this cluster was restored or recovered", setAgain);
   else if (warning !== null) add(`${warning}; if the directory is right, set it again`, setAgain);
+  if (backup.unpruned !== undefined) add(backup.unpruned, "proa backup ls");
   if (isManaged && to !== null && recipients.length === 0) {
     const command = 'age-keygen -o identity.txt && proa cluster set backup_recipients="$(age-keygen -y identity.txt)"';
     add("scheduled backups are not encrypted, and they contain the key of the cluster's CA", command);

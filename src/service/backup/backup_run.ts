@@ -27,6 +27,11 @@ export interface RunOptions {
 
 type Step = "write" | "verify" | "prune";
 
+const foreignBackupsText =
+  "the target has backups of an earlier cluster with the same id, which a restore may take for the newest: move them away";
+const earlierBackupsText =
+  "backups from before backup_to was set exceed the retention: to prune them, set backup_keep together with any daily and weekly retention";
+
 /** The wait after the given number of consecutive failures. */
 export function backoffMs(failures: number): number {
   return 15_000 * 2 ** Math.min(20, Math.max(0, failures - 1));
@@ -44,6 +49,8 @@ export class BackupRun {
   /** Null for a step that has succeeded. */
   private readonly errors = new Map<Step, string | null>();
   private warning: string | null;
+  private unpruned: string | null;
+  private foreignUpTo: number | null;
   private last: RunResult["last"];
   private readonly earlierFailures: number;
   private retries = 0;
@@ -65,18 +72,20 @@ export class BackupRun {
     this.startedAt = platform.wallTime();
     this.last = previous?.last ?? null;
     this.warning = isSameSchedule ? previous.warning : null;
+    this.unpruned = isSameSchedule ? previous.unpruned : null;
+    this.foreignUpTo = previous?.foreignUpTo ?? null;
     this.earlierFailures = isSameSchedule ? previous.failures : 0;
   }
 
   get result(): RunResult {
-    const { errors, file, missing, startedAt, durationMs, warning, last } = this;
+    const { errors, file, missing, startedAt, durationMs, warning, unpruned, foreignUpTo, last } = this;
     const outcomeOf = (step: Step): boolean | null => (errors.has(step) ? errors.get(step) === null : null);
     const reasons = [
       ...[...errors].flatMap(([step, error]) => (error === null ? [] : [`${step} failed: ${error.slice(0, 1000)}`])),
       ...(file === null || missing.length === 0 ? [] : [`${file.name} is missing these spaces: ${missing.join(", ")}`]),
     ];
     return {
-      ...{ since: this.schedule.since, startedAt, durationMs, warning, last },
+      ...{ since: this.schedule.since, startedAt, durationMs, warning, unpruned, foreignUpTo, last },
       ...{ wrote: file !== null, verified: outcomeOf("verify"), pruned: outcomeOf("prune") },
       failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
       error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
@@ -205,7 +214,7 @@ export class BackupRun {
       name === file?.name ||
       [this.last, resultIn(node.records)?.last].some((last) => last?.address.includes(name) === true);
     const failures: unknown[] = [];
-    for (const { name } of expiredBackups(own, scheduleIn(node.records) ?? this.schedule)) {
+    for (const { name } of this.selectExpired(own)) {
       if (!this.isCurrent || isProtected(name)) continue;
       await target.remove(name).catch((error: unknown) => {
         // A denial may concern only this file, as under Object Lock.
@@ -216,6 +225,31 @@ export class BackupRun {
     // Listing unfinished uploads takes a permission that backups do not otherwise need.
     if (this.isCurrent) await target.removeUnfinished(isOwn).catch(() => undefined);
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** Applies the retention to the backups that it was set for, and reports the others. All have this cluster's id. */
+  private selectExpired(backups: readonly StoredBackup[]): readonly StoredBackup[] {
+    const { context, logger } = this.options;
+    const { node } = context;
+    const { since, keepsUpTo, ...retention } = scheduleIn(node.records) ?? this.schedule;
+    // A cluster that is founded again with the same servers, or restored again from the same file, gets the same id. The
+    // backups of its predecessor are recognizable only until this log reaches their index, so the result records them.
+    const { appliedIndex } = node.view(groupZero);
+    for (const { index, at } of backups)
+      if ((index ?? 0) > appliedIndex && at < since) this.foreignUpTo = Math.max(this.foreignUpTo ?? at, at);
+    const own = backups.filter(({ at }) => at > (this.foreignUpTo ?? -Infinity));
+    const expired = expiredBackups(own, retention);
+    const selected = expired.filter(
+      ({ index, at }) => keepsUpTo === null || (index === null ? at >= keepsUpTo.at : index > keepsUpTo.index),
+    );
+    const reasons = [
+      ...(own.length < backups.length ? [foreignBackupsText] : []),
+      ...(selected.length < expired.length ? [earlierBackupsText] : []),
+    ];
+    const reason = reasons.join("; ") || null;
+    if (reason !== null && reason !== this.unpruned) logger.log("warn", "backups not pruned", { reason });
+    this.unpruned = reason;
+    return selected;
   }
 
   /** Returns false if the result has to be recorded again. */

@@ -20,7 +20,12 @@ const scheduleShape = z.object({
   since: z.number(),
   /** The cluster that set `to`. A restored copy must not write to the original's target until an operator says so. */
   clusterId: z.string(),
+  /** When the target was chosen without `backup_keep`. The retention of its earlier backups is unknown, so they stay. */
+  keepsUpTo: z.object({ index: z.number(), at: z.number() }).nullable().default(null),
 });
+
+/** The record while backups are off. Older builds find no schedule in it. */
+const stoppedShape = z.object({ stopped: scheduleShape });
 
 const resultShape = z.object({
   /** The `since` of the schedule that this run belongs to. */
@@ -36,6 +41,10 @@ const resultShape = z.object({
   durationMs: z.number().default(0),
   /** Lasts until `to` is set again. */
   warning: z.string().nullable().default(null),
+  /** Why the target has backups that the retention does not apply to. */
+  unpruned: z.string().nullable().default(null),
+  /** The time of the newest backup that an earlier cluster with the same id has written. */
+  foreignUpTo: z.number().nullable().default(null),
   error: z.string().nullable(),
   /** The last complete, verified backup. */
   last: z.object({ at: z.number(), address: z.string(), bytes: z.number(), node: z.number() }).nullable(),
@@ -53,6 +62,11 @@ type Records = NodeService["records"];
 
 export function scheduleIn(records: Records): Schedule | null {
   return parseRecord(records, scheduleRecord, scheduleShape);
+}
+
+/** The schedule that was turned off; null while one is on. */
+export function stoppedScheduleIn(records: Records): Schedule | null {
+  return parseRecord(records, scheduleRecord, stoppedShape)?.stopped ?? null;
 }
 
 export function resultIn(records: Records): RunResult | null {
@@ -103,6 +117,7 @@ export function backupStatus(node: NodeService, now: number): BackupStatus {
     },
     error,
     warning: run?.warning ?? null,
+    ...(run?.unpruned && { unpruned: run.unpruned }),
   };
 }
 

@@ -8,7 +8,14 @@ import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import { isS3Address, parseS3Address } from "./s3_address.ts";
-import { resultRecord, type Schedule, scheduleIn, scheduleRecord, recipientsIn, recipientsRecord } from "./schedule.ts";
+import {
+  type Schedule,
+  scheduleIn,
+  stoppedScheduleIn,
+  scheduleRecord,
+  recipientsIn,
+  recipientsRecord,
+} from "./schedule.ts";
 import { backupSettings } from "../../api/schema_parts.ts";
 import type { ServiceContext } from "../context.ts";
 import { parseRecipients } from "./encryption.ts";
@@ -46,10 +53,11 @@ export async function parseBackupSettings(body: Readonly<Record<string, unknown>
 /** Omits the settings that are off. Empty for a space other than `default`, and for callers without the role root. */
 export function readBackupSettings({ context: { node, group, access }, caller }: Call): BackupSettings {
   if (group !== groupZero || access.authorizeNeed(caller, "root") !== null) return {};
-  const [schedule, recipients] = [scheduleIn(node.records), recipientsIn(node.records)];
+  const [running, recipients] = [scheduleIn(node.records), recipientsIn(node.records)];
+  const schedule = running ?? stoppedScheduleIn(node.records);
   return {
+    ...(running !== null && { backup_to: running.to }),
     ...(schedule !== null && {
-      backup_to: schedule.to,
       backup_interval: durationText(schedule.intervalMs),
       backup_keep: schedule.keep,
       ...(schedule.keepDaily > 0 && { backup_keep_daily: schedule.keepDaily }),
@@ -75,14 +83,15 @@ export const changeBackupSettings = operation<BackupSettings>({
     for (;;) {
       const records = await newestRecords(call);
       const changes: RecordChange[] = [];
-      let next = scheduleAfter(scheduleIn(records), scheduled, call.context);
+      const running = scheduleIn(records);
+      const isOn = scheduled.backup_to === undefined ? running !== null : scheduled.backup_to !== "none";
+      let next = scheduleAfter(running ?? stoppedScheduleIn(records), scheduled, call.context);
       // New recipients start a backup, so that the newest file is one that they can read.
       if (next !== null && recipients !== undefined && recipients !== (recipientsIn(records).join() || "none"))
         next = { ...next, since: call.context.platform.wallTime() };
       const ifRevision = records.get(scheduleRecord)?.revision ?? 0;
-      if (next !== null) changes.push({ name: scheduleRecord, value: JSON.stringify(next), ifRevision });
-      else if (ifRevision > 0)
-        changes.push({ name: scheduleRecord, value: null, ifRevision }, { name: resultRecord, value: null });
+      if (next !== null)
+        changes.push({ name: scheduleRecord, value: JSON.stringify(isOn ? next : { stopped: next }), ifRevision });
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
@@ -98,13 +107,16 @@ function scheduleAfter(
   settings: BackupSettings,
   { node, platform }: ServiceContext,
 ): Schedule | null {
-  const { backup_to: to, ...others } = settings;
-  if (Object.keys(others).length === 0 && (to === undefined || to === "none")) return to === "none" ? null : current;
-  const base =
-    to === undefined ? current : { ...defaults, ...current, to, since: platform.wallTime(), clusterId: node.clusterId };
-  if (base === null || to === "none") throw invalid("the interval and the retention need a target in backup_to");
+  const { backup_to: to = "none", ...others } = settings;
+  if (Object.keys(others).length === 0 && to === "none") return current;
+  const [{ clusterId }, since] = [node, platform.wallTime()];
+  const base = to === "none" ? current : { ...defaults, ...current, to, since, clusterId };
+  if (base === null) throw invalid("the interval and the retention need a target in backup_to");
+  const isSameTarget = current?.to === base.to && current.clusterId === base.clusterId;
+  const keepsUpTo = isSameTarget ? current.keepsUpTo : { index: node.view(groupZero).appliedIndex, at: since };
   return {
     ...base,
+    keepsUpTo: others.backup_keep === undefined ? keepsUpTo : null,
     intervalMs: durationMs(others.backup_interval ?? "") ?? base.intervalMs,
     keep: others.backup_keep ?? base.keep,
     keepDaily: others.backup_keep_daily ?? base.keepDaily,

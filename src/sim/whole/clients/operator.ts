@@ -26,6 +26,7 @@ export class Operator {
   /** Set once a change of members has an unknown outcome, so that it may still happen at any time. */
   private hasUnknownChange = false;
   private hasLostMachine = false;
+  private backupKeep = 0;
 
   constructor(private readonly session: Session) {
     ({ cluster: this.cluster, random: this.random } = session);
@@ -41,7 +42,8 @@ export class Operator {
     if (faults.has("spaces"))
       await this.attempt(["create a space", () => admin.createSpace({ name: otherSpace, voters: this.drawVoters() })]);
     if (faults.has("backup-target") || happens(random, 0.2)) {
-      const schedule = { backup_to: "/backups", backup_interval: "1s", backup_keep: random.integer(1, 2) };
+      this.backupKeep = random.integer(1, 2);
+      const schedule = { backup_to: "/backups", backup_interval: "1s", backup_keep: this.backupKeep };
       await this.attempt(["schedule backups", () => admin.changeSettings(schedule)]);
     }
     if (!faults.has("rules")) return;
@@ -60,6 +62,17 @@ export class Operator {
       ),
     );
     if (happens(random, 0.7)) await this.attempt(["enable users", () => admin.setAuth(true)]);
+  }
+
+  /** Turns scheduled backups off and on. */
+  async restartBackups(): Promise<void> {
+    if (this.cluster.ledger.backupTarget !== "/backups") return;
+    await this.attempt(["stop backups", () => this.admin.changeSettings({ backup_to: "none" })]);
+    const resume = async (): Promise<void> => {
+      const { backup_keep: keep = this.backupKeep } = await this.admin.changeSettings({ backup_to: "/backups" });
+      check(keep === this.backupKeep, "U12", () => `backup_keep changed from ${this.backupKeep} to ${keep} (U12)`);
+    };
+    await this.attempt(["resume backups", resume]);
   }
 
   async changePolicy(): Promise<void> {

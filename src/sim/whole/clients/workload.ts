@@ -59,6 +59,7 @@ export class Workload {
       this.run(runIntruder(this.newSession("intruder", options), () => !this.isOperating));
     }
     if (happens(random, 0.5)) this.repeat(800, () => operator.compact());
+    if (cluster.plan.faults.has("backup-target")) this.repeat(8000, () => operator.restartBackups());
     cluster.onListening = (host) => this.isOperating && cluster.spawn(this.callAtStart(host));
   }
 
