@@ -4,7 +4,6 @@ import type { HttpClient } from "./http/client.ts";
 import type { NodeReport } from "../api/node_status.ts";
 import { memberIdOf, memberIdsOf } from "../api/member_names.ts";
 import { ProaError } from "../lib/errors.ts";
-import { requestOf } from "../api/build_request.ts";
 import type { RouteName } from "../api/routes.ts";
 import { checkFields, isCondition, shapes } from "./arguments.ts";
 import { outcomeError } from "./outcomes.ts";
@@ -224,37 +223,15 @@ export class Admin {
 
   /**
    * Passes a backup of the whole cluster, or of the client's space if that is not `default`, to `write`. The file is
-   * encrypted if the cluster has `backup_recipients`. The timeout covers only the start of the transfer. If the call rejects, discard the bytes.
+   * encrypted if the cluster has `backup_recipients`. The timeout covers the start of the transfer, and each pause in
+   * it may last 10 seconds longer. Rejects if the file is truncated. If the call rejects, discard the bytes.
    */
   async saveBackup(
     write: (bytes: Uint8Array) => unknown,
     options: Options = {},
   ): Promise<{ readonly missing: readonly string[] }> {
-    const operationName = "save a backup";
-    const take = async (body: ReadableStream<Uint8Array>, endpoint: string): Promise<void> => {
-      const reader = body.getReader();
-      const interrupted = (cause: unknown): never => {
-        throw new ProaError("UNREACHABLE", `Cannot ${operationName}: the transfer from ${endpoint} was interrupted`, {
-          cause,
-        });
-      };
-      // A ProaError ends the request. Another attempt would pass the same bytes to `write` again.
-      for (
-        let chunk = await reader.read().catch(interrupted);
-        !chunk.done;
-        chunk = await reader.read().catch(interrupted)
-      ) {
-        try {
-          await write(chunk.value);
-        } catch (cause) {
-          void reader.cancel();
-          throw new ProaError("LOCAL_RESOURCE", `Cannot ${operationName}: ${String(cause)}`, { cause });
-        }
-      }
-    };
-    const request = { ...requestOf("GET /v1/snapshot", {}), operationName, take };
-    const { headers } = await this.clientFor(options).read(request).catch(rethrow);
-    return { missing: headers.get("x-proa-missing-spaces")?.split(",") ?? [] };
+    const { downloadBackup } = await import("./backup_download.ts");
+    return { missing: await downloadBackup(() => this.clientFor(options), write).catch(rethrow) };
   }
 
   joinTokens(options?: Options): Promise<Json<"joinTokens">> {

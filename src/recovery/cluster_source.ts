@@ -1,8 +1,7 @@
 /** Downloads saved snapshots from a running cluster and checks their digests. */
 import type { HttpClient } from "../client/http/client.ts";
-import { classifyFetchFailure } from "../client/http/fetch_failure.ts";
+import { snapshotChunks } from "../client/backup_download.ts";
 import { ProaError } from "../lib/errors.ts";
-import { DigestCheck } from "../storage/mod.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import type { SnapshotSource, OnChunk } from "./backup.ts";
 import { requestOf } from "../api/build_request.ts";
@@ -23,18 +22,15 @@ export function clusterSource(
 ): SnapshotSource {
   let recipients: readonly string[] = [];
   const download = async (space: string, onChunk: OnChunk): Promise<null> => {
-    const check = new DigestCheck();
+    const http = client(space);
+    const { clock } = http.platform;
     // Older nodes reject the parameter. They have no recipients.
     const query = { consistency, ...(recipients.length > 0 && { encryption: "none" }) };
-    await client(space).read({
+    await http.read({
       ...requestOf("GET /v1/snapshot", { query }),
       operationName,
-      take: async (body, endpoint) => {
-        for await (const bytes of chunksOf(body, { endpoint, idleTimeoutMs })) {
-          check.update(bytes);
-          await onChunk(bytes);
-        }
-        if (!check.isIntact()) throw interruptedError(endpoint, "the received data does not match its digest");
+      take: async (body, from) => {
+        for await (const bytes of snapshotChunks(body, { from, clock, idleTimeoutMs })) await onChunk(bytes);
       },
     });
     return null;
@@ -62,41 +58,4 @@ async function listSpaces(client: HttpClient, consistency?: "stale"): Promise<re
     if (error.code === "INVALID_REQUEST" && consistency !== undefined) return listSpaces(client); // no stale listings yet
     throw error;
   }
-}
-
-/** Throws UNREACHABLE if the transfer is interrupted, or stalls for longer than `idleTimeoutMs`. */
-async function* chunksOf(
-  body: ReadableStream<Uint8Array>,
-  { endpoint, idleTimeoutMs }: { readonly endpoint: string; readonly idleTimeoutMs: number },
-): AsyncIterable<Uint8Array> {
-  const reader = body.getReader();
-  const stall = new AbortController();
-  for (;;) {
-    const timer = setTimeout(() => {
-      stall.abort();
-      void reader.cancel();
-    }, idleTimeoutMs);
-    try {
-      const { done, value } = await reader.read();
-      if (stall.signal.aborted) throw interruptedError(endpoint, `it sent nothing for ${idleTimeoutMs} ms`);
-      if (done) return;
-      clearTimeout(timer);
-      yield value;
-    } catch (error) {
-      if (error instanceof ProaError) throw error;
-      throw interruptedError(endpoint, classifyFetchFailure(error).reason);
-    } finally {
-      clearTimeout(timer);
-    }
-  }
-}
-
-function interruptedError(endpoint: string, reason: string): ProaError {
-  return new ProaError(
-    "UNREACHABLE",
-    `Cannot ${operationName}: the transfer from ${endpoint} was interrupted (${reason})`,
-    {
-      hint: "nothing was changed: try again, perhaps with a longer --timeout",
-    },
-  );
 }

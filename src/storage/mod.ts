@@ -38,7 +38,6 @@ export {
   type RestoreOptions,
 } from "./restored_directory.ts";
 export {
-  DigestCheck,
   headBytesMax,
   metadataIn,
   SavedSnapshot,

@@ -6,7 +6,7 @@
  *     head      u32 magic, u32 format, u32 length, facts as JSON, u32 CRC-32 of the head up to here
  *     digest    SHA-256 of everything before it
  */
-import { createHash, type Hash } from "node:crypto";
+import { createHash } from "node:crypto";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
@@ -150,25 +150,6 @@ export function verifyDigest(file: RandomAccessFile): string {
   const digest = hash.digest("hex");
   if (Buffer.from(found).toString("hex") !== digest) throw new CorruptError("the file does not match its digest");
   return digest;
-}
-
-/** Verifies a streamed file against its trailing digest, in constant memory. */
-export class DigestCheck {
-  private readonly hash: Hash = createHash("sha256");
-  /** The last bytes received, which may be the digest. */
-  private tail = new Uint8Array(0);
-
-  update(bytes: Uint8Array): void {
-    const joined = Buffer.concat([this.tail, bytes]);
-    const hashableBytes = Math.max(0, joined.length - digestBytes);
-    this.hash.update(joined.subarray(0, hashableBytes));
-    this.tail = new Uint8Array(joined.subarray(hashableBytes));
-  }
-
-  /** Whether the received file is complete and intact. Call it once, after the last piece. */
-  isIntact(): boolean {
-    return Buffer.from(this.tail).equals(this.hash.digest());
-  }
 }
 
 /** The metadata of the file that begins with `head`. Throws {@link CorruptError}. */

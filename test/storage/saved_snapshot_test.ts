@@ -1,12 +1,12 @@
 /** Saved snapshots: round trips, corruption detection, and the atomic restore of a data directory. */
 import { describe, expect, test } from "bun:test";
+import { DigestCheck } from "../../src/client/backup_download.ts";
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../../src/lib/errors.ts";
 import { newMembership } from "../../src/raft/mod.ts";
 import {
   createRestoredDirectory,
-  DigestCheck,
   openDataDirectory,
   openRandomAccessFile,
   SavedSnapshot,

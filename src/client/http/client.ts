@@ -94,7 +94,7 @@ const storeResultCodes: ReadonlySet<string> = new Set([
 
 export class HttpClient {
   private readonly options: HttpClientOptions;
-  private readonly platform: Platform;
+  readonly platform: Platform;
   /** Holds the latency across requests. Each request records its setbacks separately. */
   private readonly network: Discovery;
 
@@ -208,7 +208,7 @@ export class HttpClient {
     });
   }
 
-  private remainingMs(): number {
+  remainingMs(): number {
     if (this.options.closing?.aborted === true) return 0;
     return Math.max(0, this.options.deadline - this.platform.clock.now());
   }

@@ -1,6 +1,7 @@
 /** Streams a backup of the whole cluster from one node, which fetches the spaces that it does not host from their hosts. */
+import { snapshotChunks } from "../../client/backup_download.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { BackupEncoder, DigestCheck, type MissingSpace } from "../../storage/mod.ts";
+import { BackupEncoder, type MissingSpace } from "../../storage/mod.ts";
 import { defaultSpace, type Space, featureLevels } from "../../wire/mod.ts";
 import { type Call, newestRevision, remainingMs, streamGuard } from "../call.ts";
 import { openSnapshot } from "../cluster/snapshots.ts";
@@ -70,6 +71,12 @@ export async function openBackup(call: Call, consistency: Consistency): Promise<
   };
 }
 
+/** Throws if a space has gone missing during the transfer, after a file name or a header announced `announced` missing spaces. */
+export function rejectNewlyMissing({ missing }: BackupStream, announced: number): void {
+  const lost = missing[announced];
+  if (lost !== undefined) throw new ProaError("UNREACHABLE", `Cannot save the space ${lost.space}: ${lost.reason}`);
+}
+
 async function openSpace(call: Call, consistency: Consistency): Promise<ReadableStream<Uint8Array>> {
   const { context, caller, deadline, forwardedTo } = call;
   const { node, router, group } = context;
@@ -88,24 +95,10 @@ async function* copy(
   encoder: BackupEncoder,
   { context: { clock, limits } }: Call,
 ): AsyncGenerator<Chunk> {
-  const reader = source.getReader();
-  const check = new DigestCheck();
-  const cancel = (): void => void reader.cancel().catch(() => undefined);
-  const interrupted = (cause?: unknown): never => {
-    throw cause instanceof ProaError ? cause : new ProaError("UNREACHABLE", "The transfer was interrupted", { cause });
-  };
-  try {
-    for (;;) {
-      const stopTimer = clock.at(clock.now() + limits.snapshotPauseMsMax, cancel);
-      const { done, value } = await reader.read().catch(interrupted).finally(stopTimer);
-      if (done) break;
-      check.update(value);
-      encoder.update(value);
-      yield new Uint8Array(value);
-    }
-    if (!check.isIntact()) interrupted();
-  } finally {
-    cancel();
+  const transfer = { from: "the host of the space", clock, idleTimeoutMs: limits.snapshotPauseMsMax };
+  for await (const bytes of snapshotChunks(source, transfer)) {
+    encoder.update(bytes);
+    yield new Uint8Array(bytes);
   }
 }
 

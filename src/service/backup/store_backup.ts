@@ -2,10 +2,9 @@
 import { createHash } from "node:crypto";
 import { type StoredBackup, type BackupName, backupName } from "./listing.ts";
 import type { BackupTarget } from "./target.ts";
-import type { BackupStream } from "./backup_stream.ts";
+import { type BackupStream, rejectNewlyMissing } from "./backup_stream.ts";
 import { encrypt } from "./encryption.ts";
-import { ProaError } from "../../lib/errors.ts";
-import { DigestCheck } from "../../storage/mod.ts";
+import { DigestCheck } from "../../client/backup_download.ts";
 
 export interface WrittenBackup extends StoredBackup {
   /** The SHA-256 of the stored bytes. */
@@ -28,9 +27,7 @@ export async function writeBackup(
       bytes += chunk.length;
       yield chunk;
     }
-    const newlyMissing = backup.missing[missingAtStart]; // the name may already promise a complete backup
-    if (newlyMissing !== undefined)
-      throw new ProaError("UNREACHABLE", `Cannot save the space ${newlyMissing.space}: ${newlyMissing.reason}`);
+    rejectNewlyMissing(backup, missingAtStart);
   }
   try {
     await target.write(name, chunks());

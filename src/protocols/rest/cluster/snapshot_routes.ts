@@ -1,6 +1,7 @@
 /** `GET /v1/snapshot`: a backup of the whole cluster. Under `/v1/spaces/{space}`: a snapshot of that space. */
+import { appendDigestHeader, newAppendedDigest } from "../../../client/backup_download.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
-import { openBackup } from "../../../service/backup/backup_stream.ts";
+import { openBackup, rejectNewlyMissing } from "../../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../../service/cluster/snapshots.ts";
 import type { Handler } from "../request/exchange.ts";
 import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
@@ -36,15 +37,40 @@ export const getSnapshot: Handler = async (exchange) => {
   }
   const omitted = namesSpace ? [] : context.node.spaces.list.map(({ name }) => name);
   const missing = "missing" in snapshot ? snapshot.missing.map(({ space }) => space) : omitted;
+  const appendsDigest = request.headers.get(appendDigestHeader) === "sha256";
   const headers = {
     ...viewHeaders(context),
     "content-type": "application/octet-stream",
     "content-disposition": `attachment; filename="${snapshot.fileName}${recipients.length > 0 ? ".age" : ""}"`,
     "cache-control": "no-store",
     ...(missing.length > 0 && { "x-proa-missing-spaces": missing.slice(0, namesMax).join(",") }),
+    ...(appendsDigest && { [appendDigestHeader]: "sha256" }),
     ...chunkedHeaders,
   };
-  const isHead = request.method === "HEAD";
-  if (isHead) snapshot.close();
-  return new ServerResponse(isHead ? null : await encrypt(snapshot.stream(), recipients), { status: 200, headers });
+  if (request.method === "HEAD") {
+    snapshot.close();
+    return new ServerResponse(null, { status: 200, headers });
+  }
+  const file = await encrypt(snapshot.stream(), recipients);
+  const confirm = (): void => {
+    if ("missing" in snapshot) rejectNewlyMissing(snapshot, missing.length);
+  };
+  return new ServerResponse(appendsDigest ? withDigest(file, confirm) : file, { status: 200, headers });
 };
+
+/** Appends a digest of `file`, unless `confirm` throws. A client can check it without the key of an encrypted file. */
+function withDigest(file: ReadableStream<Uint8Array>, confirm: () => void): ReadableStream<Uint8Array> {
+  const hash = newAppendedDigest();
+  return file.pipeThrough(
+    new TransformStream<Uint8Array, Uint8Array>({
+      transform(chunk, controller) {
+        hash.update(chunk);
+        controller.enqueue(chunk);
+      },
+      flush(controller) {
+        confirm();
+        controller.enqueue(hash.digest());
+      },
+    }),
+  );
+}

@@ -1,0 +1,170 @@
+/**
+ * Reads backups from the network, for the library, the commands and the nodes. The end of a response proves nothing: a
+ * proxy that speaks HTTP/1.0 to the node passes a broken connection on as a complete response.
+ */
+import { createHash, type Hash } from "node:crypto";
+import { requestOf } from "../api/build_request.ts";
+import { ProaError } from "../lib/errors.ts";
+import type { Platform } from "../runtime/platform.ts";
+import type { HttpClient } from "./http/client.ts";
+import { classifyFetchFailure } from "./http/fetch_failure.ts";
+
+export interface Transfer {
+  /** The sender, for error messages. */
+  readonly from: string;
+  readonly clock: Platform["clock"];
+  /** The longest wait for the next bytes. */
+  readonly idleTimeoutMs: number;
+}
+
+/** In a request, asks for a digest after the last byte of the file. In the response, confirms that. */
+export const appendDigestHeader = "x-proa-append-digest";
+
+/** Starts the appended digest. Without the prefix, the digest at the end of each snapshot in the file would pass for it. */
+export function newAppendedDigest(): Hash {
+  return createHash("sha256").update("proa");
+}
+
+const operationName = "save a backup";
+const digestBytes = 32;
+/** Added to the timeout, because the node may wait that long for a space in the middle of the file. */
+const pauseMarginMs = 10_000;
+/** Exceeds the header of age with 16 recipients, and the metadata of a snapshot. */
+const headBytesMax = 64 * 1024;
+/** Exceeds the manifest of a backup. */
+const tailBytesMin = 1024 * 1024;
+
+/** Passes the file to `write`, and returns the spaces that it lacks. `newClient` returns a client whose deadline starts now. */
+export async function downloadBackup(
+  newClient: () => HttpClient,
+  write: (bytes: Uint8Array) => unknown,
+): Promise<readonly string[]> {
+  const client = newClient();
+  const [{ clock }, idleTimeoutMs] = [client.platform, Math.round(client.remainingMs()) + pauseMarginMs];
+  let missing: readonly string[] = [];
+  const take = async (body: ReadableStream<Uint8Array>, from: string, headers: Headers): Promise<void> => {
+    const [transfer, startedAt] = [{ from, clock, idleTimeoutMs }, clock.now()];
+    const older = headers.has(appendDigestHeader) ? null : new OlderBackup();
+    const check = older === null ? new DigestCheck(newAppendedDigest()) : new DigestCheck();
+    for await (const chunk of chunksOf(body, transfer)) {
+      const beforeDigest = check.update(chunk);
+      older?.update(chunk);
+      const bytes = older === null ? beforeDigest : chunk;
+      try {
+        if (bytes.length > 0) await write(bytes);
+      } catch (cause) {
+        // A ProaError ends the request. Another attempt would pass the same bytes to `write` again.
+        throw new ProaError("LOCAL_RESOURCE", `Cannot ${operationName}: ${String(cause)}`, { cause });
+      }
+    }
+    const hasSenderSurvived = async (): Promise<boolean> => {
+      const elapsedMs = clock.now() - startedAt;
+      const status = await newClient().tryCall(from, "GET /api/status", {}, idleTimeoutMs);
+      return status !== null && (`${status.node_id}` !== headers.get("x-proa-node") || status.uptime_ms >= elapsedMs);
+    };
+    const isIntact = older?.isEncrypted === true ? await hasSenderSurvived() : check.isIntact();
+    if (!isIntact || older?.endsEarly === true) throw interruptedError(transfer, "the file is incomplete");
+    missing = older?.missing ?? headers.get("x-proa-missing-spaces")?.split(",") ?? [];
+  };
+  const headers = { [appendDigestHeader]: "sha256" };
+  await client.read({ ...requestOf("GET /v1/snapshot", {}), headers, operationName, take });
+  return missing;
+}
+
+/** Yields the unencrypted snapshot of one space. Throws UNREACHABLE if it stalls, is cut off or does not match its digest. */
+export async function* snapshotChunks(body: ReadableStream<Uint8Array>, transfer: Transfer): AsyncIterable<Uint8Array> {
+  const check = new DigestCheck();
+  for await (const chunk of chunksOf(body, transfer)) {
+    check.update(chunk);
+    yield chunk;
+  }
+  if (!check.isIntact()) throw interruptedError(transfer, "the received data does not match its digest");
+}
+
+async function* chunksOf(body: ReadableStream<Uint8Array>, transfer: Transfer): AsyncIterable<Uint8Array> {
+  const { clock, idleTimeoutMs } = transfer;
+  const reader = body.getReader();
+  const read = (): Promise<Uint8Array | undefined> =>
+    new Promise((resolve, reject) => {
+      const stopTimer = clock.at(clock.now() + idleTimeoutMs, () =>
+        reject(interruptedError(transfer, `it sent nothing for ${idleTimeoutMs} ms`)),
+      );
+      reader
+        .read()
+        .finally(stopTimer)
+        .then(({ value }) => resolve(value), reject);
+    });
+  try {
+    for (let chunk = await read(); chunk !== undefined; chunk = await read()) yield chunk;
+  } catch (error) {
+    throw error instanceof ProaError ? error : interruptedError(transfer, classifyFetchFailure(error).reason);
+  } finally {
+    reader.cancel().catch(() => undefined);
+  }
+}
+
+function interruptedError({ from }: Transfer, reason: string): ProaError {
+  return new ProaError(
+    "UNREACHABLE",
+    `Cannot ${operationName}: the transfer from ${from} was interrupted (${reason})`,
+    {
+      hint: "nothing was changed: try again, perhaps with a longer --timeout",
+    },
+  );
+}
+
+/** Verifies a streamed file against its trailing digest, in constant memory. */
+export class DigestCheck {
+  /** The last bytes received, which may be the digest. */
+  private tail = new Uint8Array(0);
+
+  constructor(private readonly hash: Hash = createHash("sha256")) {}
+
+  /** Returns the next bytes that are known to precede the digest. */
+  update(bytes: Uint8Array): Uint8Array {
+    const joined = Buffer.concat([this.tail, bytes]);
+    const hashed = new Uint8Array(joined.subarray(0, Math.max(0, joined.length - digestBytes)));
+    this.hash.update(hashed);
+    this.tail = new Uint8Array(joined.subarray(hashed.length));
+    return hashed;
+  }
+
+  /** Whether the received file is complete and intact. Call it once, after the last piece. */
+  isIntact(): boolean {
+    return Buffer.from(this.tail).equals(this.hash.digest());
+  }
+}
+
+/** Both ends of a backup from a node up to 0.3.0, which appends no digest. See src/storage/backup_file.ts for the format. */
+class OlderBackup {
+  private head = "";
+  private tail = "";
+  private size = 0;
+
+  update(chunk: Uint8Array): void {
+    const text = Buffer.from(chunk).toString("latin1");
+    this.head += text.slice(0, headBytesMax - this.head.length);
+    this.tail = (this.tail.length > 2 * tailBytesMin ? this.tail.slice(-tailBytesMin) : this.tail) + text;
+    this.size += chunk.length;
+  }
+
+  get isEncrypted(): boolean {
+    return this.head.startsWith("age-encryption.org/");
+  }
+
+  /** Whether the file ends between two of its parts. The snapshot of `default` alone has a valid digest too. */
+  get endsEarly(): boolean {
+    if (!this.isEncrypted) return Number(/"otherSpaces":(\d+)/.exec(this.head)?.[1] ?? 0) > 0 && this.missing === null;
+    // After its header, age has a nonce and chunks of 64 KiB with a tag each. The last chunk is rarely full.
+    const [nonceBytes, tagBytes] = [16, 16];
+    const headerBytes = /^[^]*?\n--- .*\n/.exec(this.head)?.[0].length ?? this.size;
+    return (this.size - headerBytes - nonceBytes) % (64 * 1024 + tagBytes) <= tagBytes;
+  }
+
+  /** The missing spaces according to the manifest; null if the file has no readable manifest. */
+  get missing(): readonly string[] | null {
+    const { tail } = this;
+    const list = /^"missing":(\[[^\n]*?\])\} *[^]{4}prbk[^]{40}$/.exec(tail.slice(tail.lastIndexOf('"missing":')))?.[1];
+    return list === undefined ? null : (JSON.parse(list) as { readonly space: string }[]).map(({ space }) => space);
+  }
+}
