@@ -60,9 +60,8 @@ export class AtomicFile {
   /** Removes the temporary file. Does nothing after a commit. */
   abort(): void {
     const { descriptor } = this;
-    if (descriptor === null) return;
     this.descriptor = null;
-    closeSync(descriptor);
+    if (descriptor !== null) closeSync(descriptor);
     rmSync(this.temporary, { force: true });
     process.off("exit", this.onExit);
   }

@@ -1,7 +1,7 @@
 /** Finds the backup that an address stands for: a file, a directory, or an S3 address. */
 import { statSync, existsSync } from "node:fs";
 import { join, posix } from "node:path";
-import { type BackupSource, withCopy } from "./plain_file.ts";
+import type { BackupSource } from "./plain_file.ts";
 import { isS3Address, parseS3Address } from "../service/backup/s3_address.ts";
 import { openTarget } from "../service/backup/open_target.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -24,8 +24,8 @@ export interface BackupAccess {
 type Ambiguity = "reject" | "note";
 
 /**
- * Calls `work` with a local file or directory for `address`. For a target of scheduled backups, the newest backup is
- * chosen. A file in S3 is downloaded to a temporary directory.
+ * Calls `work` with the file or directory for `address`. For a target of scheduled backups, the newest backup is
+ * chosen. A file in S3 is downloaded when it is read.
  */
 export async function withLocalBackup<T>(
   address: string,
@@ -48,7 +48,7 @@ export async function withLocalBackup<T>(
   if (file === null) throw new ProaError("NOT_FOUND", `Cannot read ${address}: it holds no scheduled backup`);
   const name = target.addressOf(file);
   if (file.endsWith(".age")) requireIdentity(identities, name);
-  return withCopy(name, [target.read(file)], (copy) => work({ path: copy, name, identities }));
+  return work({ path: "-", input: target.read(file), name, identities });
 }
 
 async function newestIn(

@@ -3,13 +3,7 @@ import { statSync } from "node:fs";
 import { isBoltFile } from "./bolt_file.ts";
 import { Store } from "../store/mod.ts";
 import { CorruptError, ProaError, wrongFormatIn } from "../lib/errors.ts";
-import {
-  BackupFile,
-  type RandomAccessFile,
-  type MissingSpace,
-  openRandomAccessFile,
-  type SavedSnapshot,
-} from "../storage/mod.ts";
+import { BackupFile, type RandomAccessFile, type MissingSpace, type SavedSnapshot } from "../storage/mod.ts";
 import { type BackupSource, withPlainFile } from "./plain_file.ts";
 import { ReplicaData } from "../raft_app/mod.ts";
 
@@ -33,8 +27,7 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
       hint: "specify a file that proa backup save wrote",
     });
   }
-  return withPlainFile(source, (plain) => {
-    const bytes = openRandomAccessFile(plain);
+  return withPlainFile(source, (bytes) => {
     try {
       if (isBoltFile(bytes)) return work.etcd(bytes);
       const backup = new BackupFile(bytes);
@@ -45,8 +38,6 @@ export function withBackup<T>(source: BackupSource, work: BackupReaders<T>): Pro
         hint: wrongFormatIn(error) !== null ? otherFileHint : corruptHint,
         cause: error,
       });
-    } finally {
-      bytes.close();
     }
   });
 }

@@ -1,29 +1,23 @@
-/** Decrypts and decompresses a file to a temporary copy, for readers that need random access. */
-import {
-  closeSync,
-  createReadStream,
-  createWriteStream,
-  mkdtempSync,
-  openSync,
-  readSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+/** Decrypts and decompresses a file to a temporary copy without a name, for readers that need random access. */
+import { createReadStream, statSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
+import { setImmediate } from "node:timers/promises";
 import zlib from "node:zlib";
-import { PassThrough, type Transform } from "node:stream";
+import { PassThrough, Readable, type Transform } from "node:stream";
 import { errorCode } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";
 import { binaryFormatOf, unsupportedFormatReason } from "../lib/text_encoding.ts";
 import { decrypt } from "../service/backup/encryption.ts";
+import { chunksOfFile, openRandomAccessFile, type RandomAccessFile, UnnamedFile } from "../storage/mod.ts";
 
 type Chunks = AsyncIterable<Uint8Array>;
 
 export interface BackupSource {
-  /** A file or a pipe; `-` is stdin. */
+  /** A file or a pipe; `-` is `input`. */
   readonly path: string;
+  /** Default: stdin. */
+  readonly input?: Chunks;
   /** What messages call the file. */
   readonly name: string;
   /** The secret keys for an encrypted file. */
@@ -36,54 +30,54 @@ const headBytes = 40;
 const layersMax = 3;
 
 /**
- * Runs `work` with `path`, or with a temporary copy of a pipe or of an age, gzip or zstd file. Throws USAGE for other
+ * Runs `work` with the file at `path`, or with a temporary copy of a pipe or of an age, gzip or zstd file. Throws USAGE for other
  * formats, DATA_CORRUPT if unpacking detects corruption (zstd does not report truncation), and LOCAL_RESOURCE if there is
  * no room for the copy.
  */
 export async function withPlainFile<T>(
-  { path, name, identities }: BackupSource,
-  work: (path: string) => T,
+  { path, input, name, identities }: BackupSource,
+  work: (file: RandomAccessFile) => T,
 ): Promise<T> {
-  const unpack = (current: string, layers: number): T | Promise<T> => {
-    const head = headOf(current);
-    const [format, formatError] = [binaryFormatOf(head), unsupportedFormatReason(head)];
-    if (Buffer.from(head).includes("BEGIN AGE ENCRYPTED FILE"))
-      throw new ProaError("USAGE", `Cannot use ${name}: it is encrypted as ASCII armor: decrypt it with age -d`);
-    if (formatError === null || format === "bbolt") return work(current);
-    if (format === null || layers === layersMax) throw new ProaError("USAGE", `Cannot use ${name}: ${formatError}`);
-    const stage =
-      format === "age"
-        ? (input: Chunks) => decrypt(input, identities, name)
-        : format === "gzip"
-          ? zlib.createGunzip()
-          : zstdDecompressor(name);
-    return withCopy(name, [createReadStream(current), stage], async (copy) => unpack(copy, layers + 1));
-  };
-  if (path !== "-" && statSync(path).isFile()) return unpack(path, 0);
-  return withCopy(name, [path === "-" ? process.stdin : createReadStream(path)], async (copy) => unpack(copy, 0));
+  let file =
+    path !== "-" && statSync(path).isFile()
+      ? openRandomAccessFile(path)
+      : await copyOf(name, path === "-" ? (input ?? process.stdin) : createReadStream(path));
+  try {
+    for (let layers = 0; ; layers++) {
+      const head = file.read({ position: 0, length: Math.min(headBytes, file.size) });
+      const [format, formatError] = [binaryFormatOf(head), unsupportedFormatReason(head)];
+      if (Buffer.from(head).includes("BEGIN AGE ENCRYPTED FILE"))
+        throw new ProaError("USAGE", `Cannot use ${name}: it is encrypted as ASCII armor: decrypt it with age -d`);
+      if (formatError === null || format === "bbolt") return work(file);
+      if (format === null || layers === layersMax) throw new ProaError("USAGE", `Cannot use ${name}: ${formatError}`);
+      const packed = Readable.from(chunksOfFile(file), { objectMode: false });
+      const unpacked = await (
+        format === "age"
+          ? copyOf(name, decrypt(packed, identities, name))
+          : copyOf(name, packed, format === "gzip" ? zlib.createGunzip() : zstdDecompressor(name))
+      ).finally(() => packed.destroy());
+      file.close();
+      file = unpacked;
+    }
+  } finally {
+    file.close();
+  }
 }
 
-/** Runs `work` with a temporary file that holds the bytes of `source`, after they have passed through `stage`. */
-export async function withCopy<T>(
-  source: string,
-  [chunks, stage = new PassThrough()]: readonly [Chunks, (Transform | ((input: Chunks) => Chunks))?],
-  work: (path: string) => Promise<T>,
-): Promise<T> {
-  let directory: string | null = null;
-  const remove = (): void => {
-    if (directory !== null) rmSync(directory, { recursive: true, force: true });
-  };
-  process.once("exit", remove); // a signal skips the finally block
+/** A temporary file that holds `chunks`, after they have passed through `stage`. The caller closes it. */
+async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassThrough()): Promise<RandomAccessFile> {
+  let copy: UnnamedFile | null = null;
   try {
-    directory = mkdtempSync(join(tmpdir(), "proa-snapshot-"));
-    const copy = join(directory, "copy");
-    await pipeline(chunks, stage as Transform, createWriteStream(copy, { mode: 0o600 }));
-    return await work(copy);
+    copy = new UnnamedFile(tmpdir());
+    pipeline(chunks, stage).catch(() => undefined); // the loop receives the same error
+    for await (const chunk of stage as Chunks) {
+      copy.append(chunk);
+      await setImmediate(); // all I/O here is synchronous, and would keep signal handlers from running
+    }
+    return copy;
   } catch (error) {
-    throw toProaError(error, source, tmpdir());
-  } finally {
-    remove();
-    process.off("exit", remove);
+    copy?.close();
+    throw toProaError(error, name, tmpdir());
   }
 }
 
@@ -94,16 +88,6 @@ function zstdDecompressor(name: string): Transform {
   throw new ProaError("USAGE", `Cannot use ${name}: ${reason}`, {
     hint: "unpack it with zstd -d, or use Node.js 22.15 or newer",
   });
-}
-
-function headOf(path: string): Uint8Array {
-  const head = new Uint8Array(headBytes);
-  const descriptor = openSync(path, "r");
-  try {
-    return head.subarray(0, readSync(descriptor, head, 0, headBytes, 0));
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 function toProaError(error: unknown, path: string, directory: string): unknown {

@@ -1,7 +1,5 @@
 /** Replaces the data of a diverged or rolled-back node by the data of the healthy majority. */
-import { appendFile } from "node:fs/promises";
 import { join } from "node:path";
-import { rmSync } from "node:fs";
 import {
   type DirectoryLocation,
   type Identity,
@@ -13,7 +11,7 @@ import {
   wrapFileErrors,
   readQuarantine,
   SavedSnapshot,
-  openRandomAccessFile,
+  UnnamedFile,
 } from "../storage/mod.ts";
 import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
@@ -128,20 +126,21 @@ async function download(
   job: RepairJob,
   { space, source, repair }: { readonly space: string; readonly source: RepairSource; readonly repair: ReplicaRepair },
 ): Promise<void> {
-  const path = join(job.directory, "repair.tmp");
-  const append = (bytes: Uint8Array): Promise<void> => appendFile(path, bytes, { mode: 0o600 });
+  const action = `download to ${job.directory}`;
   for (let attempt = 0; attempt < 3; attempt++) {
-    rmSync(path, { force: true });
-    await clusterSource("linearizable", job).read(space, append);
-    const snapshot = new SavedSnapshot(openRandomAccessFile(path));
+    const file = wrapFileErrors(action, () => new UnnamedFile(job.directory));
     try {
+      await clusterSource("linearizable", job).read(space, (bytes) => {
+        wrapFileErrors(action, () => file.append(bytes));
+        return Promise.resolve();
+      });
+      const snapshot = new SavedSnapshot(file);
       // The leader may still count this node's acknowledgements for any entry in its log.
       const { clusterId, index } = snapshot.facts;
       if (clusterId === job.identity.clusterId && index >= source.leader.last_index)
         return repair.add(snapshot, source.term);
     } finally {
-      snapshot.close();
-      rmSync(path);
+      file.close();
     }
   }
   throw repairError(`space ${space} does not commit its log`, "run proa doctor");

@@ -139,7 +139,11 @@ export function openRandomAccessFile(path: string): RandomAccessFile {
   };
 }
 
-function readFully(file: number, { position, length, into }: Parameters<RandomAccessFile["read"]>[0]): Uint8Array {
+/** Implements {@link RandomAccessFile.read} for a descriptor. */
+export function readFully(
+  file: number,
+  { position, length, into }: Parameters<RandomAccessFile["read"]>[0],
+): Uint8Array {
   const bytes = into !== undefined && into.length >= length ? into.subarray(0, length) : new Uint8Array(length);
   for (let done = 0; done < length;) {
     const count = readSync(file, bytes, done, length - done, position + done);
@@ -147,6 +151,13 @@ function readFully(file: number, { position, length, into }: Parameters<RandomAc
     done += count;
   }
   return bytes;
+}
+
+/** The bytes of `file` in order, each chunk in a buffer of its own. */
+export function* chunksOfFile(file: RandomAccessFile): Iterable<Uint8Array> {
+  const chunkBytes = 256 * 1024;
+  for (let position = 0; position < file.size; position += chunkBytes)
+    yield file.read({ position, length: Math.min(chunkBytes, file.size - position) });
 }
 
 /** A rename is durable only after its directory is synced. Skipped on Windows, which cannot open directories. */

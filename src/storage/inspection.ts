@@ -3,14 +3,15 @@
  * copy, because SQLite modifies a database when it opens it (it checkpoints the write-ahead log). The directory of a
  * running node is refused, because a copy of it would be inconsistent.
  */
-import { constants, copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { closeSync, existsSync, openSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { CorruptError, ProaError } from "../lib/errors.ts";
 import type { Entry, EntryId, GroupId, Index } from "../raft/mod.ts";
 import { SqliteError, type SqliteDatabase, type SqliteRow } from "../runtime/runtime.ts";
-import { commitFile, decodeNote, readCommitFile } from "./commit_note.ts";
+import { decodeNote, readCommitFile } from "./commit_note.ts";
 import { lockUsedDirectory, type DirectoryLocation } from "./directory_lock.ts";
-import { wrapFileErrors } from "./files.ts";
+import { chunksOfFile, openRandomAccessFile, wrapFileErrors } from "./files.ts";
 import { decodeDroppedGroups, selectDroppedGroups } from "./dropped_log_cleaner.ts";
 import {
   decodeEntry,
@@ -25,7 +26,7 @@ import {
   type GroupRow,
 } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
-import { findCorruptWalFrame } from "./wal_scan.ts";
+import { committedWalPages, findCorruptWalFrame } from "./wal_scan.ts";
 
 /** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
@@ -42,6 +43,9 @@ export interface InspectionOptions extends DirectoryLocation {
 /** How many entries are read at once. */
 const batchMax = 256;
 
+/** The bytes in the header of a database that has no write-ahead log (sqlite.org/fileformat.html). */
+const withoutWal = { position: 18, bytes: Uint8Array.of(1, 1) };
+
 /** Runs `callback` on a copy of the log in `directory`. Throws a `ProaError`: NOT_FOUND, DATA_LOCKED, DATA_CORRUPT or LOCAL_RESOURCE. */
 export function inspectDirectory<T>(location: InspectionOptions, callback: (log: StoredLog) => T): T {
   const { runtime, directory, scratch } = location;
@@ -50,14 +54,19 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       hint: "specify the --data directory of a node",
     });
   }
-  const copy = mkdtempSync(join(scratch, "proa-log-"));
+  const path = join(scratch, `proa-log-${randomUUID()}`);
+  const action = `copy the log in ${directory} to ${scratch}`;
+  const copy = wrapFileErrors(action, () => openSync(path, "wx", 0o600));
   try {
-    copyLog(location, copy);
-    const corruptFrame = findCorruptWalFrame(join(copy, `${databaseFile}-wal`)); // SQLite ignores such a frame
-    const database = runtime.openSqlite(join(copy, databaseFile));
+    const database = runtime.openSqlite(path);
     try {
+      // The copy loses its name while it is empty, so that no signal leaves data behind. On macOS and Windows, SQLite
+      // needs the name for as long as the file is open.
+      if (process.platform === "linux") rmSync(path);
+      const corruptFrame = wrapFileErrors(action, () => copyLog(location, copy));
+      database.exec("PRAGMA journal_mode = MEMORY");
       upgradeTables(database);
-      return callback(new StoredLog(database, { directory: copy, corruptFrame }));
+      return callback(new StoredLog(database, { directory, corruptFrame }));
     } finally {
       database.close();
     }
@@ -71,20 +80,29 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       cause: error,
     });
   } finally {
-    rmSync(copy, { recursive: true, force: true });
+    closeSync(copy);
+    rmSync(path, { force: true });
   }
 }
 
-/** Copies the log of a directory that no node writes to. */
-function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, copy: string): void {
+/**
+ * Writes the database and its write-ahead log as one file to the descriptor `copy`, because SQLite finds a write-ahead
+ * log only by name. Returns the first corrupt frame, if any.
+ */
+function copyLog({ runtime, directory, isLocked = false }: InspectionOptions, copy: number): number | null {
   const lock = isLocked ? null : lockUsedDirectory({ runtime, directory });
   try {
-    wrapFileErrors(`copy the log in ${directory} to ${copy}`, () => {
-      for (const name of [databaseFile, `${databaseFile}-wal`, commitFile]) {
-        const path = join(directory, name);
-        if (existsSync(path)) copyFileSync(path, join(copy, name), constants.COPYFILE_FICLONE);
-      }
-    });
+    const path = join(directory, databaseFile);
+    const original = openRandomAccessFile(path);
+    try {
+      for (const chunk of chunksOfFile(original)) writeFileSync(copy, chunk);
+    } finally {
+      original.close();
+    }
+    for (const { position, bytes } of [...committedWalPages(`${path}-wal`), withoutWal])
+      for (let done = 0; done < bytes.length;)
+        done += writeSync(copy, bytes, done, bytes.length - done, position + done);
+    return findCorruptWalFrame(`${path}-wal`);
   } finally {
     lock?.release();
   }

@@ -20,6 +20,7 @@ export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspect
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
 export {
+  chunksOfFile,
   createDirectory,
   syncDirectory,
   wrapFileErrors,
@@ -46,6 +47,7 @@ export {
 } from "./saved_snapshot.ts";
 export { openSnapshotFiles } from "./snapshot_files.ts";
 export * from "./snapshots.ts";
+export { UnnamedFile } from "./unnamed_file.ts";
 export { DiskSpace } from "./disk_space.ts";
 export { type Quarantine, readQuarantine, writeQuarantine } from "./quarantine.ts";
 export { ReplicaRepair } from "./replica_repair.ts";

@@ -23,12 +23,29 @@ type Checksum = readonly [first: number, second: number];
 
 /** The number of the first corrupt (not merely torn) frame, from 1; 0 for the header; null if there is none. */
 export function findCorruptWalFrame(path: string): number | null {
-  if (!existsSync(path)) return null;
-  const bytes = readFileSync(path);
-  if (bytes.length <= headerBytes) return null; // no transaction was ever written to it
-  const wal = new Wal(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
+  const wal = readWal(path);
+  if (wal === null) return null;
   if (!wal.hasValidHeader()) return 0; // it was synced before the first frame was written
   return wal.corruptFrame();
+}
+
+/** A page of the database, and its position there in bytes. */
+export interface WalPage {
+  readonly position: number;
+  readonly bytes: Uint8Array;
+}
+
+/** The writes of a checkpoint, in order: the pages of all transactions that are complete before the first bad frame. */
+export function committedWalPages(path: string): readonly WalPage[] {
+  const wal = readWal(path);
+  return wal?.hasValidHeader() === true ? wal.committedPages() : [];
+}
+
+/** Null if no transaction was ever written. */
+function readWal(path: string): Wal | null {
+  if (!existsSync(path)) return null;
+  const bytes = readFileSync(path);
+  return bytes.length <= headerBytes ? null : new Wal(new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength));
 }
 
 class Wal {
@@ -44,6 +61,20 @@ class Wal {
 
   hasValidHeader(): boolean {
     return this.view.getUint32(0) >>> 1 === magic >>> 1 && equal(this.headerChecksum(), this.checksumAt(24));
+  }
+
+  committedPages(): readonly WalPage[] {
+    let length = 0;
+    for (let frame = 0, checksum = this.headerChecksum(); this.continues(frame, checksum); frame++) {
+      checksum = this.storedChecksum(frame);
+      if (this.commits(frame)) length = frame + 1;
+    }
+    const { view } = this;
+    const pageBytes = this.frameBytes - frameHeaderBytes;
+    return Array.from({ length }, (_, frame) => ({
+      position: (view.getUint32(this.start(frame)) - 1) * pageBytes,
+      bytes: new Uint8Array(view.buffer, view.byteOffset + this.start(frame) + frameHeaderBytes, pageBytes),
+    }));
   }
 
   /** The first frame that is bad although a later transaction was begun, from 1; null if there is none. */

@@ -1,6 +1,6 @@
 /** Decompression for readers that need a plain file. */
 import { expect, test } from "bun:test";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -8,17 +8,15 @@ import { withPlainFile } from "../../src/recovery/plain_file.ts";
 
 const content = Buffer.from("a snapshot, ".repeat(10_000));
 
-test("plain and compressed files yield the same bytes, and the temporary copy is removed", () =>
+test("plain and compressed files yield the same bytes", () =>
   inTempDirectory(async (directory) => {
     const file = join(directory, "file");
     for (const bytes of [content, gzipSync(content), zstdCompressSync(content)]) {
       writeFileSync(file, bytes);
-      const { path, read } = await withPlainFile({ path: file, name: file, identities: [] }, (path) => ({
-        path,
-        read: readFileSync(path),
-      }));
-      expect(read.equals(content)).toBe(true);
-      expect([path === file, existsSync(path)]).toEqual([bytes === content, bytes === content]);
+      const read = await withPlainFile({ path: file, name: file, identities: [] }, (plain) =>
+        plain.read({ position: 0, length: plain.size }),
+      );
+      expect(content.equals(read)).toBe(true);
     }
   }));
 
