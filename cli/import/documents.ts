@@ -1,6 +1,5 @@
 /** Reads the formats that are parsed as a whole: YAML, TOML, INI, Java properties and nested JSON. */
 import { namesIn, parseKeepingDigits, parseStrict, parseWithComments } from "./json_text.ts";
-import { badLine, pairOf, type Pair } from "./pair.ts";
 import { badDocument, flatten, type FlatDocument } from "./tree.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { decodeText, withLineFeeds } from "../../src/lib/text_encoding.ts";
@@ -32,7 +31,7 @@ export async function readDocument(
     const latin1 = bytes.toString("latin1");
     if (form !== "properties" || notLatin1.test(latin1)) throw badDocument(decoded.reason);
     const note = "the file is not UTF-8, so it was read as ISO-8859-1, as in Java";
-    return { ...(await readProperties(withLineFeeds(latin1), options.document)), form, notes: [note] };
+    return { ...(await readText(withLineFeeds(latin1), form, options)), form, notes: [note] };
   }
   const text = withLineFeeds(decoded.text).replaceAll("\n\uFEFF", "\n"); // the byte-order mark of a concatenated file
   if (form === "sections") return (await import("./toml_or_ini.ts")).readTomlOrIni(text, options.file ?? "-");
@@ -46,9 +45,9 @@ async function readText(text: string, form: DocumentFormat, options: DocumentOpt
     case "toml":
       return (await import("./toml_pairs.ts")).readToml(text);
     case "ini":
-      return (await import("./ini_pairs.ts")).readIni(text);
+      return (await import("./ini_pairs.ts")).readIni(text, options.file);
     case "properties":
-      return readProperties(text, options.document);
+      return (await import("./properties_pairs.ts")).readProperties(text, options.document);
     case "json":
       return readNestedJson(text);
   }
@@ -76,30 +75,4 @@ async function readNestedJson(content: string): Promise<FlatDocument> {
     return found;
   };
   return flatten(parseKeepingDigits(text), { first: text.slice(0, text.search(/\S/)).split("\n").length, lineOf });
-}
-
-async function readProperties(text: string, wanted: string | undefined): Promise<FlatDocument> {
-  const { default: properties } = await import("dot-properties");
-  const pairs: Pair[] = [];
-  let [line, counted] = [1, 0];
-  // Spring separates the documents of profiles by #---. Merging them would give every key the last profile's value.
-  const documentOf = new Map<string, number>();
-  let document = 1;
-  for (const node of properties.parseLines(text, true)) {
-    if (node instanceof properties.Comment && /^[#!]---\s*$/.test(node.comment)) document++;
-    if (!(node instanceof properties.Pair) || (wanted !== undefined && Number(wanted) !== document)) continue;
-    const [start, , , end] = node.range;
-    line += text.slice(counted, start).split("\n").length - 1;
-    counted = start;
-    // Java rejects a malformed \u escape; the parser would drop its backslash.
-    if (/\\u(?![0-9a-fA-F]{4})/.test(text.slice(start, end).replaceAll("\\\\", "")))
-      throw badLine(line, "\\u must be followed by four hexadecimal digits", "write a backslash twice");
-    if ((documentOf.get(node.key) ?? document) !== document)
-      throw badLine(line, `a later document, after #---, sets ${node.key} again`, "select one with --document NUMBER");
-    documentOf.set(node.key, document);
-    pairs.push(pairOf({ key: node.key, value: node.value }, line));
-  }
-  if (wanted !== undefined && !(/^[1-9]\d*$/.test(wanted) && Number(wanted) <= document))
-    throw badLine(0, `the input has no document ${wanted}`, `--document takes a number from 1 to ${document}`);
-  return { pairs, nulls: [] };
 }
