@@ -23,6 +23,7 @@ const noteTexts = {
   marker: "a ; or # was kept as part of the value",
   repeated: "the values of a repeated name were stored as a JSON list",
   backslash: "backslashes inside quotes were kept as written",
+  joined: "the following lines were read as part of the value",
 } as const;
 
 type Note = keyof typeof noteTexts;
@@ -32,10 +33,12 @@ const sectionHeader = /^\[(?!\[[^\]]*\]\])(.+?)\]\s*(?:[;#].*)?$/;
 const bareName = /^([\w.-]+)(?:\s+[;#].*)?$/;
 const includeDirective = /^(!include(?:dir)?)(\s.*)$/;
 const commentOrEnd = /^\s*(?:[;#]|$)/;
+/** The files of git, MySQL, PHP, EditorConfig and systemd, in which indentation has no meaning. */
+const ignoresIndentation = /(?:gitconfig|git[/\\]config|php\.ini|\.(?:gitmodules|cnf|editorconfig|service))$/i;
 
 /** `text` has LF line endings. Throws USAGE. */
-export function readIni(text: string): IniDocument {
-  const reader = new IniReader(text.split("\n"));
+export function readIni(text: string, file = "-"): IniDocument {
+  const reader = new IniReader(text.split("\n"), !ignoresIndentation.test(file));
   const entries = [...reader.entries()];
   const groups = new Map<string, { readonly line: number; readonly values: string[]; isList: boolean }>();
   for (const { key, line, value } of entries) {
@@ -53,16 +56,26 @@ export function readIni(text: string): IniDocument {
     const lines = reader.noted[note as Note];
     return lines.length === 0 ? [] : `${reason}: line ${shortList(lines)}`;
   });
+  if (pairs.length === 0) notes.push("the input was read as INI, and has only section headers and comments");
   return { pairs, nulls: [], entries, notes };
 }
 
 class IniReader {
   /** The lines that each note applies to. */
-  readonly noted: Readonly<Record<Note, number[]>> = { comment: [], marker: [], repeated: [], backslash: [] };
+  readonly noted: Readonly<Record<Note, number[]>> = {
+    comment: [],
+    marker: [],
+    repeated: [],
+    backslash: [],
+    joined: [],
+  };
   /** The index of the next line, which is also the number of the latest line. */
   private next = 0;
 
-  constructor(private readonly lines: readonly string[]) {}
+  constructor(
+    private readonly lines: readonly string[],
+    private readonly joinsIndented: boolean,
+  ) {}
 
   *entries(): Generator<IniEntry, void, void> {
     let prefix = "";
@@ -77,6 +90,7 @@ class IniReader {
       }
       const [name, rest] = splitEntry(text, line);
       const value = rest === null ? { value: "", isQuoted: false } : this.readValue(rest, indentOf(raw));
+      if (this.next > line) this.noted.joined.push(line);
       yield { key: prefix + name, line, ...value };
     }
   }
@@ -90,7 +104,7 @@ class IniReader {
     const end = /^["']/.test(text) ? quotedEnd(joined.trim()) : -1;
     const isQuoted = end !== -1 && commentOrEnd.test(joined.trim().slice(end + 1));
     const first = isQuoted ? joined.trim().slice(0, end + 1) : this.withoutComment(joined, line);
-    const indented = this.readIndented(first, indent);
+    const indented = this.joinsIndented ? this.readIndented(first, indent) : [];
     if (indented.length > 0) return { value: [first, ...indented].join("\n").trim(), isQuoted: false };
     if (!isQuoted) return { value: first, isQuoted };
     return { value: first.startsWith('"') ? this.unescaped(first.slice(1, -1), line) : first.slice(1, -1), isQuoted };

@@ -83,6 +83,11 @@ export class JsonReader {
         this.pages.endPage(value, line);
         return [];
       }
+      if (mayBeKeyCount(value))
+        this.otherGap ??= {
+          line,
+          reason: "it looks like the output of kv ls --count; if it is data, pass --from json",
+        };
     }
     if (position === "kvs") this.pages.addKey(value);
     const wrapped = this.from === null ? wrappedRecords(value, line) : null;
@@ -170,12 +175,15 @@ export class JsonReader {
 /** Whether `value` is the output of etcdctl, `proa kv ls --json` or `GET /v1/kv` with its `kvs` removed. */
 function isResponseEnvelope(value: Fields): boolean {
   const names = ["header", "revision", "applied", "kvs", "more", "count", "next"];
-  const { header, kvs, revision, count } = value;
-  const isCount = typeof revision === "number" && typeof count === "number";
+  const { header, kvs } = value;
   return (
-    ((isRecord(header) && "revision" in header) || Array.isArray(kvs) || (isCount && Object.keys(value).length <= 3)) &&
+    ((isRecord(header) && "revision" in header) || Array.isArray(kvs)) &&
     Object.keys(value).every((name) => names.includes(name))
   );
+}
+
+function mayBeKeyCount({ revision, count, ...others }: Fields): boolean {
+  return typeof revision === "number" && typeof count === "number" && Object.keys(others).length === 0;
 }
 
 /**

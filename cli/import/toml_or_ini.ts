@@ -1,6 +1,7 @@
 /** Decides between TOML and INI for input with sections. Many INI files are valid TOML, with other values. */
 import { hasIniName } from "./detection.ts";
 import { readIni, type IniDocument, type IniEntry } from "./ini_pairs.ts";
+import { shortList } from "./pair.ts";
 import { readToml } from "./toml_pairs.ts";
 import type { FlatDocument } from "./tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
@@ -12,25 +13,37 @@ const tomlSyntax = /^[ \t]*\[\[|^[\w \t."-]+=[ \t]*(?:"""|'''|\[[ \t]*$)/m;
 /** An array of strings or an inline table, which INI files seldom have. */
 const tomlValue = /^(?:\[\s*["'{[]|\{\s*[\w.-]+\s*=)/;
 
-/** Reads valid TOML as TOML, unless the file is named as INI or TOML changes a value of a file that may be INI. Throws USAGE. */
+/** Reads valid TOML as TOML, unless the file is named as INI. A note says if the other format may be meant. Throws USAGE. */
 export function readTomlOrIni(text: string, file: string): FlatDocument & { readonly form: "toml" | "ini" } {
-  const ini = unlessRejected(() => readIni(text));
+  const ini = unlessRejected(() => readIni(text, file));
   if (ini !== null && hasIniName(file)) return { ...ini, form: "ini" };
   if (tomlSyntax.test(text)) return { ...readToml(text), form: "toml" };
   const toml = unlessRejected(() => readToml(text));
-  if (toml === null) return { ...(ini ?? readIni(text)), form: "ini" };
-  const changed = ini === null ? undefined : firstChanged(ini, toml);
-  if (ini === null || changed === undefined) return { ...toml, form: "toml" };
-  if (!ini.entries.some(({ value, isQuoted }) => !isQuoted && tomlValue.test(value))) return { ...ini, form: "ini" };
-  const note = `the input was read as TOML, which rewrites the value of line ${changed.line}; --from ini keeps it`;
+  if (toml === null) {
+    const { notes = [], ...document } = ini ?? readIni(text, file);
+    const mayBeToml = document.entries.some(({ value, isQuoted }) => isQuoted || tomlValue.test(value));
+    const note = "the input is not valid TOML, so it was read as INI; --from toml shows the error";
+    return { ...document, form: "ini", notes: mayBeToml ? [...notes, note] : notes };
+  }
+  const rewritten = ini === null ? [] : rewrittenEntries(ini, toml);
+  // The author of "C:\temp" does not mean a tab.
+  if (
+    ini !== null &&
+    rewritten.some(({ isQuoted }) => isQuoted) &&
+    !ini.entries.some(({ value }) => tomlValue.test(value))
+  )
+    return { ...ini, form: "ini" };
+  const lines = rewritten.map(({ line }) => line);
+  if (lines.length === 0) return { ...toml, form: "toml" };
+  const note = `the input was read as TOML, which rewrites the value of line ${shortList(lines)}; --from ini keeps it`;
   return { ...toml, form: "toml", notes: [note] };
 }
 
-/** The first number, date, list or Windows path that TOML does not store as written. */
-function firstChanged(ini: IniDocument, toml: FlatDocument): IniEntry | undefined {
+/** The numbers, dates, lists and Windows paths that TOML does not store as written. */
+function rewrittenEntries(ini: IniDocument, toml: FlatDocument): readonly IniEntry[] {
   const pathOf = (key: string): string => key.replace(/["'\s]/g, "").replaceAll(".", "/");
   const values = new Map(toml.pairs.map(({ command }) => [pathOf(utf8Text(command.key) ?? ""), command.value]));
-  return ini.entries.find(({ key, value, isQuoted }) => {
+  return ini.entries.filter(({ key, value, isQuoted }) => {
     const stored = utf8Text(values.get(pathOf(key)) ?? new Uint8Array());
     if (isQuoted) return windowsPath.test(value) && stored !== value;
     if (/^\[[-+\d]/.test(value)) return stored !== value.replace(/\s+|,(?=\s*\])/g, "");

@@ -34,7 +34,7 @@ test("a dump that omits keys or values is recognized in any field order", async 
     [{ kvs: [etcdKey], more: true }, "more keys follow"],
     [{ revision: 2, kvs: [proaKey], more: true, next: "b" }, "more keys follow"],
     [{ revision: 2, applied: 5, kvs: [proaKey], more: true, next: "b" }, "more keys follow"],
-    [{ revision: 2, count: 2 }, "holds 0 of 2 keys"],
+    [{ revision: 2, count: 2 }, "kv ls --count"],
     [{ apiVersion: "v1", kind: "List", items: [configMap], metadata: { continue: "x" } }, "more objects follow"],
     [{ action: "get", node: { key: "/", dir: true, nodes: [{ key: "/d", dir: true }] } }, "recursive=true"],
   ] as const) {

@@ -5,9 +5,6 @@ import { chunksOf, importedFrom } from "./imported.ts";
 
 test("INI values are stored as written, with or without a file name", async () => {
   for (const [content, ...expected] of [
-    ["[app]\nversion = 1.10\nphone = +4930123", "app/version=1.10", "app/phone=+4930123"],
-    ['[a]\nname = "x"\nmask = 0x1F\nn = 1_000 # c', "a/name=x", "a/mask=0x1F", "a/n=1_000"],
-    ["[a]\nat = 2024-01-02 03:04:05", "a/at=2024-01-02 03:04:05"],
     ['[a]\ndir = "C:\\temp\\new"', "a/dir=C:\\temp\\new"],
     ["; key\nmode = 0755\nmax.size = 8M ; c", "mode=0755", "max.size=8M"],
     ["root = true\nempty =\n[*.{c,h}] ; c\nsize = 4", "root=true", "empty=", "*.{c,h}/size=4"],
@@ -67,6 +64,8 @@ test("other formats are not mistaken for INI", async () => {
   for (const [file, content, ...expected] of [
     ["-", '[a]\nb.c = "x\\ty"\nn = 1.5', "toml", "a/b/c=x\ty", "a/n=1.5"],
     ["-", '[a]\nn = 1_000\nl = ["x"]', "toml", "a/n=1000", 'a/l=["x"]'],
+    ["-", "[a]\nn = 1_000", "toml", "a/n=1000"],
+    ["-", '{"revision":3,"count":2}', "json", "revision=3", "count=2"],
     ["-", "[[a]]\nn = 0x10", "toml", 'a=[{"n":16}]'],
     ["a.ini", "[[a]]\nn = 1", "toml", 'a=[{"n":1}]'],
     ["a.toml", "[a]\nn = 0x10", "toml", "a/n=16"],
@@ -101,8 +100,29 @@ test("notes name the lines that another dialect would read differently", async (
     "a ; or # was kept as part of the value: line 3",
     "the values of a repeated name were stored as a JSON list: line 5",
     "backslashes inside quotes were kept as written: line 6",
+    "the input is not valid TOML, so it was read as INI; --from toml shows the error",
   ]);
+  expect(await notesOf("[a,b]")).toEqual([expect.stringContaining("only section headers")]);
+  for (const lines of ["b =\n  c = 1", "b = x=y\n  c=1", "b = x\n  skip-c", "b: x\n  c: 1", "b = x, \\\nc = 1"])
+    expect(await notesOf(`[a]\n${lines}`)).toEqual(["the following lines were read as part of the value: line 2"]);
   expect(await notesOf('[a]\nl = ["x"]\nv = 1.10')).toEqual([
     "the input was read as TOML, which rewrites the value of line 3; --from ini keeps it",
   ]);
+});
+
+test("valid TOML is INI only if its file name says so, and otherwise gets a note", async () => {
+  for (const [content = "", ...expected] of [
+    ["[app]\nversion = 1.10\nphone = +4930123", "app/version=1.10", "app/phone=+4930123"],
+    ['[a]\nname = "x"\nmask = 0x1F\nn = 1_000 # c', "a/name=x", "a/mask=0x1F", "a/n=1_000"],
+    ["[a]\nat = 2024-01-02 03:04:05", "a/at=2024-01-02 03:04:05"],
+  ]) {
+    expect(await importedFrom(content, null, { file: "a.ini" })).toEqual(["ini", ...expected]);
+    const { form, notes } = await sourceOf(chunksOf(content), null);
+    expect([form, notes]).toEqual(["toml", [expect.stringContaining("--from ini keeps it")]]);
+  }
+});
+
+test("indentation never continues a value in the files of git and MySQL", async () => {
+  for (const file of [".gitconfig", "repo/.git/config", "my.cnf"])
+    expect(await importedFrom("[a]\nb =\n  c = 1\n\td", null, { file })).toEqual(["ini", "a/b=", "a/c=1", "a/d="]);
 });
