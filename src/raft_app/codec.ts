@@ -7,24 +7,41 @@ import type { Codec } from "./types.ts";
 const depthMax = { command: 100, any: 1000 };
 const escapedStringType = 4;
 /**
- * Wraps an array with escaped items, a `Buffer`, or `undefined`. Version 0.2.0 only unwraps it, so in a mixed cluster it
- * reads the last two as `Uint8Array` and null, as it always has.
+ * Wraps an array with escaped items, a `Buffer`, or `undefined`. Version 0.2.0 only unwraps it, and so reads the last two
+ * as `Uint8Array` and null. Its clusters must therefore be written to with {@link encodePlain}.
  */
 const wrapperType = 5;
+
+const exact = createCodec({ isExact: true, isCanonical: false });
+const plain = createCodec({ isExact: false, isCanonical: false });
+let active = exact;
 
 /**
  * Supports JSON values, `Uint8Array`, `Buffer`, `Date`, `Map`, `Set` and `bigint`. Class instances decode as plain objects.
  */
-export const messagePack: Codec = createCodec({ isCanonical: false });
+export const messagePack: Codec = { encode: (value) => active.encode(value), decode: (bytes) => exact.decode(bytes) };
 
 /** For comparing states. It ignores the order of properties, which can change when a state is restored. */
-export const canonicalMessagePack: Codec = createCodec({ isCanonical: true });
+export const canonicalMessagePack: Codec = createCodec({ isExact: false, isCanonical: true });
 
-function createCodec({ isCanonical }: { readonly isCanonical: boolean }): Codec {
+/**
+ * Encodes while {@link messagePack} writes the bytes of version 0.2.0, which all releases decode alike. The switch is not
+ * an argument because an application's codec may call `messagePack` itself, for example to compress its output.
+ */
+export function encodePlain(codec: Codec, value: unknown): Uint8Array {
+  active = plain;
+  try {
+    return codec.encode(value);
+  } finally {
+    active = exact;
+  }
+}
+
+function createCodec({ isExact, isCanonical }: { readonly isExact: boolean; readonly isCanonical: boolean }): Codec {
   const extensionCodec = new ExtensionCodec();
   const encoder = new Encoder({ extensionCodec, ignoreUndefined: true, maxDepth: depthMax.any, sortKeys: isCanonical });
   const decoder = new Decoder({ extensionCodec });
-  const changesInArray = (item: unknown): boolean => needsEscape(item) || (item === undefined && !isCanonical);
+  const changesInArray = (item: unknown): boolean => needsEscape(item) || (item === undefined && isExact);
   /** The encoder offers neither strings nor `undefined` to extensions, so their containers call this. */
   const escaped = (value: unknown): unknown => {
     if (!changesInArray(value)) return value;
@@ -68,7 +85,7 @@ function createCodec({ isCanonical }: { readonly isCanonical: boolean }): Codec 
     encode: (value) => {
       if (Array.isArray(value))
         return value.findIndex(changesInArray) === -1 ? null : encoder.encode(Array.from(value, escaped));
-      if (isCanonical || !Buffer.isBuffer(value)) return null;
+      if (!isExact || !Buffer.isBuffer(value)) return null;
       return encoder.encode(new Uint8Array(value.buffer, value.byteOffset, value.length));
     },
     decode: (bytes) => {
@@ -82,35 +99,12 @@ function createCodec({ isCanonical }: { readonly isCanonical: boolean }): Codec 
   };
 }
 
-const keptPrototypes: ReadonlySet<unknown> = new Set(
-  [Array, Map, Set, Date, Uint8Array, Buffer].map((type) => type.prototype as unknown),
-);
-
-/** Throws if `apply` would not receive the command as its type says, or if a snapshot might not hold it. */
-export function checkCommand(value: unknown, depth = 1): void {
-  if (typeof value === "function" || typeof value === "symbol")
-    throw new TypeError(`The default codec does not support a ${typeof value}`);
-  if (typeof value !== "object" || value === null) return;
-  if (!(value instanceof Map || value instanceof Set || value instanceof Date)) rejectLossy(value);
-  rejectMethods(value);
-  if (value instanceof Uint8Array) return;
-  if (value instanceof Date && Number.isNaN(value.getTime())) throw new RangeError("The command has an invalid Date");
+/** Throws if a decoded command is nested so deeply that a snapshot might not hold it. */
+export function checkCommandDepth(value: unknown, depth = 1): void {
+  if (typeof value !== "object" || value === null || value instanceof Uint8Array) return;
   if (depth > depthMax.command) throw new RangeError(`The command is nested more than ${depthMax.command} levels deep`);
   for (const item of value instanceof Map || value instanceof Set ? value : Object.values(value))
-    checkCommand(item, depth + 1);
-}
-
-/** An instance arrives as a plain object. That is harmless only if its class adds nothing to the fields. */
-function rejectMethods(value: object): void {
-  let prototype = Reflect.getPrototypeOf(value);
-  for (; prototype !== null && !keptPrototypes.has(prototype); prototype = Reflect.getPrototypeOf(prototype)) {
-    if (Reflect.getPrototypeOf(prototype) === null || Array.isArray(prototype)) return; // of any realm
-    const member = Reflect.ownKeys(prototype).find((name) => name !== "constructor");
-    if (member === undefined) continue;
-    throw new TypeError(
-      `The command has an instance of ${value.constructor.name}, which would arrive without its member ${String(member)}; pass a plain object`,
-    );
-  }
+    checkCommandDepth(item, depth + 1);
 }
 
 /** In long strings the library drops a leading BOM and replaces lone surrogates, so a restored replica would diverge. */

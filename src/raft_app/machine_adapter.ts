@@ -5,7 +5,7 @@ import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type { Entry, Index, EntryId } from "../raft/mod.ts";
 import type { ImageSink, ImageSource, Machine, QueryResult } from "../driver/mod.ts";
 import { type BatchId, type EncodedCommand, machineFormat, readBatch, formatVersion } from "./batch.ts";
-import { messagePack, canonicalMessagePack } from "./codec.ts";
+import { messagePack, canonicalMessagePack, encodePlain } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
 import { Sessions, type StoredRequest } from "./sessions.ts";
 import {
@@ -43,6 +43,8 @@ export class MachineAdapter implements Machine {
   revision = 0;
   sessions = new Sessions();
   listener: OutcomeListener | null = null;
+  /** If false, a `Buffer` is encoded as a `Uint8Array`, and `undefined` in a collection as null. */
+  hasExactValues = true;
   /** No later entry is applied. */
   pauseAfter: Index = Infinity;
   /** The end of the log at startup; null until the log is loaded. */
@@ -98,9 +100,13 @@ export class MachineAdapter implements Machine {
   /** The driver's reads are barriers, whose callbacks run the application's queries. */
   readonly query = (): QueryResult => (this.queryTime.isOver() ? this.query : "answered");
 
+  encode(value: unknown): Uint8Array {
+    return this.hasExactValues ? this.codec.encode(value) : encodePlain(this.codec, value);
+  }
+
   /** Copies a value that leaves the state machine, so that the caller shares no object with the replicated state. */
   detach(value: unknown): unknown {
-    return typeof value === "object" && value !== null ? this.codec.decode(this.codec.encode(value)) : value;
+    return typeof value === "object" && value !== null ? this.codec.decode(this.encode(value)) : value;
   }
 
   /** Yields between two commands. */
@@ -146,7 +152,7 @@ export class MachineAdapter implements Machine {
 
   private storedForm(outcome: Outcome): StoredRequest["result"] {
     if (outcome.status !== "applied") return outcome.message.toWellFormed();
-    return outcome.result === undefined ? null : new Uint8Array(this.codec.encode(outcome.result));
+    return outcome.result === undefined ? null : new Uint8Array(this.encode(outcome.result));
   }
 
   private applyCommand({ bytes }: EncodedCommand, { time, isReplay }: Origin): Outcome {
@@ -174,7 +180,7 @@ export class MachineAdapter implements Machine {
     const header = { ...this.sessions.state, sequence: this.revision };
     return this.open(
       (isStream) => encodeHeader({ ...header, isStream }),
-      (part) => this.codec.encode(part),
+      (part) => this.encode(part),
     );
   }
 

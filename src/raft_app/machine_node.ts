@@ -22,9 +22,9 @@ import {
   AddressBook,
 } from "../driver/mod.ts";
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
-import { checkCommand, messagePack } from "./codec.ts";
+import { checkCommandDepth, messagePack } from "./codec.ts";
 import { MachineAdapter } from "./machine_adapter.ts";
-import { notApplied, Proposer } from "./proposer.ts";
+import { invalid, notApplied, Proposer } from "./proposer.ts";
 import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine, StateListeners } from "./types.ts";
 import { Captures } from "./captures.ts";
 
@@ -76,6 +76,7 @@ export class MachineNode {
   private readonly proposing = new Set<string>();
   private readonly startedAt: Millis;
   private cancelSweep: (() => void) | null = null;
+  private holdsCommands = false;
   private isStopped = false;
 
   /** Restores the latest snapshot. The rest of the log is applied in the following turns. */
@@ -130,7 +131,7 @@ export class MachineNode {
       clock,
       timeOfDay,
       resendMs: limits.electionTimeoutMs,
-      hasLeader: () => this.group.raft.view.leader !== null,
+      hasLeader: () => !this.holdsCommands && this.group.raft.view.leader !== null,
       send: (batch) => this.send(batch),
       lastApplied: () => adapter.sessions.lastApplied({ directory, boot }),
     });
@@ -206,11 +207,23 @@ export class MachineNode {
     try {
       encoded = this.encode(command, options.requestId);
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
-      return done({ status: "notApplied", reason: "invalid", message });
+      return done(invalid(error));
     }
     this.proposer.add({ requestId: encoded.requestId, bytes: encoded.bytes, deadline, done });
     this.scheduleSweep();
+  }
+
+  /** Sends no command until {@link setExactValues} is called. */
+  holdCommands(): void {
+    this.holdsCommands = true;
+  }
+
+  /** Selects the encoding of values, also for the commands that have not been sent. */
+  setExactValues(isExact: boolean): void {
+    this.group.machine.hasExactValues = isExact;
+    if (!isExact) this.proposer.rewriteUnsent((bytes) => this.encodeCommand(this.ports.codec.decode(bytes)));
+    this.holdsCommands = false;
+    this.proposer.resend();
   }
 
   read(call: ReadCall, options: ReadOptions): void {
@@ -260,19 +273,23 @@ export class MachineNode {
   }
 
   private encode(command: unknown, id: string | undefined): EncodedCommand {
-    const { codec, machine } = this.ports;
     const requestId = id === undefined ? noRequestId : utf8.encode(id);
     if (id !== undefined && (typeof id !== "string" || !id.isWellFormed() || id === "" || requestId.length > 255))
       throw new RangeError("A request id must be a string of 1 to 255 bytes");
-    if (codec === messagePack) checkCommand(command);
-    const bytes = codec.encode(command);
+    return { requestId, bytes: this.encodeCommand(command) };
+  }
+
+  private encodeCommand(command: unknown): Uint8Array {
+    const { codec, machine } = this.ports;
+    const bytes = this.group.machine.encode(command);
     if (!(bytes instanceof Uint8Array)) throw new TypeError("The codec must encode to a Uint8Array");
     if (bytes.length > commandBytesMax)
       throw new RangeError(`The command has ${bytes.length} bytes; the limit is ${commandBytesMax}`);
     // Decode even without a validator: a command that cannot be decoded would stop every replica.
     const decoded = codec.decode(bytes);
+    if (codec === messagePack) checkCommandDepth(decoded);
     if (machine.validate?.(decoded) === false) throw new Error("The command failed validation");
-    return { requestId, bytes };
+    return bytes;
   }
 
   private send(batch: Uint8Array): void {

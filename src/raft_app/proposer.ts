@@ -98,6 +98,18 @@ export class Proposer implements OutcomeListener {
     this.schedule();
   }
 
+  /** A command for which `rewrite` throws is invalid. */
+  rewriteUnsent(rewrite: (bytes: Uint8Array) => Uint8Array): void {
+    for (let left = this.queue.length; left > 0; left--) {
+      const proposal = this.dequeue();
+      try {
+        this.enqueue({ ...proposal, bytes: rewrite(proposal.bytes) });
+      } catch (error) {
+        settle(proposal, invalid(error));
+      }
+    }
+  }
+
   /** Times out proposals, and resends if there was no progress. */
   tick(now: Millis): void {
     for (const proposal of this.window.flatMap(({ proposals }) => proposals)) {
@@ -166,6 +178,11 @@ const messages = {
 /** The outcome of a command that never left this replica. */
 export function notApplied(reason: keyof typeof messages): Outcome {
   return { status: "notApplied", reason, message: messages[reason] };
+}
+
+/** The outcome of a command that could not be encoded or validated. */
+export function invalid(error: unknown): Outcome {
+  return { status: "notApplied", reason: "invalid", message: error instanceof Error ? error.message : String(error) };
 }
 
 function settle(proposal: Proposal, outcome: Outcome): void {

@@ -15,13 +15,14 @@ import {
   replaceDirectory,
   etcdMemberFiles,
   securityFile,
+  codecFile,
 } from "../storage/mod.ts";
 import { restoredGroup } from "./restore.ts";
 import { ProaError } from "../lib/errors.ts";
 import { readNodeFile } from "../host/node_file.ts";
 
-/** The node's security settings and certificates, which the old store needs too if it is started again. */
-const copiedFiles = [securityFile, "pki"];
+/** The node's settings and certificates, which the old store needs too if it is started again. */
+const copiedFiles = [securityFile, codecFile, "pki"];
 
 export interface RecoverRequest {
   /** The path as the operator gave it. */

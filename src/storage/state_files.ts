@@ -45,3 +45,6 @@ export function writeStateFiles(texts: Readonly<Record<string, string>>): void {
 
 /** How the node was last secured. See src/server/recorded_security.ts. */
 export const securityFile = "security.json";
+
+/** How a replica of `proa/raft` encodes values. See src/server/replica/value_encoding.ts. */
+export const codecFile = "codec.json";

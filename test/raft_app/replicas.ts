@@ -7,7 +7,11 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { Journal } from "./journal.ts";
 
-type Start = (id: number, options?: Partial<ReplicaOptions>) => Promise<Replica>;
+type Start = (
+  id: number,
+  options?: Partial<ReplicaOptions>,
+  library?: { startReplica: typeof startReplica },
+) => Promise<Replica>;
 export const patient = { timeoutMs: 30_000 };
 
 /** `list` has one more server than the cluster, for a replica that joins. */
@@ -21,8 +25,8 @@ export async function withReplicas(
   const servers = list.slice(0, count).join(";");
   await inTempDirectory(async (directory) => {
     const started: Replica[] = [];
-    const start: Start = async (id, options) => {
-      const replica = await startReplica({
+    const start: Start = async (id, options, library = { startReplica }) => {
+      const replica = await library.startReplica({
         id,
         servers,
         data: join(directory, String(id)),

@@ -78,7 +78,7 @@ export class AdminPort {
         return this.readiness();
       case "/api/status":
       case "/v1/status":
-        return this.json(200, statusJson(node.status()));
+        return this.json(200, { ...statusJson(node.status()), exact_values: node.group.machine.hasExactValues });
       case "/v1/members": {
         const { leader, members, servers, removed } = node.status();
         if (removed) throw new ProaError("REMOVED", "This replica was removed from the cluster");

@@ -22,6 +22,7 @@ import { startOptionsOf } from "../library_options.ts";
 import { readEndpoint } from "../../client/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
+import { ValueEncoding } from "./value_encoding.ts";
 
 const optionNames = [
   "id",
@@ -42,6 +43,7 @@ const optionNames = [
   "heartbeatMs",
   "snapshotEntries",
   "codec",
+  "exactValues",
   "logger",
   "onApplied",
   "onRestored",
@@ -72,7 +74,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
 
 function attachMachine(
   options: ReplicaOptions,
-  { allowedHosts = [] }: NodeSettings,
+  { data, allowedHosts = [] }: NodeSettings,
   { config, storage, snapshots, transport, secure, running }: NodeParts,
   { runtime, logger }: NodeEnvironment,
 ): AttachedApplication<(resources: Disposals) => Replica> {
@@ -113,6 +115,8 @@ function attachMachine(
   const { onPeerDown } = transport;
   transport.onPeerDown = guarded((peer) => onPeerDown?.(peer), fail);
   running.defer(() => node.stop());
+  const encoding = new ValueEncoding(node, data, options.exactValues);
+  running.defer(() => encoding.stop());
   const state = new StateAccess(node);
   running.defer(() => state.stop());
   return {
@@ -154,10 +158,14 @@ function attachMachine(
         void failed.promise.then((error) => replica.fail(error));
         return replica;
       };
-      return {
-        peers: new PeerApi({ platform: systemPlatform, security, links: null, access: { headersFor: () => ({}) } }),
-        onServing: () => handle,
-      };
+      const peers = new PeerApi({
+        platform: systemPlatform,
+        security,
+        links: null,
+        access: { headersFor: () => ({}) },
+      });
+      encoding.start(peers, fail);
+      return { peers, onServing: () => handle };
     },
   };
 }
@@ -178,6 +186,7 @@ function checkOptions(options: ReplicaOptions): void {
     typeof codec.encode === "function" && typeof codec.decode === "function",
     "codec must have encode and decode methods",
   );
+  check(["undefined", "boolean"].includes(typeof options.exactValues), "exactValues must be true or false");
   check(Number.isInteger(snapshotEntries) && snapshotEntries > 0, "snapshotEntries must be a positive integer");
   for (const name of ["onApplied", "onRestored"] as const)
     check(["undefined", "function"].includes(typeof options[name]), `${name} must be a function`);

@@ -44,6 +44,11 @@ export interface ReplicaOptions<Machine = StateMachine>
   readonly join?: readonly string[] | undefined;
   /** Must be the same on all replicas and across restarts. Default: MessagePack. */
   readonly codec?: Codec;
+  /**
+   * Whether `messagePack` keeps a `Buffer`, and `undefined` in an array, map or set. The data directory records it.
+   * Default: true, except in a cluster that was upgraded from version 0.2.0.
+   */
+  readonly exactValues?: boolean;
   /** The number of log entries between snapshots. An entry holds one or more commands. Default: 10,000. */
   readonly snapshotEntries?: number;
 }

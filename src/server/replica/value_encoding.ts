@@ -1,0 +1,87 @@
+/**
+ * Decides whether a replica encodes `Buffer` and `undefined` exactly. Version 0.2.0 decodes those bytes as other values,
+ * so its clusters keep the plain encoding. They keep it after the upgrade too: their programs may rely on it, a request id
+ * identifies its command by the bytes, and a replica that is rolled back replays the log. Decoding never depends on this.
+ */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import type { NodeReport } from "../../api/node_status.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import type { MachineNode } from "../../raft_app/mod.ts";
+import { systemClock } from "../../runtime/system_clock.ts";
+import type { PeerApi } from "../../service/routing/peer_api.ts";
+import { codecFile, readStateJson, securityFile, writeStateFile } from "../../storage/mod.ts";
+
+/** Null while the members have to be asked. */
+const record = z.object({ format: z.literal(1), exact_values: z.boolean().nullable() });
+const surveyTimeoutMs = 1000;
+const surveyPauseMs = { min: 50, max: 10_000 };
+
+export class ValueEncoding {
+  private isDecided = false;
+  private readonly exactPeers = new Set<NodeId>();
+  private cancelSurvey: (() => void) | null = null;
+
+  /** Call it before the node's first turn. `option` overrides the record in the directory `data`. */
+  constructor(
+    private readonly node: MachineNode,
+    private readonly data: string,
+    option: boolean | undefined,
+  ) {
+    this.store(option ?? this.recorded());
+  }
+
+  /** Unless the encoding is decided, asks the members once a leader is known, because a majority is running then. */
+  start(api: PeerApi, onError: (error: unknown) => void): void {
+    if (this.isDecided) return;
+    const { node } = this;
+    const schedule = (pauseMs: number): void => {
+      if (this.isDecided || node.closeReason !== null) return;
+      const next = (): void => schedule(Math.min(2 * pauseMs + surveyPauseMs.min, surveyPauseMs.max));
+      this.cancelSurvey = systemClock.at(systemClock.now() + pauseMs, () => void this.survey(api).then(next, onError));
+    };
+    const awaitLeader = (): void => {
+      if (node.leadership.leader !== null && node.listeners.delete(awaitLeader)) schedule(0);
+    };
+    node.listeners.add(awaitLeader);
+    awaitLeader();
+  }
+
+  stop(): void {
+    this.cancelSurvey?.();
+  }
+
+  private recorded(): boolean | null {
+    const stored = readStateJson(join(this.data, codecFile), record);
+    if (stored !== null) return stored.exact_values;
+    // Since 0.3.0, every start of a replica writes the security file. A new or restored directory lacks it too, but no
+    // leader has recorded the directories of its members.
+    const { membership } = this.node.group.raft.view;
+    return membership.directories.length > 0 && !existsSync(join(this.data, securityFile)) ? false : null;
+  }
+
+  private store(isExact: boolean | null): void {
+    writeStateFile(join(this.data, codecFile), `${JSON.stringify({ format: 1, exact_values: isExact })}\n`);
+    this.isDecided = isExact !== null;
+    if (isExact === null) this.node.holdCommands();
+    else this.node.setExactValues(isExact);
+  }
+
+  /** A member that does not respond is asked again later, and delays commands only once. */
+  private async survey(api: PeerApi): Promise<void> {
+    const { node, exactPeers } = this;
+    const peers = node.servers.filter(({ id }) => id !== node.id && !exactPeers.has(id));
+    const results = await Promise.all(peers.map((peer) => api.statusOf(peer, { timeoutMs: surveyTimeoutMs })));
+    if (node.closeReason !== null) return;
+    const reports = results.flatMap(({ value }) => (value?.cluster_id === node.clusterId ? value : []));
+    if (reports.some(isPlain)) return this.store(false);
+    for (const { node_id: id } of reports) exactPeers.add(id);
+    if (reports.length === peers.length) this.store(true);
+    else node.setExactValues(true);
+  }
+}
+
+function isPlain(report: NodeReport): boolean {
+  return "exact_values" in report ? report.exact_values === false : report.version.startsWith("0.2.");
+}
