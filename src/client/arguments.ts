@@ -56,7 +56,7 @@ export const shapes = {
   },
   locks: { ...call, name: "string" },
   campaign: { ...call, ttlMs: "number", onWaiting: "function" },
-  follow: { signal: "signal", onInvalid: "function" },
+  follow: { signal: "signal", onInvalid: "function", shared: "boolean" },
   observe: { signal: "signal" },
   grant: { ...call, ttlMs: "number", id: "number" },
   keepAlive: { ...call, onRenewed: "function" },

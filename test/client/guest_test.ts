@@ -29,6 +29,19 @@ test("every state of a followed map stays equal to a copy, while it grows and sh
   }
 });
 
+test("follow yields ordinary maps at any size, unless they are shared", () =>
+  inVirtualTime(async ({ newSession }) => {
+    const view = newSession().library.prefix("many/");
+    await Promise.all(Array.from({ length: 1001 }, (_, n) => view.put(`k${n}`, "1")));
+    for (const options of [{}, { shared: true }]) {
+      for await (const all of view.follow(options)) {
+        expect(all.constructor === Map).toBe(!options.shared);
+        expect(structuredClone(options.shared ? new Map(all) : all).size).toBe(1001);
+        break;
+      }
+    }
+  }));
+
 test("a slow consumer of follow, watch and scan leaves time for the event loop", () =>
   withCluster(1, async (cluster) => {
     using client = connect({ endpoints: [`127.0.0.1:${cluster.one.service.port}`], timeoutMs: 30_000 });

@@ -26,6 +26,8 @@ export interface FollowOptions {
   readonly signal?: AbortSignal | undefined;
   /** If given, a state with an invalid value is reported here and skipped, instead of ending the loop. */
   readonly onInvalid?: ((error: ValidationError) => void) | undefined;
+  /** Makes the cost of a change independent of the number of keys. A large map then needs `new Map()` before `structuredClone`. */
+  readonly shared?: boolean | undefined;
 }
 
 /** Keys are relative to the prefix. Reads give `Output`; writes take `Input`, which differs if a schema has defaults. */
@@ -104,11 +106,13 @@ export class View<Output, Input = Output> {
   async *follow(options: FollowOptions = {}): AsyncGenerator<ReadonlyMap<string, Output>, void, void> {
     checkFields(options, shapes.follow, "follow options");
     const { store, clock } = this.client;
-    let values = new VersionedMap<Output>();
+    const empty = (): VersionedMap<Output> | Map<string, Output> =>
+      options.shared === true ? new VersionedMap() : new Map();
+    let values = empty();
     const errors = new Map<string, ValidationError>();
     for await (const step of mirrorEvents(store, this.base, options.signal)) {
       if (step === "reload") {
-        values = new VersionedMap();
+        values = empty();
         errors.clear();
         continue;
       }
@@ -127,7 +131,7 @@ export class View<Output, Input = Output> {
       }
       if (step.initial === true) continue;
       const [error] = errors.values();
-      if (error === undefined) yield values.state();
+      if (error === undefined) yield values instanceof Map ? new Map(values) : values.state();
       else options.onInvalid?.(error);
     }
   }
