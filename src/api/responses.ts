@@ -111,7 +111,10 @@ export const status = z.object({
   revision: number.optional(),
   key_count: number.optional(),
   policy_revision: number.describe("the revision of the users and roles that this node has applied"),
-  catching_up: z.literal(true).optional().describe("the node has not caught up since its start, and omits the store"),
+  catching_up: z
+    .literal(true)
+    .optional()
+    .describe("the node has not caught up since its start, and reports the revision 0 and no keys"),
   health: z
     .object({
       alarms: z.array(z.object({ kind: z.enum(alarmKinds), node: number, message: text })),

@@ -270,3 +270,13 @@ test("a removed space fails with NO_SPACE, also on open connections and streams"
     expect(await client.get("k")).toBeNull();
   });
 }, 30_000);
+
+test("a new space has numbers as its counters before its replicas have caught up", () =>
+  withCluster(3, async (cluster) => {
+    await cluster.leader();
+    for (const [at, { url }] of cluster.nodes.entries()) {
+      const created = await send(url, "POST /v1/spaces", { body: { name: `s${at}` } });
+      for (const { answer } of [created, await send(url, `GET /v1/spaces/s${at}`)])
+        expect(answer).toMatchObject({ term: expect.any(Number), revision: 1, keys: 0, bytes: 0 });
+    }
+  }));

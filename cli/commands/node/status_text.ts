@@ -17,7 +17,12 @@ export function statusSummary(status: NodeReport): string {
     ["etcd API", status.etcd ?? null],
     ["process", `pid ${status.pid}, up ${uptimeText(status.uptime_ms)}`],
     ["version", `${status.version}${level === undefined ? "" : `, feature level ${level.agreed} of ${level.known}`}`],
-    ["data", status.revision === undefined ? null : `revision ${status.revision}, ${status.key_count ?? 0} keys`],
+    [
+      "data",
+      status.catching_up === true || status.revision === undefined
+        ? null
+        : `revision ${status.revision}, ${status.key_count ?? 0} keys`,
+    ],
     ["state", status.catching_up === true ? "catching up" : (status.unreadable ?? null)],
     ["log", `last ${status.last_index}, committed ${status.commit_index}, applied ${status.applied_index}`],
     ["snapshot", status.snapshot_index === 0 ? "none" : `at index ${status.snapshot_index}`],

@@ -21,7 +21,7 @@ export function spaceStatus(sources: StatusSources): Json<"status"> {
   if (access.freshness.hasCaughtUp(group)) return status;
   // The fingerprint of the cluster key is a credential, and the policy that protects it may not be applied yet.
   const transport = node.catchUpOf(groupZero) === "behind" ? { ...status.transport, key: null } : status.transport;
-  return { ...status, revision: undefined, key_count: undefined, state_hash: undefined, transport, catching_up: true };
+  return { ...status, revision: 0, key_count: 0, state_hash: "", transport, catching_up: true };
 }
 
 /** If this node does not host the space, its role is `none` and the rest is second-hand. */

@@ -408,7 +408,12 @@ async function askWhileBehind(api: DescribedApi, { url }: ClusterNode): Promise<
   );
   const answers = await Promise.all(calls.map((call) => api.ask(url, call.replace(/\{\w+\}/, "7"), quick)));
   expect(calls.filter((_, at) => answers[at]?.status !== 503)).toEqual([]);
-  expect(await (await api.ask(url, "GET /api/status")).json()).toMatchObject({ catching_up: true });
+  expect(await (await api.ask(url, "GET /api/status")).json()).toMatchObject({
+    catching_up: true,
+    revision: 0,
+    key_count: 0,
+    state_hash: "",
+  });
 }
 
 const writes: readonly (readonly [call: string, init: Omit<RequestInit, "method">])[] = [

@@ -13,9 +13,10 @@ import { fetchRemoteStatuses } from "../../../service/spaces/remote_status.ts";
 
 export const spaceHandlers = jsonHandlers({
   async "GET /v1/spaces"(exchange, { query }) {
-    if (choiceParameter(query, "consistency", ["linearizable", "stale"]) !== "stale") await catchUp(exchange);
+    const isStale = choiceParameter(query, "consistency", ["linearizable", "stale"]) === "stale";
+    if (!isStale) await catchUp(exchange);
     const byName = exchange.context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    return { spaces: await describeSpaces(exchange, [initialSpace, ...byName]) };
+    return { spaces: await describeSpaces(exchange, [initialSpace, ...byName], isStale) };
   },
   async "POST /v1/spaces"(exchange, { body }) {
     await createSpace(exchange, body.name, { voters: body.voters, quotaBytes: body.quota_bytes });
@@ -43,24 +44,33 @@ const initialSpace: Space = { id: groupZero, name: defaultSpace, founders: [], v
 
 /** This node's view of a space. For a space that it does not host, only the directory entry is known. */
 function spaceJson(
-  { context: { node, access } }: Exchange,
+  { context: { node, access }, forwardedTo }: Exchange,
   { id, name, founders, voters: wanted, quotaBytes }: Space,
+  isStale: boolean,
 ): Json<"space"> {
   const common = { name, id, quota_bytes: quotaBytes === 0 ? null : quotaBytes, wanted_voters: wanted };
-  if (!node.hosts(id) || !access.freshness.mayRead(id))
+  // No replica of a new space has caught up. Its counters may be shown under a confirmed policy, but a node that
+  // forwards the request can get better counters from the leader.
+  const isBestAvailable = (): boolean =>
+    !isStale && (forwardedTo === undefined || [null, node.id].includes(node.view(id).leader));
+  if (!node.hosts(id) || !(access.freshness.mayRead(id) || isBestAvailable()))
     return { ...common, voters: wanted ?? founders, leader: null, term: null, revision: null, keys: null, bytes: null };
   const { members, leader, term, revision, key_count: keys } = node.status(id);
   return { ...common, voters: members.voters, leader, term, revision, keys, bytes: node.view(id).bytes };
 }
 
 /** Describes spaces. For spaces that this node does not host, uses the reports that their members send in time. */
-async function describeSpaces(exchange: Exchange, spaces: readonly Space[]): Promise<readonly Json<"space">[]> {
+async function describeSpaces(
+  exchange: Exchange,
+  spaces: readonly Space[],
+  isStale = false,
+): Promise<readonly Json<"space">[]> {
   const { node, access } = exchange.context;
   const reported = await fetchRemoteStatuses(
     exchange,
     spaces.filter(({ id }) => !node.hosts(id) || !access.freshness.mayRead(id)),
   );
-  return spaces.map((space) => reported.get(space.id) ?? spaceJson(exchange, space));
+  return spaces.map((space) => reported.get(space.id) ?? spaceJson(exchange, space, isStale));
 }
 
 async function describeSpace(exchange: Exchange, name: string): Promise<Json<"space">> {
