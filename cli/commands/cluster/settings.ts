@@ -29,8 +29,7 @@ export async function set(
   const lines = Object.entries(listsAll ? await withUnset(settings, context) : settings).map(
     ([name, value]) => `${name}=${stdoutIsTerminal() ? settingText(name, value) : String(value)}`,
   );
-  if (isChange) output.confirmation(settings, lines.join("\n"));
-  else output.result(settings, () => `${lines.join("\n")}\n`);
+  output.result(settings, () => `${lines.join("\n")}\n`);
   if ("history_age" in changes && settings.history_age !== undefined) {
     const bytes = settingText("history_bytes", settings.history_bytes);
     output.note(
