@@ -1,16 +1,25 @@
 /** Confirmation prompts at the terminal. */
 import { isatty } from "node:tty";
+import { isTypedCommand } from "./typed_command.ts";
 import { type Output, err } from "../output/output.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** Whether the command is interactive. */
-export function isInteractive(output: Pick<Output, "mode">): boolean {
+/** How long a question waits if the command may be part of a script. Milliseconds. */
+const unattendedWaitMs = 30_000;
+
+/** Whether a question could be shown and answered. */
+export function canAsk(output: Pick<Output, "mode">): boolean {
   return output.mode === "table" && isatty(0) && isatty(2);
 }
 
+/** Whether a person typed the command, and can answer a question. */
+export function isInteractive(output: Pick<Output, "mode">): boolean {
+  return canAsk(output) && isTypedCommand();
+}
+
 /**
- * At a terminal, asks before a change that cannot be undone, and throws USAGE unless the answer is yes. Scripts and
- * commands with `--yes` are not asked, and `question` is not called for them. It returns null if nothing would be lost.
+ * Asks before a change that cannot be undone, and throws USAGE unless the answer is yes. Scripts, even under a terminal,
+ * and commands with `--yes` are not asked, and `question` is not called for them. It returns null if nothing would be lost.
  */
 export async function confirmAtTerminal(
   { yes }: { readonly yes: boolean },
@@ -19,7 +28,12 @@ export async function confirmAtTerminal(
 ): Promise<void> {
   if (yes || !isInteractive(output)) return;
   const text = await question();
-  if (text === null || (await askConfirmation(text))) return;
+  if (text !== null) await requireConfirmation(text);
+}
+
+/** Asks a script too, for a limited time, so it is only for the loss of a whole space or cluster. Requires {@link canAsk}. Throws USAGE. */
+export async function requireConfirmation(question: string): Promise<void> {
+  if (await askConfirmation(question)) return;
   throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });
 }
 
@@ -42,13 +56,15 @@ async function askConfirmation(question: string): Promise<boolean> {
   return /^\s*y(?:es)?\s*$/i.test(answer);
 }
 
-/** Reads the terminal's input; "" at end of file. Does not block, so that Ctrl-C ends the command. */
+/** Reads the terminal's input; "" at end of file or of the wait. Does not block, so that Ctrl-C ends the command. */
 function readTerminalLine(): Promise<string> {
   return new Promise((resolve) => {
     const end = (text: string): void => {
+      clearTimeout(timer);
       process.stdin.destroy();
       resolve(text);
     };
+    const timer = isTypedCommand() ? undefined : setTimeout(() => end(""), unattendedWaitMs);
     process.stdin.setEncoding("utf8");
     process.stdin.once("data", end);
     process.stdin.once("end", () => end(""));

@@ -5,6 +5,7 @@ import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { cleanEnvironment, proa, proaCommand } from "../cli/proa.ts";
 import { report } from "../cli/reports.ts";
 import { foreignNode, ok, withServers } from "../client/foreign_server.ts";
+import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
@@ -69,10 +70,41 @@ test.skipIf(noTerminal !== null)(
       expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
       expect(await state()).toEqual(before);
 
+      /** Whether a question appears if `line` is the command of a terminal. */
+      const asks = async (line: string, typed = ""): Promise<boolean> => {
+        const env = { ...demo.environment, SHELL: "/bin/sh", P: proaBinary() };
+        const { status, stdout } = await run("script", ["-qec", line, "/dev/null"], { env, stdin: `${typed}n\n` });
+        expect([line, typed, status]).toEqual([line, typed, stdout.includes("[y/N]") ? 2 : 0]);
+        return status === 2;
+      };
+      const revoke = "$P lease revoke 8";
+      for (const [isAsked, line, typed] of [
+        [false, `exec ${revoke}`],
+        [false, `${revoke} | cat`],
+        [false, `set -m; ${revoke}; exit`],
+        [false, "exec sh -i", `sh -c '${revoke}; exit'; exit\n`],
+        [false, "exec sh -i", `xargs -a /dev/null ${revoke}; exit\n`],
+        [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
+        [true, "$P del --prefix ''; exit"],
+        [true, "$P cluster set 3"],
+      ] as const) {
+        for (const setup of ["lease grant 1h --id 8", "put other 1 --lease 8"]) await demo.proa(setup);
+        expect([line, typed, await asks(line, typed)]).toEqual([line, typed, isAsked]);
+      }
+      const prompt = new Terminal(demo, "shell");
+      await prompt.type("", "proa>");
+      await prompt.type("lease revoke 8\r", "[y/N]");
+      await prompt.type("n\r", "Cancelled", "proa>");
+      await prompt.type("quit\r");
+      await prompt.ended;
+
       for (const line of ["cluster set-voters 1,2,3", "cluster remove 2 --dry-run", "lease revoke 7 --yes"])
         expect([line, (await converse(line)).status]).toEqual([line, 0]);
       expect((await converse("cluster set history_bytes=1GiB")).output).toContain("history_bytes=1GiB");
-      expect(await demo.proa("cluster set history_bytes=1MiB -q")).toMatchObject({ status: 0, stdout: "" });
+      expect(await demo.proa("cluster set history_bytes=1MiB -q")).toMatchObject({
+        status: 0,
+        stdout: expect.stringContaining("history_bytes=1048576"),
+      });
       const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
       expect(afterPassword.output).toContain("ok deleted user ada");
 
@@ -100,7 +132,10 @@ function nodeAtLevel(level: { readonly known: number; readonly agreed: number })
 test.skipIf(noTerminal !== null)(`cluster upgrade does not ask if a member is down${leftOut(noTerminal)}`, () =>
   withServers([nodeAtLevel({ known: 6, agreed: 4 })], async ({ endpoint }) => {
     const command = quoteLine([...proaCommand, "cluster", "upgrade", "-e", endpoint]);
-    const { stdout } = await run("script", ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin: "n\n" });
+    const { stdout } = await run("script", ["-qec", "exec sh -i", "/dev/null"], {
+      env: cleanEnvironment,
+      stdin: `${command}; exit\nn\n`,
+    });
     expect(stdout).toContain("no response at node 2");
   }),
 );

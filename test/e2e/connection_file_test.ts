@@ -104,7 +104,8 @@ test.skipIf(noTerminal !== null)(
       await a.ok(`${grant} && proa role revoke app --lock nightly`);
     }
     expect(await atTerminal(a, "proa get x --space none")).toContain(" proa space create none");
-    expect(await atTerminal(a, "proa cert rotate --overlap 24h")).toContain("after an overlap of 1d");
+    const typed = "printf 'proa cert rotate --overlap 24h; exit\\nn\\n' | script -qc 'exec sh -i' /dev/null";
+    expect(await a.ok(typed)).toContain("after an overlap of 1d");
 
     await a.fails("proa lock ls", 2, "proa locks");
     await a.fails("proa space create shop; proa locks", 0, "no lock is held in the space default");

@@ -92,7 +92,7 @@ export class LocalDemo {
   }
 }
 
-/** A command line of proa at a terminal of its own, which util-linux' `script` makes. */
+/** A command line of proa, typed at an interactive shell on a terminal that util-linux' `script` makes. */
 export class Terminal {
   /** Resolves with the exit status. */
   readonly ended: Promise<number | null>;
@@ -101,12 +101,12 @@ export class Terminal {
 
   constructor(demo: LocalDemo, line: string, term = "dumb") {
     const env = { ...demo.environment, TERM: term, SHELL: "/bin/sh" };
-    // Without exec, dash stays as the parent, dies of Ctrl-C, and script reports its status instead of proa's.
-    this.child = spawn("script", ["-qec", `exec ${proaBinary()} ${line}`, "/dev/null"], {
+    this.child = spawn("script", ["-qec", "exec sh -i", "/dev/null"], {
       stdio: ["pipe", "pipe", "ignore"],
       env,
     });
     this.child.stdout.setEncoding("utf8").on("data", (text: string) => (this.output += text));
+    this.child.stdin.write(`${proaBinary()} ${line}; exit\n`);
     this.ended = new Promise((resolve) => this.child.once("close", resolve));
   }
 

@@ -6,6 +6,8 @@ import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { leftOut, missing } from "../helpers/tools.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 import { browserIsMissing, type Page, type Route, withPage } from "./browser.ts";
 import { type LocalHost, withHosts } from "./host.ts";
@@ -130,6 +132,9 @@ function opensSecureDemo(page: Page): Promise<void> {
     expect(response?.headers()["content-security-policy"]).toContain("connect-src 'self' ;");
     for (const path of ["/v1/kv", "/v1/nodes", "/metrics"])
       expect(await page.evaluate(async (to) => (await fetch(to)).status, path)).toBe(401);
+
+    const scripted = await run("script", ["-qec", `${proaBinary()} ui`, "/dev/null"], { env: demo.environment });
+    expect([scripted.status, scripted.stdout]).toEqual([0, expect.stringContaining("https://")]);
 
     const terminal = new Terminal(demo, "ui");
     try {

@@ -1,7 +1,8 @@
 /** The `proa cluster` commands that list, add, promote and remove members. */
 import { InvalidValueError } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal } from "../../input/confirmation.ts";
+import { isOnlyCommandOfTerminal, isTypedCommand } from "../../input/typed_command.ts";
+import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
@@ -132,20 +133,22 @@ export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptio
     );
 }
 
-/** Asks only if the planned change is allowed and removes a member. */
-function confirmRemoval(planned: () => Promise<Change>, yes: boolean, context: Context): Promise<void> {
-  return confirmAtTerminal({ yes }, context.output, async () => {
-    const { before, after } = await planned();
-    const kept = [...after.voters, ...after.learners];
-    const removed = [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
-    if (removed.length === 0) return null;
-    const { servers } = await adminOf(context).members();
-    const names = removed.map((id) => {
-      const server = servers.find((each) => each.id === id);
-      return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
-    });
-    return `Remove ${names.join(" and ")} permanently, leaving the voters ${after.voters.join(",")}?`;
+/** Asks only if the planned change is allowed and removes a member; under `ssh -t`, only if it removes most voters. */
+async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, context: Context): Promise<void> {
+  if (yes || !canAsk(context.output)) return;
+  const isTyped = isTypedCommand();
+  if (!isTyped && !isOnlyCommandOfTerminal()) return;
+  const { before, after } = await planned();
+  const kept = [...after.voters, ...after.learners];
+  const removed = [...before.voters, ...before.learners].filter((id) => !kept.includes(id));
+  const removesMost = 2 * before.voters.filter((id) => removed.includes(id)).length > before.voters.length;
+  if (isTyped ? removed.length === 0 : !removesMost) return;
+  const { servers } = await adminOf(context).members();
+  const names = removed.map((id) => {
+    const server = servers.find((each) => each.id === id);
+    return `node ${id}${server === undefined ? "" : ` (${server.name ?? server.service})`}`;
   });
+  await requireConfirmation(`Remove ${names.join(" and ")} permanently, leaving the voters ${after.voters.join(",")}?`);
 }
 
 function votersIn(ids: string): readonly MemberReference[] {

@@ -9,11 +9,11 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
-/** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
+/** Asks at a terminal, and throws USAGE unless the reply is yes. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
-  const { confirmAtTerminal } = await import("../../input/confirmation.ts");
+  const { canAsk, requireConfirmation } = await import("../../input/confirmation.ts");
   const scope = `the space ${context.globals.space ?? "default"} at ${endpointsOf(context).join(",")}`;
-  await confirmAtTerminal({ yes: false }, { mode: "table" }, () => `${action} of ${scope}?`);
+  if (canAsk({ mode: "table" })) await requireConfirmation(`${action} of ${scope}?`);
 }
 
 /** Prints the command that undoes the changes after revision `from`, up to `until`. */

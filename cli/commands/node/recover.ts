@@ -3,7 +3,7 @@
  * confirmed the possible data loss.
  */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
+import { requireConfirmation, canAsk } from "../../input/confirmation.ts";
 import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
@@ -161,9 +161,9 @@ async function confirm(
     "--yes",
   ]);
   const hint = `nothing was changed; to continue anyway: ${retryCommand}`;
-  if (!isInteractive(output)) {
+  if (!canAsk(output)) {
     const reason = `this needs confirmation: ${risk.replaceAll("\n", "; ")}`;
     throw new ProaError("USAGE", `Cannot recover ${data} without --yes: ${reason}`, { hint });
   }
-  await confirmAtTerminal({ yes: false }, output, () => `${risk}\nCreate a new cluster from this node alone?`);
+  await requireConfirmation(`${risk}\nCreate a new cluster from this node alone?`);
 }

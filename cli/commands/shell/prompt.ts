@@ -10,6 +10,7 @@ import { terminalColumns } from "../../parser/terminal.ts";
 import { complete } from "./completion.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
 import { exitStatusOf } from "../../process/process_group.ts";
+import { promptVariable } from "../../input/typed_command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/host/state_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -179,7 +180,8 @@ export function runWords(
 ): Promise<number> {
   const [program, ...programArguments] = [...self, ...words];
   assert(program !== undefined, "runtime names no program");
-  return exitStatusOf(spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env }));
+  const variables = { ...env, ...(stdin === "inherit" && { [promptVariable]: String(process.pid) }) };
+  return exitStatusOf(spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env: variables }));
 }
 
 function readHistory(path: string | null): string[] {

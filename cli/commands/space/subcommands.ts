@@ -1,6 +1,6 @@
 /** The implementation of `proa space`. */
 import type { Context } from "../../context.ts";
-import { confirmAtTerminal, failAs, isInteractive } from "../../input/confirmation.ts";
+import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts";
 import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -94,11 +94,11 @@ async function confirm(name: string, context: Context): Promise<void> {
     .space(name)
     .catch(failAs(`remove the space ${name}`));
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
-  if (!isInteractive(context.output))
+  if (!canAsk(context.output))
     throw new ProaError("USAGE", `Cannot remove the space ${name} without --yes: ${lost} would be lost`, {
       hint: `nothing was changed; to continue anyway: proa space rm ${name} --yes`,
     });
-  await confirmAtTerminal({ yes: false }, context.output, () => `Remove the space ${name} with ${lost}?`);
+  await requireConfirmation(`Remove the space ${name} with ${lost}?`);
 }
 
 function bodyOf({ voters, quota }: SpaceOptions): Parameters<Admin["changeSpace"]>[1] {

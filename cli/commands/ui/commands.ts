@@ -7,7 +7,7 @@ const ui = command({
   inSpace: true,
   summary: "Open the dashboard in a browser",
   description:
-    "At a terminal, the dashboard of a cluster with TLS or users is served on 127.0.0.1 until Ctrl-C, signed in with " +
+    "At an interactive shell, the dashboard of a cluster with TLS or users is served on 127.0.0.1 until Ctrl-C, signed in with " +
     "the credentials of this command. Otherwise proa ui opens the address of the first node that responds, and exits. " +
     "--timeout limits the search for a node.",
   timeLimit: "step",

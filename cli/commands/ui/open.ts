@@ -7,6 +7,7 @@ import { exchange } from "../../../src/client/http/exchange.ts";
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
+import { isTypedCommand } from "../../input/typed_command.ts";
 import { openInBrowser } from "./browser.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
@@ -27,7 +28,7 @@ export async function openDashboard({ print, port, dir }: UiOptions, context: Co
   const authorization = context.authorization ?? null;
   const [first] = endpoints;
   const isSecure = first !== undefined && (authorization !== null || (await security.materialFor(first)) !== null);
-  const isInteractive = !print && stdoutIsTerminal() && context.output.mode === "table";
+  const isInteractive = !print && stdoutIsTerminal() && context.output.mode === "table" && isTypedCommand();
   if (first !== undefined && (port !== undefined || (isSecure && isInteractive))) {
     const isDemo = demo !== null && endpoints.every((endpoint) => demoServices.includes(endpoint));
     const demoSecret = isDemo ? ensureSecret(demo.layout.faultsDirectory) : null;
