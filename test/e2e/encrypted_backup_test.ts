@@ -28,6 +28,7 @@ test.skipIf(noAge !== null)(
     expect((await a.run("proa doctor")).stdout).not.toContain("not encrypted");
 
     const tls = `--cacert ${pki}/ca.crt --cert ${pki}/root.crt --key ${pki}/root.key`;
+    await a.ok("proa backup ls --json | jq -e '.backups[-1].modifiedAt > 0'");
     await a.ok(`cp "$(proa backup ls --json | jq -r '.backups[-1].address')" scheduled`);
     await a.ok("proa backup save cli && proa backup save - > piped && proa backup save --all all");
     await a.ok(`curl -sf ${tls} -o http https://${a.service}/v1/snapshot`);

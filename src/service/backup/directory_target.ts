@@ -27,7 +27,7 @@ export class DirectoryTarget implements BackupTarget {
       const status = await stat(this.addressOf(name)).catch((error: unknown) =>
         hasCode(error, "ENOENT") ? null : this.fail(error),
       );
-      if (status?.isFile() === true) files.push({ name, bytes: status.size });
+      if (status?.isFile() === true) files.push({ name, bytes: status.size, modifiedAt: status.mtimeMs });
     }
     return files;
   }

@@ -17,6 +17,8 @@ export interface BackupTarget {
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
+  /** Only in a directory, for `backup ls --json`. Milliseconds since 1970. */
+  readonly modifiedAt?: number;
 }
 
 export interface TargetOptions {
