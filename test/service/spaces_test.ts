@@ -273,10 +273,9 @@ test("a removed space fails with NO_SPACE, also on open connections and streams"
 
 test("a new space has numbers as its counters before its replicas have caught up", () =>
   withCluster(3, async (cluster) => {
-    await cluster.leader();
-    for (const [at, { url }] of cluster.nodes.entries()) {
-      const created = await send(url, "POST /v1/spaces", { body: { name: `s${at}` } });
-      for (const { answer } of [created, await send(url, `GET /v1/spaces/s${at}`)])
-        expect(answer).toMatchObject({ term: expect.any(Number), revision: 1, keys: 0, bytes: 0 });
-    }
+    cluster.isolate(3); // so the space cannot elect a leader
+    await cluster.leader([1, 2]);
+    const created = await send(cluster.at(1).url, "POST /v1/spaces", { body: { name: "a", voters: [1, 3] } });
+    for (const { answer } of [created, await send(cluster.at(1).url, "GET /v1/spaces/a")])
+      expect(answer).toMatchObject({ term: expect.any(Number), revision: 1, keys: 0, bytes: 0 });
   }));
