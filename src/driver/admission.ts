@@ -33,6 +33,10 @@ export class Admission {
     return this.count;
   }
 
+  get waitingBytes(): number {
+    return this.bytes;
+  }
+
   /** Whether the request fits. A request always fits if nothing else is waiting. */
   admits({ bytes, count }: RequestSize): boolean {
     if (this.count === 0) return true;

@@ -22,8 +22,12 @@ export interface WriteRequest {
   readonly check?: WriteCheck | null;
 }
 
-/** Runs on the leader before commands are proposed, if necessary over several turns. An error rejects the request. */
-export type WriteCheck = (commands: Uint8Array) => Steps<ProaError | null>;
+/**
+ * Runs on the leader before commands are proposed, if necessary over several turns. An error rejects the request.
+ * `backlogBytes` is the size of the earlier writes that are not applied yet. If the verdict depends on them, `later`
+ * repeats the check without a backlog. Later writes wait meanwhile.
+ */
+export type WriteCheck = (commands: Uint8Array, backlogBytes: number) => Steps<ProaError | "later" | null>;
 
 /** Queues commands for the next entry. */
 export type Propose = (request: WriteRequest, done: (outcome: WriteOutcome) => void) => void;

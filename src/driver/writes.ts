@@ -1,7 +1,8 @@
 /** The writes of one group: batches commands, proposes them, and responds once they are applied. */
+import { assert } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
-import { runToEnd, type Steps } from "../lib/steps.ts";
+import { runToEnd } from "../lib/steps.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
 import { Admission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
@@ -10,7 +11,7 @@ import type { ReplicaLimits } from "./limits.ts";
 import type { PayloadFormat } from "./state_machine.ts";
 import type { Rejection, WriteOutcome } from "./outcomes.ts";
 import { reject, rejectAsNonLeader } from "./rejections.ts";
-import type { WriteRequest } from "./requests.ts";
+import type { WriteCheck, WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 
@@ -19,10 +20,13 @@ const immediateCheckBytesMax = 16 * 1024;
 
 export class Writes {
   private readonly admission: Admission;
-  private readonly checks = new WriteChecks((request, part, error) => {
-    if (error === null) this.enqueue(request, part);
-    else part.done(this.rejection(error));
-  });
+  private readonly checks = new WriteChecks(
+    () => this.admission.waitingBytes,
+    (request, part, error) => {
+      if (error === null) this.enqueue(request, part);
+      else part.done(this.rejection(error));
+    },
+  );
   private readonly batcher: Batcher;
   private readonly waiters: Waiters;
   private readonly results = new ByteWriter(4096);
@@ -49,8 +53,8 @@ export class Writes {
     const { commands, count } = request;
     const isImmediate = this.checks.isEmpty && commands.length <= immediateCheckBytesMax;
     const check = request.check ?? null;
-    const error = isImmediate && check !== null ? runToEnd(check(commands)) : null;
-    if (error !== null) return done(this.rejection(error));
+    const verdict = check === null ? null : isImmediate ? runToEnd(check(commands, admission.waitingBytes)) : "later";
+    if (verdict !== null && verdict !== "later") return done(this.rejection(verdict));
     const size = { bytes: commands.length, count };
     if (!admission.admits(size)) {
       metrics.failedWrites.overloaded++;
@@ -69,7 +73,7 @@ export class Writes {
         done(outcome);
       },
     };
-    if (isImmediate || (check === null && this.checks.isEmpty)) this.enqueue(request, part);
+    if (verdict === null && this.checks.isEmpty) this.enqueue(request, part);
     else this.checks.add(request, part);
   }
 
@@ -81,9 +85,9 @@ export class Writes {
     this.checks.onTurnStart(groupCount);
   }
 
-  /** Whether checks remain, so that {@link submit} must be called in the next loop iteration. */
+  /** Whether a check can continue, so that {@link submit} must be called in the next loop iteration. */
   get isChecking(): boolean {
-    return !this.checks.isEmpty;
+    return this.checks.canRun;
   }
 
   /** The number of client commands waiting to be committed and applied. */
@@ -174,43 +178,68 @@ export class Writes {
   }
 }
 
-/** What the checks of one turn may cost, in the units of {@link Steps}. The groups of a turn share this budget. */
+/** What the checks of one turn may cost, in the units of their steps. The groups of a turn share this budget. */
 const turnCostMax = 16_384;
 
 interface PendingCheck {
   readonly request: WriteRequest;
   readonly part: BatchPart;
-  readonly steps: Steps<ProaError | null> | null;
+  /** Null until the check begins. */
+  steps: ReturnType<WriteCheck> | null;
+  waitsForBacklog: boolean;
 }
 
 /** The writes whose check is still running, and the writes that arrived after them. They leave in arrival order. */
 class WriteChecks {
   private readonly queue = new RingQueue<PendingCheck>();
+  private queuedBytes = 0;
   private costLeft = turnCostMax;
 
-  constructor(private readonly onChecked: (request: WriteRequest, part: BatchPart, error: ProaError | null) => void) {}
+  /** `admittedBytes` returns the size of all unfinished writes, including those in this queue. */
+  constructor(
+    private readonly admittedBytes: () => number,
+    private readonly onChecked: (request: WriteRequest, part: BatchPart, error: ProaError | null) => void,
+  ) {}
 
   get isEmpty(): boolean {
     return this.queue.length === 0;
   }
 
+  get canRun(): boolean {
+    const first = this.queue.peek();
+    return first !== undefined && (!first.waitsForBacklog || this.backlogBytes === 0);
+  }
+
+  private get backlogBytes(): number {
+    return this.admittedBytes() - this.queuedBytes;
+  }
+
   add(request: WriteRequest, part: BatchPart): void {
     const commands = request.owned === true ? request.commands : new Uint8Array(request.commands);
-    this.queue.push({ request: { ...request, commands }, part, steps: request.check?.(commands) ?? null });
+    this.queue.push({ request: { ...request, commands }, part, steps: null, waitsForBacklog: false });
+    this.queuedBytes += commands.length;
   }
 
   onTurnStart(groupCount: number): void {
     this.costLeft = turnCostMax / groupCount;
   }
 
-  /** Runs checks until none is left or the budget of the turn is spent. */
+  /** Runs checks until none can continue or the budget of the turn is spent. */
   run(): void {
     for (let first = this.queue.peek(); first !== undefined && this.costLeft > 0; first = this.queue.peek()) {
-      const step = first.steps?.next();
-      if (step !== undefined && step.done !== true) this.costLeft -= step.value;
-      else {
+      if (!this.canRun) return;
+      const { request, part } = first;
+      first.steps ??= request.check?.(request.commands, this.backlogBytes) ?? null;
+      const result = first.steps?.next().value ?? null;
+      if (typeof result === "number") this.costLeft -= result;
+      else if (result === "later") {
+        assert(!first.waitsForBacklog, "a check waits although there is no backlog");
+        first.steps = null;
+        first.waitsForBacklog = true;
+      } else {
         this.queue.shift();
-        this.onChecked(first.request, first.part, step?.value ?? null);
+        this.queuedBytes -= request.commands.length;
+        this.onChecked(request, part, result);
       }
     }
   }
@@ -219,6 +248,7 @@ class WriteChecks {
   takeAll(): readonly BatchPart[] {
     const parts: BatchPart[] = [];
     for (let first = this.queue.shift(); first !== undefined; first = this.queue.shift()) parts.push(first.part);
+    this.queuedBytes = 0;
     return parts;
   }
 }

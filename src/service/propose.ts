@@ -2,7 +2,14 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import type { Clock, NodeService, WriteOutcome, WriteCheck } from "../store/groups/mod.ts";
+import {
+  type Clock,
+  mayScan,
+  type NodeService,
+  scanCostMax,
+  type WriteOutcome,
+  type WriteCheck,
+} from "../store/groups/mod.ts";
 import {
   areSingleKeyCommands,
   checkEntrySize,
@@ -48,7 +55,7 @@ export class Proposer {
     const { node, access } = this.options;
     const alarm = node.health.blocking(group, body);
     if (alarm !== null) return capacityError(alarm);
-    const check = quotaCheck({ node, group }, body);
+    const check = writeCheck({ node, group }, request);
     const { rules } = access;
     let guarded: GuardedWrite | "later" | null = null;
     try {
@@ -112,14 +119,27 @@ function checkAsFollower(commands: Uint8Array): void {
   if (payloadError !== null) throw invalidRequest("write", `a replica could not apply the request: ${payloadError}`);
 }
 
-/**
- * The check that `commands` must pass before they are proposed. Commands add less than their own length, so only a
- * nearly full space needs a check.
- */
-function quotaCheck({ node, group }: ServedGroup, { length }: Uint8Array): WriteCheck | null {
+/** The check that a request must pass before it is proposed. Most requests need none. */
+function writeCheck({ node, group }: ServedGroup, { body, count }: ServiceRequest): WriteCheck | null {
   const quotaBytes = group === groupZero ? 0 : (node.spaces.byId(group)?.quotaBytes ?? 0);
-  if (quotaBytes === 0 || node.view(group).bytes + length <= quotaBytes) return null;
-  return (commands) => quotaError({ node, group }, commands);
+  // Commands add less than their own length.
+  const isNearQuota = quotaBytes > 0 && node.view(group).bytes + body.length > quotaBytes;
+  const scans = mayScan(body, count);
+  if (!isNearQuota && !scans) return null;
+  return function* (commands, backlogBytes) {
+    if (scans && (yield* node.scanCost(group, commands, backlogBytes)) > scanCostMax) {
+      const dependsOnBacklog = backlogBytes > 0 && (yield* node.scanCost(group, commands, 0)) <= scanCostMax;
+      return dependsOnBacklog ? "later" : scanCostError();
+    }
+    return isNearQuota ? yield* quotaError({ node, group }, commands) : null;
+  };
+}
+
+function scanCostError(): ProaError {
+  const reason = `its ranges and comparisons may visit more than ${scanCostMax} keys, which is the limit`;
+  return new ProaError("TOO_LARGE", `Cannot run the transaction: ${reason}`, {
+    hint: "give the ranges a limit, or read them outside the transaction at its revision",
+  });
 }
 
 function* quotaError({ node, group }: ServedGroup, commands: Uint8Array): Steps<ProaError | null> {

@@ -22,7 +22,6 @@ import {
   decodeWithRights,
   defaultSpace,
   encodeGrantedLease,
-  keyBytes,
   featureLevels,
   encodeMissingLease,
   type OnceRequest,
@@ -37,6 +36,7 @@ import {
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
 import { applyLease, type LeaseOutcome } from "./lease_commands.ts";
+import { firstUnwritable, mayRenew } from "./lease_permissions.ts";
 import { noRow, type Row } from "./memory/mod.ts";
 import { deleteRange } from "./range_delete.ts";
 import { Spaces } from "./spaces.ts";
@@ -173,11 +173,11 @@ function* applyCompoundCommand(
       const request = decodeLease(command.body());
       if (request.kind === "grant" && request.etcd !== undefined) raiseLevel(state, featureLevels.etcd);
       const forbidden =
-        request.kind === "revoke" || request.kind === "renew" ? yield* forbiddenKey(state, request, context) : null;
+        request.kind === "revoke" || request.kind === "renew" ? forbiddenKey(state, request, context) : null;
       const outcome: LeaseOutcome =
         forbidden === null
           ? yield* applyLease(keys, request, budget)
-          : { status: "forbidden", changed: 0, body: keyBytes(forbidden) };
+          : { status: "forbidden", changed: 0, body: forbidden };
       finish(result, outcome.changed);
       result.status = outcome.status;
       result.body = outcome.body;
@@ -227,26 +227,13 @@ function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult
  * The key that denies the user this operation on a lease, or null if it is allowed. Renewing requires write permission
  * on at least one attached key; revoking requires it on all of them.
  */
-function* forbiddenKey(
-  { keys }: StoreState,
+function forbiddenKey(
+  { keys: { leases } }: StoreState,
   { kind, id }: { readonly kind: "renew" | "revoke"; readonly id: number },
-  { rights, budget }: CommandContext,
-): Work<string | null> {
-  const attached = keys.leases.get(id)?.keys;
-  if (rights === undefined || attached === undefined || rights.mayWriteAll) return null;
-  const mayWrite = (key: string): boolean => rights.mayWriteKey(keyBytes(key));
-  let first: string | null = null;
-  for (let start = ""; ;) {
-    const page: string[] = [];
-    const { stepLimit } = budget;
-    attached.visit(start, (key) => page.push(key) <= stepLimit);
-    budget.spend(page.length);
-    if (kind === "renew" && page.some(mayWrite)) return null;
-    first ??= page.find((key) => !mayWrite(key)) ?? null;
-    if (page.length <= stepLimit || (kind === "revoke" && first !== null)) return first;
-    start = page.at(-1) ?? "";
-    if (budget.isSpent) yield;
-  }
+  { rights }: CommandContext,
+): Uint8Array | null {
+  if (rights === undefined || rights.mayWriteAll || (kind === "renew" && mayRenew(leases, id, rights))) return null;
+  return firstUnwritable(leases, id, rights);
 }
 
 /** Applies the commands unless this request id was already applied, in which case it returns the stored response. */

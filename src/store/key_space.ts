@@ -257,6 +257,11 @@ export class KeySpace {
     this.order.scan(this.bounds(range), (key) => visit(key, this.table.newest(key)));
   }
 
+  /** How many keys `range` has, in logarithmic time. */
+  count(range: KeyRange): number {
+    return this.order.count(this.bounds(range));
+  }
+
   /** The newest versions of the first keys of `range`, in order. */
   firstRows(range: KeyRange, limit: number): readonly Row[] {
     const found: Row[] = [];

@@ -8,6 +8,7 @@ import {
   beginRangeResponse,
   endRangeResponse,
   rangeResponseBytesMax,
+  rangeHeadBytes,
   rangeItemBytes,
   type RangeQuery,
   writeRangeItem,
@@ -26,14 +27,19 @@ export class RangePage {
   /** The first key that was not visited. */
   private next: Uint8Array;
 
-  /** Nothing else may be appended to `responses` until the page is complete. */
+  /** Nothing else may be appended to `responses` until the page is complete. With null, the page is only measured. */
   constructor(
     private readonly query: RangeQuery,
-    private readonly responses: ByteWriter,
+    private readonly responses: ByteWriter | null,
     storeRevision: number,
   ) {
     this.next = query.start;
-    this.offset = beginRangeResponse(responses, storeRevision);
+    this.offset = responses === null ? 0 : beginRangeResponse(responses, storeRevision);
+  }
+
+  /** The size of the response so far. Bytes. */
+  get size(): number {
+    return rangeHeadBytes + this.bytes;
   }
 
   /** Whether other keys follow those of the page. */
@@ -50,7 +56,7 @@ export class RangePage {
     const visit = (key: KeyNumber, row: Row): boolean => {
       const { bytes } = this;
       if (row !== noRow && !this.add(keys, key, row)) return false;
-      const cost = 1 + copyCost(this.bytes - bytes) + keys.versions.takeSkipped();
+      const cost = 1 + (this.responses === null ? 0 : copyCost(this.bytes - bytes)) + keys.versions.takeSkipped();
       if (!budget.spendAndCheck(cost) && this.bytes <= bytesMax) return true;
       this.next = successor(keys.table.bytes(key));
       return false;
@@ -58,7 +64,8 @@ export class RangePage {
     if (query.revision === null) keys.scan({ start, end: query.end }, visit);
     else keys.scanAt(query.revision, { start, end: query.end }, visit);
     if (this.next !== start) return false;
-    endRangeResponse(this.responses, this.offset, { count: this.count, more: this.isFull });
+    if (this.responses !== null)
+      endRangeResponse(this.responses, this.offset, { count: this.count, more: this.isFull });
     return true;
   }
 
@@ -66,10 +73,11 @@ export class RangePage {
   private add({ table, versions }: ReadableKeys, key: KeyNumber, row: Row): boolean {
     const { count, query } = this;
     const valueLength = query.keysOnly ? 0 : versions.rows.length(row);
-    this.bytes += rangeItemBytes({ keyLength: table.length(key), valueLength });
-    this.isFull = count === query.limit || (count > 0 && this.bytes > rangeResponseBytesMax);
+    const bytes = this.bytes + rangeItemBytes({ keyLength: table.length(key), valueLength });
+    this.isFull = count === query.limit || (count > 0 && bytes > rangeResponseBytesMax);
     if (this.isFull) return false;
-    writeRangeItem(this.responses, table.location(key), versions.show(row), query);
+    this.bytes = bytes;
+    if (this.responses !== null) writeRangeItem(this.responses, table.location(key), versions.show(row), query);
     this.count++;
     return true;
   }

@@ -77,6 +77,8 @@ export interface StateMachine {
   openRange(range: CursorRange, onPage: (revision: number) => void): RangeCursor | null;
   /** How many bytes valid `commands` would add to {@link StoreMemory.data}, as the keys are now. */
   growthBy(commands: Uint8Array): Steps<number>;
+  /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
+  scanCost(commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** Whether valid `commands` would make the store grow, counting its history and leases. */
   addsData(commands: Uint8Array): boolean;
   /** The revision up to which the leader should propose to compact; null: nothing to do. */

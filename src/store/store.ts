@@ -20,6 +20,7 @@ import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts"
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
+import { scanCost } from "./scan_cost.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
@@ -191,6 +192,10 @@ export class Store implements StateMachine {
 
   growthBy(commands: Uint8Array): Steps<number> {
     return growthBy(this.state, commands);
+  }
+
+  scanCost(commands: Uint8Array, backlogBytes: number): Steps<number> {
+    return scanCost(this.state, commands, backlogBytes);
   }
 
   /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */

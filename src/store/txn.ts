@@ -10,12 +10,13 @@ import {
   decodeTxn,
   type KeyRange,
   encodeMissingLease,
+  getResponseBytes,
   type Query,
+  writeGetResponse,
   writeTxnOperationResult,
   writeTxnCount,
 } from "../wire/mod.ts";
 import type { KeySpace } from "./key_space.ts";
-import { serveGet } from "./queries.ts";
 import { deleteRange } from "./range_delete.ts";
 import { RangePage } from "./range_page.ts";
 import { noRow, type Row } from "./memory/mod.ts";
@@ -84,10 +85,8 @@ function* evaluateRangeComparison(
   comparison: Comparison,
   budget: WorkBudget,
 ): Work<boolean> {
-  const { target, operand } = comparison;
-  const costPerKey = typeof operand === "number" ? 1 : 1 + encodingCost(operand.length);
-  // These fields are positive for every live key, so the first key decides. This makes an emptiness test cheap.
-  const isDecidedByFirst = operand === 0 && target !== "lease";
+  const costPerKey = comparisonCost(comparison);
+  const isDecidedByFirst = isDecidedByFirstKey(comparison);
   for (let { start } = range; ;) {
     const keysMax = isDecidedByFirst ? 1 : Math.ceil(budget.stepLimit / costPerKey);
     const rows = keys.firstRows({ start, end: range.end }, keysMax);
@@ -99,6 +98,16 @@ function* evaluateRangeComparison(
     if (budget.spendAndCheck(rows.length * costPerKey)) yield;
     if (!holds || isLast) return holds;
   }
+}
+
+/** The cost of comparing one key. */
+export function comparisonCost({ operand }: Comparison): number {
+  return typeof operand === "number" ? 1 : 1 + encodingCost(operand.length);
+}
+
+/** These fields are positive for every live key, so the first key of a range decides. An emptiness test is cheap. */
+export function isDecidedByFirstKey({ target, operand }: Comparison): boolean {
+  return operand === 0 && target !== "lease";
 }
 
 /** Whether a comparison holds for a version. For a missing key, value comparisons fail and numbers are 0. */
@@ -195,15 +204,19 @@ class Branch {
     const before = results.length;
     writeTxnOperationResult(results, { kind: "query" });
     const start = results.length;
+    // Sizes are checked first, so that a result that is omitted is not copied.
     if (bytesMax > 0 && query.kind === "get") {
-      serveGet(keys, query, results);
+      const state = keys.show(keys.find(query.key));
+      if (getResponseBytes(state) <= bytesMax) writeGetResponse(results, keys.revision, state);
       budget.spend(copyCost(results.length - start));
     } else if (bytesMax > 0 && query.kind === "range") {
-      const page = new RangePage(query, results, keys.revision);
-      while (!page.fill(keys, budget, bytesMax) && results.length - start <= bytesMax) yield;
+      const measured = new RangePage(query, null, keys.revision);
+      while (!measured.fill(keys, budget, bytesMax) && measured.size <= bytesMax) yield;
+      if (measured.size <= bytesMax)
+        for (const page = new RangePage(query, results, keys.revision); !page.fill(keys, budget);) yield;
     }
     const bytes = results.length - start;
-    if (bytes > 0 && bytes <= bytesMax) this.responseBytesLeft -= bytes;
+    if (bytes > 0) this.responseBytesLeft -= bytes;
     else {
       results.truncate(before);
       writeTxnOperationResult(results, { kind: "omitted" });

@@ -90,12 +90,16 @@ const statusFuture = 3;
 
 /** Appends the response to a get, at store revision `revision`. `state` is null if the key does not exist. */
 export function writeGetResponse(writer: ByteWriter, revision: number, state: StoredState | null): void {
-  writer.u32(9 + (state === null ? 0 : 32 + state.length));
+  writer.u32(getResponseBytes(state) - 4);
   writer.u8(state === null ? statusNotFound : statusOk);
   writer.u53(revision);
   if (state === null) return;
   writeKeyState(writer, state);
   writer.copy(state.slab.bytes, state.offset, state.offset + state.length);
+}
+
+export function getResponseBytes(state: StoredState | null): number {
+  return 4 + 9 + (state === null ? 0 : 32 + state.length);
 }
 
 /** The encoded size of one item in a range response. */
@@ -104,7 +108,7 @@ export function rangeItemBytes(item: { readonly keyLength: number; readonly valu
 }
 
 /** The size of a range response without its items. */
-const rangeHeadBytes = 4 + 1 + 8 + 1 + 4;
+export const rangeHeadBytes = 4 + 1 + 8 + 1 + 4;
 
 /** Starts a range response. Append the items, then pass the return value to {@link endRangeResponse}. */
 export function beginRangeResponse(writer: ByteWriter, revision: number): number {

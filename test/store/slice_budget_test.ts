@@ -80,7 +80,7 @@ const cases: Readonly<Record<string, Case>> = {
     before: keys(50),
     commands: written((writer) => {
       const renewal = written((inner) => writeLease(inner, { kind: "renew", id: 7 }));
-      for (let count = 0; count < size / 50; count++) writeWithRights(writer, [], renewal);
+      for (let count = 0; count < size; count++) writeWithRights(writer, [], renewal);
     }),
   }),
   "one command that adds many users": (size) => ({ commands: rules(times(size, addUser)) }),

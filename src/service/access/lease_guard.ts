@@ -9,7 +9,7 @@
 import { Rights } from "../../auth/rights.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import type { LeaseIndex, NodeService } from "../../store/groups/mod.ts";
+import { firstUnwritable, isAttached, type LeaseIndex, mayRenew, type NodeService } from "../../store/groups/mod.ts";
 import {
   beginOnce,
   checkEntrySize,
@@ -19,8 +19,6 @@ import {
   decodeTxn,
   endOnce,
   isFingerprintLeaseId,
-  keyBytes,
-  keyText,
   type Right,
   writeAsUser,
   writeWithRights,
@@ -203,40 +201,4 @@ function rewriteLeaseCommands(body: Uint8Array, { renewed, revoked }: LeaseUses,
   };
   copy(body);
   return writer.take();
-}
-
-/** Skips from one writable range to the next, so the work does not grow with the number of keys. */
-function firstUnwritable(leases: LeaseIndex, id: number, rights: Rights): Uint8Array | null {
-  let key = firstKey(leases, id, new Uint8Array(0));
-  while (key !== null && rights.mayWriteKey(key)) {
-    const end = rights.writableFrom(key)?.end ?? null;
-    key = end === null ? null : firstKey(leases, id, end);
-  }
-  return key;
-}
-
-/** Whether the lease has a writable key, or no key at all. */
-function mayRenew(leases: LeaseIndex, id: number, rights: Rights): boolean {
-  let key = firstKey(leases, id, new Uint8Array(0));
-  if (key === null) return true;
-  while (key !== null && !rights.mayWriteKey(key)) {
-    const next = rights.writableFrom(key);
-    key = next === null ? null : firstKey(leases, id, next.start);
-  }
-  return key !== null;
-}
-
-function isAttached(leases: LeaseIndex, id: number, key: Uint8Array): boolean {
-  const first = firstKey(leases, id, key);
-  return first !== null && Buffer.compare(first, key) === 0;
-}
-
-/** The first key of the lease from `start` on. */
-function firstKey(leases: LeaseIndex, id: number, start: Uint8Array): Uint8Array | null {
-  let first: Uint8Array | null = null;
-  leases.get(id)?.keys.visit(keyText(start), (key) => {
-    first = keyBytes(key);
-    return false;
-  });
-  return first;
 }

@@ -171,6 +171,10 @@ export class Node implements NodeService {
     };
   }
 
+  scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number> {
+    return this.groupOf(group).machine.store.scanCost(commands, backlogBytes);
+  }
+
   growthBy(group: GroupId, commands: Uint8Array): Steps<number> {
     return this.groupOf(group).machine.store.growthBy(commands);
   }

@@ -36,6 +36,8 @@ export interface NodeService {
   view(group: GroupId): GroupView;
   /** How many bytes valid `commands` would add to {@link GroupView.bytes}, as far as this node has applied the log. */
   growthBy(group: GroupId, commands: Uint8Array): Steps<number>;
+  /** How many keys the transactions in valid `commands` can visit, after other commands of `backlogBytes`. */
+  scanCost(group: GroupId, commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** The spaces other than `default`, as applied on this node. Each change produces a new object. */
   readonly spaces: Spaces;
   /** The cluster records, as far as this node has applied the log. */

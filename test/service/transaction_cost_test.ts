@@ -1,0 +1,54 @@
+/** The leader keeps transactions that would visit too many keys out of the log. All times are virtual. */
+import { expect, test } from "bun:test";
+import { TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
+import { inVirtualTime } from "../sim/virtual_cluster.ts";
+
+const times = (count, item) => Array.from({ length: count }, () => item);
+const outcomeOf = (call) =>
+  call.then(
+    () => "ok",
+    (error) => `${error.code}, applied: ${error.applied}`,
+  );
+const tooLarge = "TOO_LARGE, applied: no";
+const fill = (client, count) => Promise.all(Array.from({ length: count }, (_, at) => client.put(`k${at}`, "")));
+/** Each comparison counts 101 times for each key. */
+const comparisons = (count, prefix = "k") => ({
+  if: times(count, { every: { prefix }, value: "v".repeat(6400), is: "!=" }),
+});
+
+test("every protocol rejects an expensive transaction, and no other call of its batch", () =>
+  inVirtualTime(async ({ follower, newSession }) => {
+    const session = newSession();
+    const { library } = session;
+    await fill(library, 100);
+    const calls = [library.txn(comparisons(100)), library.put("a", "1"), library.txn(comparisons(99))];
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual([tooLarge, "ok", "ok"]);
+
+    await fill(library, 8000);
+    const batch = [library.txn(comparisons(1)), library.txn(comparisons(2)), library.txn(comparisons(1))];
+    expect(await Promise.all(batch.map(outcomeOf))).toEqual(["ok", tooLarge, "ok"]);
+    const body = JSON.stringify({ then: times(127, { op: "range", prefix: "k", keys_only: true }) });
+    expect(await outcomeOf(session.http(follower, { method: "POST", path: "/v1/txn", body }))).toBe(tooLarge);
+
+    const range = { request_range: { key: Buffer.from("k"), range_end: Buffer.from("l"), count_only: true } };
+    const etcd = (count) =>
+      session.etcd(follower, ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse], {
+        success: [...times(count, range), { request_put: { key: Buffer.from(`x${count}`) } }],
+      });
+    const [large, small] = await Promise.all([etcd(127).catch((error) => error.message), etcd(1)]);
+    expect([large, small.responses[0].response_range.count]).toEqual(["etcdserver: request is too large", 8000]);
+    expect(await library.get("x127")).toBeNull();
+  }));
+
+test("the verdict waits for earlier puts that are not applied yet", () =>
+  inVirtualTime(async ({ cluster, follower, other, newSession }) => {
+    const [writer, first, second] = [newSession().library, newSession().library, newSession().library];
+    for (const client of [writer, first, second]) await client.put("a", "1");
+    for (const host of [follower, other]) host.sleep();
+    const puts = fill(writer, 1000);
+    await cluster.sleep(100);
+    const calls = [first.txn(comparisons(10)), second.txn(comparisons(10, "unused")), writer.put("a", "2"), puts];
+    await cluster.sleep(100);
+    for (const host of [follower, other]) host.wakeUp();
+    expect(await Promise.all(calls.map(outcomeOf))).toEqual([tooLarge, "ok", "ok", "ok"]);
+  }));
