@@ -34,6 +34,7 @@ const rights = z.array(range.extend({ access })).max(100).optional();
 
 export const authSwitch = z.strictObject({ enabled: z.boolean() });
 export const signIn = z.strictObject({ user: text, password: text, ttl: text.optional() });
+export { tokenExpiries } from "./schema_parts.ts";
 export const newUser = z.strictObject({ name: text, password, roles: names });
 export const userChange = z.strictObject({ password: password.optional(), grant: names, revoke: names });
 export const newRole = z.strictObject({ name: text, rights });

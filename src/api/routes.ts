@@ -255,6 +255,16 @@ export const apiRoutes = {
     response: "authEnabled",
     errors: [409],
   },
+  "POST /v1/auth/expiries": {
+    summary: "Between members: exchange the expiries of etcd tokens that are in use",
+    needs: "root",
+    bodyBytesMax: 64 * 1024,
+    action: "exchange the expiries of tokens",
+    example: '{"tokens":[]}',
+    body: "tokenExpiries",
+    response: "tokenExpiries",
+    errors: [413],
+  },
   "POST /v1/auth/token": {
     summary: "Sign in: a token for a name and a password, to be sent as Authorization: Bearer",
     needs: "nothing",

@@ -41,3 +41,7 @@ export const storeSettings = {
 export const access = z.enum(["read", "write", "readwrite"]);
 /** A key, all keys that begin with a prefix, or those from `start` up to `end`. */
 export const keyRange = { ...bytes("key"), ...bytes("prefix"), ...bytes("start"), ...bytes("end") };
+
+export const tokenExpiry = z.object({ id: text.max(64), expires_at: number.describe("milliseconds since 1970") });
+export const tokenExpiriesMax = 500;
+export const tokenExpiries = z.object({ tokens: z.array(tokenExpiry).max(tokenExpiriesMax) });

@@ -20,7 +20,7 @@ export interface Claims {
   readonly since: number;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;
-  /** If set, each use keeps the token valid on that node for this many milliseconds. */
+  /** If set, each use keeps the token valid for this many milliseconds. */
   readonly idleMs?: number;
 }
 

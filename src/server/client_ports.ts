@@ -28,6 +28,7 @@ import { localAddressOf } from "../api/listen_address.ts";
 import { plainHttp } from "../client/security.ts";
 import { PeerApi } from "../service/routing/peer_api.ts";
 import { listenAtPath } from "./unix_socket.ts";
+import { tokenFileIn } from "./token_file.ts";
 
 /** The parts of a starting node that its client ports use. */
 interface ClientPortParts extends Ports, Pick<NodeParts, "secure" | "running"> {
@@ -59,6 +60,7 @@ export async function openClientPorts(
     platform: sharedPort?.redirect(systemServicePlatform, node) ?? systemServicePlatform,
     listen: sharedPort?.listener(secure?.service.listen ?? runtime.listen),
     jwt: settings.etcdMember?.jwt ?? null,
+    tokenStorage: tokenFileIn(data, logger),
     logger,
     limits: serviceLimitsFor(settings.memoryLimitBytes),
     hostname,

@@ -52,6 +52,7 @@ import type { ServicePlatform } from "../service/platform.ts";
 import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
 import type { Listen } from "../net/http/stream.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
+import { TokenSharing, type TokenStorage } from "../service/access/token_sharing.ts";
 
 export interface ServiceOptions {
   readonly node: NodeService;
@@ -81,6 +82,8 @@ export interface ServiceOptions {
   /** Default: the listener of `tls`, or else that of the runtime. */
   readonly listen?: Listen | undefined;
   readonly jwt?: JwtTokens | null;
+  /** If omitted, a restart forgets which tokens are in use. */
+  readonly tokenStorage?: TokenStorage;
   /** Switches to the new addresses of a member if it responds there. Default: members never move. */
   readonly followMember?: ServiceContext["followMember"];
   /** The start settings that the node reports to clients. */
@@ -178,6 +181,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     followMember: options.followMember ?? (() => Promise.resolve(false)),
     certificates: tls?.certificates ?? (() => []),
   };
+  const tokens = new TokenSharing(context, options.tokenStorage ?? null);
   const admission = new Admission({
     hostname: options.hostname,
     allowedHosts: options.allowedHosts ?? [],
@@ -219,7 +223,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
       const backupEnded = backups.stop();
       snapshots.stop();
       // A hanging network mount must not keep the node from stopping.
-      await Promise.all([server.stop(), withTimeoutOrNull(backupEnded, clock, backupStopMsMax)]);
+      await Promise.all([server.stop(), tokens.stop(), withTimeoutOrNull(backupEnded, clock, backupStopMsMax)]);
     },
   };
 }

@@ -117,6 +117,7 @@ const clusterSamples = (backups: string) =>
 const userSamples = {
   "GET /v1/auth": local("nothing"),
   "POST /v1/auth": change({ body: { enabled: false } }),
+  "POST /v1/auth/expiries": local("root", { body: { tokens: [] } }),
   "POST /v1/auth/token": { needs: "nothing", body: { user: "ada", password: "ada" } },
   "GET /v1/users": root(),
   "POST /v1/users": change({ body: { name: "new", password: null, roles: ["root"] } }),

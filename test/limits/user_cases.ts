@@ -82,6 +82,9 @@ export const userCases: Table = {
   ],
   "PUT /v1/kv/{key}": [{ what: "a denial", request: () => ({ name: "z" }), fails: "403" }],
   "GET /v1/auth": [{}],
+  "POST /v1/auth/expiries": asRoot(() => ({
+    body: { tokens: Array.from({ length: 500 }, (_, at) => ({ id: String(at).padEnd(64, "x"), expires_at: 1 })) },
+  })),
   "POST /v1/auth/token": [{ request: () => ({ body: { user: "app", password } }), fails: "401" }],
   "GET /v1/users": asRoot(),
   "POST /v1/users": asRoot((node) => ({ body: { name: newName(node), password, roles: roles.slice(0, listMax) } })),

@@ -1,4 +1,4 @@
-/** Two Patroni nodes use proa with TLS and a password. They survive the loss of proa's leader, then fail over. */
+/** Two Patroni nodes use proa with TLS and a password. They survive the loss of each member, then fail over. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
@@ -6,12 +6,14 @@ import { proaAsEtcd, type Site } from "../helpers/etcd_site.ts";
 import { eventually, members, type Scenario } from "./scenario.ts";
 
 const ttlSeconds = 20;
+const tokenTtlSeconds = 15;
+const flags = [`--auth-token-ttl=${tokenTtlSeconds}`];
 const password = crypto.randomUUID();
 
 export const patroni: Scenario = {
   programs: ["patroni", "psql", "pg_config"],
   async run(site, report) {
-    await site.startCluster(proaAsEtcd, members);
+    await site.startCluster(proaAsEtcd, members, flags);
     for (const command of [
       "role add patroni",
       "role grant-permission patroni readwrite /service/ --prefix",
@@ -56,6 +58,17 @@ async function failOver(site: Site, report: (result: string) => void): Promise<v
   const before = await leaderKey(1);
   assert.match(before, /pg1/);
   report("pg1 is the primary and pg2 replicates");
+
+  await setTimeout(1500 * tokenTtlSeconds); // From here on, a token is valid only because it is in use.
+  for (const member of members) {
+    await site.stop(`m${member}`);
+    await setTimeout(1500 * ttlSeconds);
+    site.start(`m${member}`, [proaAsEtcd, ...site.flags(member, members), ...flags]);
+    await site.untilHealthy(member);
+    assert.equal(await leaderKey(member), before);
+    assert.doesNotMatch(site.log("pg1"), /demot|invalid auth token/i);
+    report(`killed and restarted m${member}; pg1 stayed signed in and the primary`);
+  }
 
   const killed = await site.killLeader(members);
   const survivor = (killed % members.length) + 1;

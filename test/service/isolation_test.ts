@@ -269,7 +269,11 @@ test("a relayed stream stays authenticated as long as its client's credentials a
       return { atRelay: caller.identity, atHost: access.callerOfDelegationToken(proof, "127.0.0.1").identity };
     };
     const byPassword = await identities(basic("reader").authorization);
-    expect(byPassword.atHost).toMatchObject({ name: "reader", isForwarded: true, lifetime: { idleMs: 600_000 } });
+    expect(byPassword.atHost).toMatchObject({
+      name: "reader",
+      isForwarded: true,
+      lifetime: { claims: { idleMs: 600_000 } },
+    });
     const body = { user: "reader", password: passwords.reader, ttl: "12h" };
     const { answer } = await send(url, "POST /v1/auth/token", { body });
     const { atRelay, atHost } = await identities(`Bearer ${String(answer["token"])}`);

@@ -43,6 +43,9 @@ export const accessHandlers = jsonHandlers({
     const { token, roles } = await signIn(exchange, { name, password, ttlMs });
     return { token, user: name, roles, expires_in_ms: ttlMs };
   },
+  "POST /v1/auth/expiries": ({ context: { access } }, { body: { tokens } }) => ({
+    tokens: access.rules.enabled ? access.slidingTokens.merge(tokens) : tokens,
+  }),
 
   "GET /v1/users": async (exchange) => ({ users: [...(await readPolicy(exchange)).users.values()].map(userJson) }),
   async "POST /v1/users"(exchange, { body }) {

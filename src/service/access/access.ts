@@ -35,6 +35,7 @@ import {
   expiredToken,
   forbidden,
   noUser,
+  unconfirmedToken,
   unknownCertificate,
   unreadableLease,
   wrongPassword,
@@ -68,6 +69,7 @@ export interface AccessOptions extends FreshnessOptions {
 export class Access {
   readonly audit: AuditLog | null;
   readonly freshness: Freshness;
+  readonly slidingTokens = new SlidingTokens();
   private readonly jwt: JwtTokens | null;
   private readonly node: NodeService;
   private readonly clock: Clock;
@@ -79,7 +81,6 @@ export class Access {
     { readonly token: string; readonly rules: Rules; readonly until: number }
   >();
   private readonly callers = new WeakMap<ServerRequest, Caller>();
-  private readonly slidingTokens = new SlidingTokens();
   private clusterId: string | null = null;
 
   constructor({
@@ -116,8 +117,8 @@ export class Access {
     if (identity.kind === "node") return Rights.all;
     const { lifetime } = identity;
     const now = this.platform.wallTime();
-    if (lifetime !== undefined && lifetime.expiresAt > now) lifetime.expiresAt = now + lifetime.idleMs;
-    else if (identity.expiresAt <= now) return identity.isForwarded === true ? expiredInStream() : expiredToken();
+    if (lifetime?.use(now) !== true && identity.expiresAt <= now)
+      return identity.isForwarded === true ? expiredInStream() : expiredToken();
     if (cachedRights?.rules === rules && cachedRights.space === space) return cachedRights.rights;
     const user = rules.users.get(identity.name);
     if (identity.since === null && user === undefined) return unknownCertificate(identity.name, this.rules);
@@ -206,6 +207,11 @@ export class Access {
   private async renewNow(caller: Caller): Promise<void> {
     await this.catchUp();
     if (caller.checkedBy !== this.rules && !(this.rightsOf(caller) instanceof Rights)) await this.identify(caller);
+    const lifetime = caller.identity.kind === "node" ? undefined : caller.identity.lifetime;
+    if (lifetime !== undefined && !caller.isForwarded && !(this.rightsOf(caller) instanceof Rights)) {
+      if (lifetime.expiresAt <= this.platform.wallTime()) await lifetime.confirm();
+      await this.identify(caller);
+    }
     // A password without a verdict is tried again for the next request. Within one request it would look like a retry.
     if (caller.identity.kind === "nobody" && caller.identity.isTransient === true) caller.checkedBy = null;
   }
@@ -288,9 +294,16 @@ export class Access {
   private identityOfToken(token: string): Identity {
     const claims = readToken(token, this.signingKey);
     if (claims === null) return { kind: "nobody", error: badToken() };
-    const lifetime = this.slidingTokens.lifetimeOf(claims);
-    if ((lifetime ?? claims).expiresAt <= this.platform.wallTime())
-      return { kind: "nobody", error: claims.kind === "user" ? expiredToken() : expiredDelegationToken() };
+    const lifetime = this.slidingTokens.tokenOf(claims);
+    if ((lifetime ?? claims).expiresAt <= this.platform.wallTime()) {
+      if (claims.kind !== "user") return { kind: "nobody", error: expiredDelegationToken() };
+      if (this.rules.users.get(claims.name)?.since !== claims.since) return { kind: "nobody", error: expiredToken() };
+      return {
+        kind: "nobody",
+        error: lifetime?.isUnconfirmed === true ? unconfirmedToken() : expiredToken(),
+        lifetime,
+      };
+    }
     const { secret } = this.rules;
     return claims.kind === "node"
       ? { kind: "node", secret }

@@ -25,6 +25,12 @@ export const badToken = (): ProaError =>
 export const expiredToken = (): ProaError => unauthorized("the token has expired", newToken);
 const newToken = "get a new token with POST /v1/auth/token, or: proa auth token --user NAME";
 
+/** Not a denial, so that the client tries another member. */
+export const unconfirmedToken = (): ProaError =>
+  new ProaError("NO_LEADER", "Cannot check whether the token is still in use: most members do not respond", {
+    hint: "try another node, or see which nodes are missing: proa cluster status",
+  });
+
 export const badAuthorization = (): ProaError =>
   unauthorized(
     "its Authorization is neither Basic nor Bearer",

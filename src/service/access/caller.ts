@@ -4,7 +4,7 @@ import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
-import type { TokenLifetime } from "./sliding_tokens.ts";
+import type { SlidingToken } from "./sliding_tokens.ts";
 
 /** The credentials that a client presents. */
 export interface Credentials {
@@ -32,7 +32,7 @@ export type Identity =
       /** Wall-clock time in milliseconds. */
       readonly expiresAt: number;
       /** Extends `expiresAt` for a token that stays valid while it is used. */
-      readonly lifetime?: TokenLifetime | undefined;
+      readonly lifetime?: SlidingToken | undefined;
       /** Whether the identity comes from another node of this cluster, to which the client is connected. */
       readonly isForwarded?: boolean;
       /** The secret that verified the token, if the client presented one. */
@@ -46,6 +46,8 @@ export type Identity =
       readonly error: ProaError | null;
       /** Set if the credentials were not checked, and may be checked later. */
       readonly isTransient?: true;
+      /** Set for a token that has expired on this node, but may be in use on another. */
+      readonly lifetime?: SlidingToken | undefined;
     };
 
 const anonymousIdentity: Identity = { kind: "nobody", error: null };

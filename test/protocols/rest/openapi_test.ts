@@ -266,6 +266,7 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
   }
   expect((await ask("GET /v1/watch?from=9999")).status).toBe(404);
   await ask("POST /v1/level", json({ level: 1 }));
+  await ask("POST /v1/auth/expiries", json({ tokens: [{ id: "a", expires_at: 1 }] }));
   expect((await ask("GET /v1/history?key=a&at=1h")).status).toBe(410);
   for (const age of ["1h", "none"]) {
     await ask("PATCH /v1/settings", json({ history_age: age }));
@@ -333,7 +334,13 @@ async function askCluster(ask: Ask): Promise<void> {
   await ask("GET /readyz");
   await ask("GET /v1/openapi.json");
   await (await ask("GET /v1/snapshot")).body?.cancel();
-  for (const call of ["POST /v1/leader/transfer", "POST /v1/members", "POST /v1/level", "POST /v1/compact"]) {
+  for (const call of [
+    "POST /v1/leader/transfer",
+    "POST /v1/members",
+    "POST /v1/level",
+    "POST /v1/compact",
+    "POST /v1/auth/expiries",
+  ]) {
     expect((await ask(call, { body: "no" })).status).toBe(400);
     expect((await ask(call, { body: " ".repeat(64 * 1024 + 1) })).status).toBe(413);
   }

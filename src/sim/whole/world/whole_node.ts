@@ -24,6 +24,7 @@ import { AssertionError } from "../../../lib/assert.ts";
 import type { Cluster } from "../../world/cluster.ts";
 import type { PeerApi } from "../../../service/routing/peer_api.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
+import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
 
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
@@ -39,6 +40,7 @@ export interface MachineState {
   joined: readonly Server[] | null;
   /** What had been acknowledged before it was added, which the node must apply before it serves anything. */
   joinedAt: Floors | null;
+  tokenExpiries?: readonly TokenExpiry[];
 }
 
 /** What a node needs of the simulated cluster. */
@@ -134,10 +136,15 @@ export class WholeNode {
       },
     };
     const hostname = `n${this.host.id}`;
+    const machine = this.cluster.stateOf(this.host);
     const service = await createService({
       ...{ runtime, platform, logger, hostname, port: 2 },
       node: withFailureBoundary(this.node),
       limits: serviceLimitsFor(gibibyte),
+      tokenStorage: {
+        load: () => machine.tokenExpiries ?? [],
+        save: (expiries) => Promise.resolve(void (machine.tokenExpiries = expiries)),
+      },
       followMember: (server) => discovery.follow(server),
     });
     const { context } = service;
