@@ -15,6 +15,8 @@ export interface JwtOptions {
 export interface JwtClaims {
   readonly name: string;
   readonly revision: number;
+  /** The cluster that issued the token. Tokens of other programs, and of proa up to 0.3.0, name none. */
+  readonly clusterId: string | undefined;
   /** Milliseconds since 1970. */
   readonly expiresAt: number;
 }
@@ -23,11 +25,11 @@ export class JwtTokens {
   constructor(private readonly options: JwtOptions) {}
 
   /** Throws INVALID_REQUEST if there is no signing key, and the library's error if the key does not suit the method. */
-  sign(name: string, revision: number, now: number): Promise<string> {
+  sign({ name, revision, clusterId }: Omit<JwtClaims, "expiresAt">, now: number): Promise<string> {
     const { method, signingKey, ttlMs } = this.options;
     if (signingKey === null)
       throw new ProaError("INVALID_REQUEST", "Cannot sign in: this member has only the key that verifies tokens");
-    return new SignJWT({ username: name, revision })
+    return new SignJWT({ username: name, revision, proa_cluster: clusterId })
       .setProtectedHeader({ alg: method, typ: "JWT" })
       .setExpirationTime(Math.ceil((now + ttlMs) / 1000))
       .sign(signingKey);
@@ -38,7 +40,10 @@ export class JwtTokens {
     const { method, verifyingKey } = this.options;
     const options = { algorithms: [method], currentDate: new Date(now) };
     const verified = await jwtVerify(token, verifyingKey, options).catch(() => null);
-    const { username: name, revision, exp = Infinity } = verified?.payload ?? {};
-    return typeof name === "string" && typeof revision === "number" ? { name, revision, expiresAt: exp * 1000 } : null;
+    const { username: name, revision, proa_cluster: issuer, exp = Infinity } = verified?.payload ?? {};
+    const clusterId = typeof issuer === "string" ? issuer : undefined;
+    return typeof name === "string" && typeof revision === "number"
+      ? { name, revision, clusterId, expiresAt: exp * 1000 }
+      : null;
   }
 }

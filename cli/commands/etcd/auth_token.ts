@@ -16,7 +16,7 @@ export async function jwtTokensOf(flags: EtcdFlags): Promise<JwtTokens | null> {
   const tokens = new (await import("../../../src/auth/jwt.ts")).JwtTokens(options);
   if (options.signingKey === null) return tokens;
   const now = Date.now();
-  const sample = await tokens.sign("", 0, now).catch((error: unknown) => {
+  const sample = await tokens.sign({ name: "", revision: 0, clusterId: undefined }, now).catch((error: unknown) => {
     throw etcdUsageError(`The priv-key of --auth-token cannot sign with ${options.method}: ${String(error)}`);
   });
   if ((await tokens.verify(sample, now)) === null)

@@ -310,11 +310,12 @@ export class Access {
       : { ...claims, kind: "user", secret, lifetime, isForwarded: claims.kind === "forwarded" };
   }
 
-  /** Like the cluster's own tokens, a JWT ends when the password of its user changes. */
+  /** Like the cluster's own tokens, a JWT ends when the password of its user changes, and with a restore. */
   private async identityOfJwt(token: string): Promise<Identity> {
     const claims = (await this.jwt?.verify(token, this.platform.wallTime())) ?? null;
     const user = claims === null ? undefined : this.rules.users.get(claims.name);
-    if (claims === null || user === undefined || claims.revision < user.since)
+    const isForeign = claims?.clusterId !== undefined && claims.clusterId !== this.node.clusterId;
+    if (claims === null || user === undefined || isForeign || claims.revision < user.since)
       return { kind: "nobody", error: badToken() };
     return { kind: "user", name: user.name, since: user.since, expiresAt: claims.expiresAt };
   }
@@ -338,7 +339,8 @@ export class Access {
   /** Issues a token for `user` that is valid for `ttlMs`. For an etcd client, it is a JWT, or each use extends it. */
   async tokenOf({ name, since }: User, ttlMs: number, { isForEtcd = false } = {}): Promise<string> {
     const now = this.platform.wallTime();
-    if (isForEtcd && this.jwt !== null) return this.jwt.sign(name, this.rules.revision, now);
+    if (isForEtcd && this.jwt !== null)
+      return this.jwt.sign({ name, revision: this.rules.revision, clusterId: this.node.clusterId }, now);
     const claims = { kind: "user", name, since, expiresAt: now + ttlMs, ...(isForEtcd && { idleMs: ttlMs }) } as const;
     return writeToken(claims, this.signingKey);
   }
