@@ -14,9 +14,8 @@ export const historyMutants: readonly Mutant[] = [
   }),
   mutant("the leader compacts twice as much", {
     file: "src/store/store.ts",
-    find: "keys.revision - compactedRevision > withSlack(retained, slackRevisionsMax) ? keys.revision - retained : 0;",
-    replace:
-      "keys.revision - compactedRevision > withSlack(retained, slackRevisionsMax) ? keys.revision - Math.floor(retained / 2) : 0;",
+    find: "isLong ? revisionBefore(keys, retained) : 0;",
+    replace: "isLong ? revisionBefore(keys, Math.floor(retained / 2)) : 0;",
   }),
   mutant("a watch goes on behind what is compacted without a word", {
     file: "src/store/changes.ts",

@@ -100,6 +100,7 @@ export const errorReasons = [
   "tls_required",
   "unknown_route",
   "unreadable_file",
+  "other_history",
 ] as const;
 
 export type ErrorReason = (typeof errorReasons)[number];

@@ -20,6 +20,7 @@ import {
 import { restoredGroup } from "./restore.ts";
 import { ProaError } from "../lib/errors.ts";
 import { readNodeFile } from "../host/node_file.ts";
+import { defaultRevisionBump, fenceStore, fencingNotes } from "./fencing.ts";
 
 /** The node's settings and certificates, which the old store needs too if it is started again. */
 const copiedFiles = [securityFile, codecFile, "pki"];
@@ -30,6 +31,8 @@ export interface RecoverRequest {
   /** May list new addresses for the node. */
   readonly servers?: readonly ServerAddress[] | undefined;
   readonly advertise?: Omit<ServerAddress, "id"> | undefined;
+  /** Default: {@link defaultRevisionBump}. */
+  readonly revisionBump?: number;
   /** Called before anything is changed. A rejection ends the recovery. */
   readonly confirm: (survivor: Survivor, spaces: readonly SpaceSurvivor[]) => Promise<void> | void;
 }
@@ -43,6 +46,10 @@ export interface Recovered {
   /** The server list of the new cluster. */
   readonly servers: string;
   readonly survivor: Survivor;
+  /** How many revisions each space skips. */
+  readonly revisionBump: number;
+  /** See {@link fencingNotes}. */
+  readonly notes: readonly string[];
 }
 
 /**
@@ -75,6 +82,9 @@ export async function recoverDirectory(
     const membership = newMembership({ voters: [nodeId], servers: [self] });
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
+    const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;
+    const stores = replica === null ? [store, ...kept.map((entry) => entry.survivor.store)] : [];
+    for (const each of stores) fenceStore(each, clusterId, revisionBump);
     const contents = {
       ...restoredGroup(0, replica ?? store, last, membership),
       owner: { cluster, nodeId, clusterId },
@@ -82,7 +92,16 @@ export async function recoverDirectory(
     };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
-    return { directory, kept: old, clusterId, self, servers: `${self.id},${self.replicate},${self.service}`, survivor };
+    return {
+      directory,
+      kept: old,
+      clusterId,
+      self,
+      servers: `${self.id},${self.replicate},${self.service}`,
+      survivor,
+      revisionBump,
+      notes: fencingNotes(stores, revisionBump),
+    };
   } finally {
     lock?.release();
   }

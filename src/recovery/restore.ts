@@ -1,6 +1,6 @@
 /** Creates the data directory of one node of a new cluster from a backup. */
 import { statSync, existsSync } from "node:fs";
-import { createHash } from "node:crypto";
+import { createHash, randomUUID } from "node:crypto";
 import { type BackupAccess, withLocalBackup, spaceFileIn } from "./backup_location.ts";
 import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
 import {
@@ -19,6 +19,7 @@ import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import type { BackupSource } from "./plain_file.ts";
 import type { ReplicaData } from "../raft_app/mod.ts";
 import { ProaError } from "../lib/errors.ts";
+import { defaultRevisionBump, fenceStore, fencingNotes, replicaTermBump } from "./fencing.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */
@@ -34,7 +35,8 @@ export interface RestoreRequest extends BackupAccess {
   readonly token: string;
   /** Whether the new cluster starts with authentication disabled. */
   readonly withoutAuth?: boolean;
-  readonly bumpRevision?: number;
+  /** Default: {@link defaultRevisionBump}, but 0 for a snapshot or a member of etcd, as in etcdutl. */
+  readonly bumpRevision?: number | undefined;
   readonly markCompacted?: boolean;
   readonly skipHashCheck?: boolean;
   readonly isEtcdMember?: boolean;
@@ -46,8 +48,12 @@ export interface Restored extends RestoreOptions {
   /** The store of `default`. Empty for a replica. */
   readonly store: Store;
   readonly isReplica: boolean;
-  /** The revision of the store, or the sequence number of the replica's last command. */
+  /** The saved revision plus a bump that was requested, or the sequence number of the replica's last command. */
   readonly revision: number;
+  /** How many revisions each space skips. */
+  readonly revisionBump: number;
+  /** See {@link fencingNotes}. */
+  readonly notes: readonly string[];
   /** The other spaces that were restored, as the old cluster listed them. */
   readonly spaces: readonly Space[];
   readonly missing: readonly MissingSpace[];
@@ -114,22 +120,25 @@ function newCluster(
   const spaces = store.spaces.list.filter(({ name }) => others.has(name));
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
   if (withoutAuth) store.disableAuth();
-  for (const saved of [main, ...others.values()]) {
-    saved.store.bumpRevision(bumpRevision);
-    if (markCompacted) saved.store.compactAll();
-  }
+  const revision = (replica?.state ?? store).revision + bumpRevision;
+  const keepsRevisions = replica !== undefined || losses !== undefined || isEtcdMember;
+  const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
   const changes = [
     ...(withoutAuth ? ["without auth"] : []),
-    ...(bumpRevision > 0 ? [`bump ${bumpRevision}`] : []),
+    ...(replica === undefined ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),
-    // Version 0.2.0 converts the roles of etcd differently.
-    ...(losses !== undefined && (store.rules.revision > 0 || store.records.size > 0) ? ["policy 2"] : []),
   ];
+  const clusterId = clusterIdOf({ digest, cluster, membership, token, changes });
+  const stores = replica === undefined ? [main, ...others.values()].map((saved) => saved.store) : [];
+  for (const each of stores) {
+    fenceStore(each, clusterId, revisionBump);
+    if (markCompacted) each.compactAll();
+  }
   return {
     ...restoredGroup(0, replica?.state ?? store, main, membership),
     isReplica: replica !== undefined,
-    revision: (replica?.state ?? store).revision,
-    owner: { clusterId: clusterIdOf({ digest, cluster, membership, token, changes }), cluster, nodeId: id },
+    ...{ revision, revisionBump, notes: fencingNotes(stores, revisionBump) },
+    owner: { clusterId, cluster, nodeId: id },
     others: spaces.flatMap((space) => {
       const saved = others.get(space.name);
       return saved === undefined ? [] : restoredGroup(space.id, saved.store, saved, membership);
@@ -151,7 +160,8 @@ export function restoredGroup(
     for (const slice of store instanceof Store ? imageSlices(store) : store.snapshotSlices()) append(slice);
   };
   const { base, entries } = store instanceof Store ? { base: last, entries: [] } : store;
-  return { group, index: base.index, term: base.term, entries, membership, copyImage };
+  const termBump = store instanceof Store ? 0 : replicaTermBump;
+  return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
 }
 
 function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
@@ -191,7 +201,7 @@ async function loadDirectory(directory: BackupSource): Promise<LoadedBackup> {
   return { ...first, others, digest: digests.join() };
 }
 
-/** Derived from the inputs, so all nodes of one restored cluster compute the same id. */
+/** Derived from the inputs, so all nodes of one restored cluster compute the same id. A single node gets a new id. */
 function clusterIdOf(inputs: {
   readonly digest: string;
   readonly cluster: string;
@@ -203,6 +213,6 @@ function clusterIdOf(inputs: {
   const { voters, learners, servers } = inputs.membership;
   const addresses = servers.map(({ id, replicate }) => [id, replicate]);
   const parts = ["restored", inputs.digest, inputs.cluster, inputs.token, voters, learners, addresses];
-  const text = JSON.stringify([...parts, ...inputs.changes]);
+  const text = JSON.stringify([...parts, ...inputs.changes, ...(servers.length === 1 ? [randomUUID()] : [])]);
   return createHash("sha256").update(text).digest("hex").slice(0, 32);
 }

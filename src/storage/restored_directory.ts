@@ -34,6 +34,8 @@ export interface RestoredGroup {
   readonly term: Term;
   /** Committed entries after the snapshot. With them, `index` may be 0, for no snapshot. */
   readonly entries?: readonly Entry[];
+  /** How many terms the new cluster skips. */
+  readonly termBump?: number;
   /** The members of the new cluster. */
   readonly membership: Membership;
   /** Supplies the snapshot data in slices. If it throws, the restore is rolled back. */
@@ -139,12 +141,12 @@ export function createRestoredDirectory(
     storage.claim(encodeIdentity(identity));
     for (const { group, membership } of groups) storage.load(group, membership);
     storage.persist(
-      groups.map(({ group, index, term, membership, entries = [] }) => {
+      groups.map(({ group, index, term, membership, entries = [], termBump = 0 }) => {
         const entryId = { index, term };
         return {
           group,
           seq: 1,
-          hardState: { term: entries.at(-1)?.term ?? term, vote: null },
+          hardState: { term: (entries.at(-1)?.term ?? term) + termBump, vote: null },
           truncateFrom: null,
           compaction: index === 0 ? null : { compacted: entryId, snapshot: entryId, membership },
           entries,

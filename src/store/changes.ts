@@ -14,6 +14,7 @@ import {
 import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
+import { gapAround } from "./skipped_revisions.ts";
 
 /** Stops before the change that would exceed the response size limit, but always includes the first change. */
 export function serveChanges(keys: ReadableKeys, query: ChangesQuery, responses: ByteWriter, budget: WorkBudget): void {
@@ -24,6 +25,12 @@ export function serveChanges(keys: ReadableKeys, query: ChangesQuery, responses:
   if (query.from.revision <= compactedRevision) {
     writeUnavailableRevision(responses, { revision, requested: query.from.revision, compactedRevision });
     return;
+  }
+  // A watcher that has seen a skipped revision has seen changes that were lost.
+  const gap = gapAround(keys, query.from.revision);
+  if (gap !== null && query.from.revision > gap.before + 1) {
+    const requested = query.from.revision;
+    return writeUnavailableRevision(responses, { revision, requested, compactedRevision: gap.after, isSkipped: true });
   }
   const matches = filterOf(keys, query);
   const changes: Change[] = [];

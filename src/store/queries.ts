@@ -14,6 +14,7 @@ import {
 import type { ReadableKeys, KeyVisitor } from "./readable_keys.ts";
 import { noRow } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
+import { gapAround } from "./skipped_revisions.ts";
 
 export function serveGet(keys: ReadableKeys, query: GetQuery, responses: ByteWriter): void {
   const { revision } = keys;
@@ -69,8 +70,10 @@ export function serveCount(keys: ReadableKeys, query: CountQuery, responses: Byt
 
 /** Whether `revision` can be read. If not, writes a response with the reason. */
 export function isReadable(keys: ReadableKeys, revision: number, responses: ByteWriter): boolean {
-  const { compactedRevision } = keys.history;
+  const gap = gapAround(keys, revision);
+  const compactedRevision = gap?.after ?? keys.history.compactedRevision;
   if (revision >= compactedRevision && revision <= keys.revision) return true;
-  writeUnavailableRevision(responses, { revision: keys.revision, requested: revision, compactedRevision });
+  const isSkipped = gap !== null;
+  writeUnavailableRevision(responses, { revision: keys.revision, requested: revision, compactedRevision, isSkipped });
   return false;
 }

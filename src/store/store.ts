@@ -21,6 +21,7 @@ import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
 import type { Records } from "./records.ts";
 import { scanCost } from "./scan_cost.ts";
+import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
@@ -209,8 +210,8 @@ export class Store implements StateMachine {
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
     const retained = settings.history_revisions;
-    const byCount =
-      keys.revision - compactedRevision > withSlack(retained, slackRevisionsMax) ? keys.revision - retained : 0;
+    const isLong = revisionBefore(keys, Math.floor(withSlack(retained, slackRevisionsMax))) > compactedRevision;
+    const byCount = isLong ? revisionBefore(keys, retained) : 0;
     const bytesMax = settings.history_bytes;
     const byBytes = bytes > withSlack(bytesMax, slackBytesMax) ? keys.history.revisionToFit(bytesMax) : 0;
     const due = Math.max(Math.min(byCount, expiredRevision), byBytes);
@@ -268,6 +269,12 @@ export class Store implements StateMachine {
   /** Skips revisions. Only for a store that is being restored and has no log yet. */
   bumpRevision(by: number): void {
     this.state.keys.revision += by;
+  }
+
+  /** Only for a store that is being restored and has no log yet. */
+  skipLeaseIds(count: number): void {
+    const { leases } = this.state.keys;
+    leases.restoreCount(leases.count + count);
   }
 
   /** Drops the whole history. Only for a store that is being restored and has no log yet. */

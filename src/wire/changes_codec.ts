@@ -15,6 +15,7 @@ import type { KeyState } from "./response_codec.ts";
 import type { KeyRange } from "./command_codec.ts";
 import { validateBoundLength, throwIfInvalid, type ValidationFailure } from "./limits.ts";
 import { readAlias, writeAlias } from "./lease_alias_codec.ts";
+import { readUnavailableRevision } from "./response_codec.ts";
 
 /** A reader's position in the change stream. All earlier changes have been read. */
 export interface ChangesPosition {
@@ -184,7 +185,7 @@ function responseBody(response: Uint8Array): ByteReader {
 function summaryOf(body: ByteReader): ChangesSummary {
   const status = body.u8();
   const revision = body.u53();
-  if (status === statusCompacted) throw compactedError({ requested: body.u53(), compactedRevision: body.u53() });
+  if (status === statusCompacted) throw compactedError(readUnavailableRevision(body, revision, "watch from"));
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for changes`);
   return { revision, next: { revision: body.u53(), skip: body.u32() }, count: body.u32() };
 }

@@ -6,7 +6,8 @@
  *     body for a range       u8 more, u32 count, items: u16 keyLength, key, key state, u32 valueLength, value
  *     body for a history     u53 compactedRevision, u8 more, u32 count, versions: key state, u32 valueLength, value
  *     body for the settings  settings (settings_codec)
- *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision
+ *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision,
+ *                            [u8 1 if a restore skipped it], which clients up to 0.3.0 ignore
  *     key state              u53 createRevision, u53 modRevision, u53 version, u53 lease
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
@@ -74,7 +75,9 @@ export interface UnavailableRevision {
   /** The store's revision. */
   readonly revision: number;
   readonly requested: number;
+  /** For a revision that a restore skipped, the next readable one. */
   readonly compactedRevision: number;
+  readonly isSkipped?: boolean;
 }
 
 /** The maximum size of one page of a range. A single larger item gets its own page. */
@@ -178,13 +181,26 @@ export function writeSettingsResponse(writer: ByteWriter, response: { revision: 
 /** Appends the response to any query for an unavailable revision. */
 export function writeUnavailableRevision(
   writer: ByteWriter,
-  { revision, requested, compactedRevision }: UnavailableRevision,
+  { revision, requested, compactedRevision, isSkipped = false }: UnavailableRevision,
 ): void {
-  writer.u32(1 + 3 * 8);
+  writer.u32(1 + 3 * 8 + (isSkipped ? 1 : 0));
   writer.u8(requested > revision ? statusFuture : statusCompacted);
   writer.u53(revision);
   writer.u53(requested);
   writer.u53(compactedRevision);
+  if (isSkipped) writer.u8(1);
+}
+
+/** Reads the rest of that response. Throws COMPACTED if a restore skipped the revision. */
+export function readUnavailableRevision(body: ByteReader, revision: number, action: string): UnavailableRevision {
+  const [requested, compactedRevision] = [body.u53(), body.u53()];
+  if (body.remaining === 0) return { revision, requested, compactedRevision };
+  const reason = "the cluster was restored or recovered from an earlier state";
+  throw new ProaError("COMPACTED", `Cannot ${action} revision ${requested}: ${reason}`, {
+    reason: "other_history",
+    hint: `read the current keys; the history continues at revision ${compactedRevision}`,
+    revision: compactedRevision,
+  });
 }
 
 function writeKeyState(writer: ByteWriter, state: Omit<KeyState, "value">): void {
@@ -242,7 +258,7 @@ export function readResponseEnvelope(reader: ByteReader): { status: number; revi
   const status = body.u8();
   const revision = body.u53();
   if (status === statusCompacted || status === statusFuture)
-    throw unavailableRevisionError({ revision, requested: body.u53(), compactedRevision: body.u53() });
+    throw unavailableRevisionError(readUnavailableRevision(body, revision, "read at"));
   if (status > statusNotFound) throw new CorruptError(`unknown response status ${status}`);
   return { status, revision, body };
 }

@@ -146,12 +146,12 @@ siteTest("a file of a launcher that has a reserved name is named and kept", asyn
   }
 });
 
-siteTest("a JWT is valid on every member until the password changes", async (site) => {
-  await site.startCluster(
-    proaAsEtcd,
-    [1, 2],
-    ["--client-cert-auth=false", "--auth-token=jwt,sign-method=ES256,priv-key=root.key,pub-key=root.crt,ttl=1h"],
-  );
+siteTest("a JWT is valid on every member until the password changes or the cluster is recovered", async (site) => {
+  const flags = [
+    "--client-cert-auth=false",
+    "--auth-token=jwt,sign-method=ES256,priv-key=root.key,pub-key=root.crt,ttl=1h",
+  ];
+  await site.startCluster(proaAsEtcd, [1, 2], flags);
   await site.etcdctl(1, "user", "add", "root:secret");
   await site.etcdctl(1, "auth", "enable");
   const post = async (member: number, path: string, body: object, token = ""): Promise<string> => {
@@ -169,7 +169,7 @@ siteTest("a JWT is valid on every member until the password changes", async (sit
   const key = { key: createPublicKey(readFileSync(site.path("root.crt"))), dsaEncoding: "ieee-p1363" } as const;
   expect(verify("sha256", Buffer.from(`${head}.${claims}`), key, Buffer.from(signature, "base64url"))).toBe(true);
   const decoded = JSON.parse(Buffer.from(claims, "base64url").toString());
-  expect(Object.keys(decoded)).toEqual(["username", "revision", "exp"]);
+  expect(Object.keys(decoded)).toEqual(["username", "revision", "proa_cluster", "exp"]);
   const encode = (json: object): string => Buffer.from(JSON.stringify(json)).toString("base64url");
   const altered = [
     `${head}.${encode({ ...decoded, exp: 2 ** 40 })}.${signature}`,
@@ -183,7 +183,49 @@ siteTest("a JWT is valid on every member until the password changes", async (sit
   await post(1, "auth/user/changepw", { name: "root", password: "other" }, token);
   for (const member of [1, 2])
     expect(await post(member, "kv/put", { key: "aw==" }, token)).toContain("invalid auth token");
+
+  const { token: second } = JSON.parse(await post(1, "auth/authenticate", { name: "root", password: "other" }));
+  for (const member of [1, 2]) await site.stop(`m${member}`);
+  await site.startCluster(proaAsEtcd, [1], [...flags, "--force-new-cluster"]);
+  expect(site.log("m1")).toContain("fencing tokens do not keep rising");
+  expect(await post(1, "kv/put", { key: "aw==" }, second)).toContain("invalid auth token");
 });
+
+siteTest(
+  "a token that is in use outlives its first lifetime and a restart",
+  async (site) => {
+    const flags = ["--client-cert-auth=false", "--auth-token-ttl=3600"];
+    const post = async (path: string, body: object, token = ""): Promise<string> =>
+      (
+        await site.curl(
+          "-k",
+          ...as("client"),
+          "-H",
+          `authorization: ${token}`,
+          "-d",
+          JSON.stringify(body),
+          `${site.clientUrl(1)}/v3/${path}`,
+        )
+      ).stdout;
+    await site.startCluster(proaAsEtcd, [1], flags);
+    await site.etcdctl(1, "user", "add", "root:secret");
+    await site.etcdctl(1, "auth", "enable");
+    const { token } = JSON.parse(await post("auth/authenticate", { name: "root", password: "secret" }));
+    const preload = (await site.run("faketime", "-m", "now", "printenv", "LD_PRELOAD")).trim();
+    for (const [minutes, response] of [
+      [40, "revision"],
+      [80, "revision"],
+      [150, "invalid auth token"],
+    ]) {
+      await site.stop("m1", "SIGTERM");
+      const clock = [`LD_PRELOAD=${preload}`, `FAKETIME=+${minutes}m`, "FAKETIME_DONT_FAKE_MONOTONIC=1"];
+      site.start("m1", ["env", ...clock, proaAsEtcd, ...site.flags(1, [1]), ...flags]);
+      await site.untilHealthy(1);
+      expect(await post("kv/put", { key: "aw==" }, token)).toContain(response);
+    }
+  },
+  ["faketime"],
+);
 
 siteTest("--quota-backend-bytes counts the history, and its alarm stays until it is disarmed", async (site) => {
   await site.startCluster(proaAsEtcd, [1, 2], ["--quota-backend-bytes=10000"]);

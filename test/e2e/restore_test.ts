@@ -66,7 +66,7 @@ test(
     expect((await cluster.proa(["kv", "get", "counter", "--rev", "3"])).stdout).toBe("2");
     // What was answered before is answered again, and not done again.
     expect((await cluster.proa(repeated)).stdout).toBe("ok rev=5\n");
-    expect((await cluster.proa(["kv", "put", "counter", "5"])).stdout).toBe(`ok rev=${revision + 1}\n`);
+    expect((await cluster.proa(["kv", "put", "counter", "5"])).stdout).toBe(`ok rev=${revision + 1e9 + 1}\n`);
     expect((await cluster.proa(["kv", "get", "counter"])).stdout).toBe("5");
   }),
   90_000,

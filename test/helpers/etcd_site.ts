@@ -166,9 +166,8 @@ export class Site {
   }
 }
 
-const reason = missing(["etcdctl", "curl", "openssl"]);
-
-export function siteTest(title: string, body: (site: Site) => Promise<void>): void {
+export function siteTest(title: string, body: (site: Site) => Promise<void>, programs: string[] = []): void {
+  const reason = missing(["etcdctl", "curl", "openssl", ...programs]);
   test.skipIf(reason !== null)(title + leftOut(reason), () => withSite(body), 120_000);
 }
 

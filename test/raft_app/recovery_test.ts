@@ -94,6 +94,7 @@ test("the commands of the store save, describe, restore and recover a replica wi
       expect(await succeed(...restore)).toContain("restored 12 commands");
       await using restored = await start(1, { data: `${file}.data` });
       await expectWhole(restored);
+      expect(restored.status().term).toBeGreaterThan(1_000_000);
     }
     expect(await succeed("node", "recover", "--data", data, "--yes")).toContain(`servers: "${servers}"`);
     await expectWhole(await start(1));

@@ -87,7 +87,7 @@ const restore = command({
   summary: "Restore a backup into the data directory of a new node",
   description:
     "Run it once for each node, with the same file and server list, then start the nodes. It restores all spaces with their keys, history and leases, " +
-    "and the users and settings. It reports spaces that are missing from the backup. The new cluster's id is derived from the file, the name, the members and --salt, " +
+    "and the users and settings. It reports spaces that are missing from the backup. With several nodes, the new cluster's id is derived from the file, the name, the members and --salt, " +
     "so use a different --salt to restore the same file for the same members again. " +
     "The data directory must be empty or missing. FILE may also be a directory that save --all wrote, an S3 address, or the value of backup_to, which stands for its newest backup if all its backups belong to one cluster.",
   timeLimit: "step",
@@ -117,11 +117,11 @@ const restore = command({
     initialClusterToken: option("text", text, "as in etcdutl, instead of --salt"),
     dataDir: option("directory", pathText, "as in etcdutl, instead of --data", { defaultText: "NAME.etcd" }),
     withoutAuth: flag("disable authentication, for a lost root password; users and roles are kept"),
-    bumpRevision: optionOr(
+    bumpRevision: option(
       "count",
       integer(0, 2 ** 50),
-      "0",
-      "raise the revision of every space by this much, so that it never goes back for clients",
+      "skip this many revisions in every space, so that fencing tokens keep rising",
+      { defaultText: "1000000000; 0 for a snapshot of etcd or with etcdutl's flags" },
     ),
     markCompacted: flag("compact all history, so that watchers from before the restore must list the keys again"),
     skipHashCheck: flag(

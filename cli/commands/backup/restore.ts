@@ -16,6 +16,7 @@ import { type RestoreRequest, restoreBackup } from "../../../src/recovery/restor
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
+import { defaultRevisionBump, reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 
 export interface RestoreFlags
   extends
@@ -52,6 +53,8 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     store,
     isReplica,
     revision,
+    revisionBump,
+    notes,
     entries = [],
     index: snapshotIndex,
     owner: { clusterId, cluster },
@@ -68,12 +71,16 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
   const unpinned = kept.filter(({ voters }) => voters !== null).map(({ name }) => name);
   if (unpinned.length > 0)
     output.note(`these spaces had voters of their own and now use those of the cluster: ${unpinned.join(", ")}`);
+  if (!isReplica && revisionBump === 0)
+    output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
+  for (const note of notes) output.note(note);
   const summary = isReplica
     ? `${revision} commands`
     : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },
+      ...(!isReplica && { skipped_revisions: revisionBump }),
       ...(missing.length > 0 && { missing }),
       ...(losses.length > 0 && { losses }),
       ...(unpinned.length > 0 && { unpinned }),

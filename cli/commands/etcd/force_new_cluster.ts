@@ -6,13 +6,15 @@ import { membersOf } from "../../../src/raft/mod.ts";
 import { recoverDirectory } from "../../../src/recovery/recover.ts";
 import { etcdUsageError } from "./flags.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 
 /** A member that is already alone is left as it is, because the flag often stays in place for several starts. */
 export async function forceNewCluster(runtime: Runtime, data: string, logger: Logger): Promise<void> {
   const { identity, membership } = readSurvivors(runtime, data, { isWanted: () => false }).survivor;
   if (membersOf(membership).every((id) => id === identity.nodeId)) return;
-  const { kept, survivor } = await recoverDirectory(runtime, {
+  const { kept, survivor, notes } = await recoverDirectory(runtime, {
     data,
+    revisionBump: 0, // as in etcd
     confirm({ leftOut, alarm }, spaces) {
       const isIntact = [{ leftOut, alarm }, ...spaces.map((space) => space.survivor)].every(
         (one) => one.leftOut.length === 0 && one.alarm === null,
@@ -28,4 +30,5 @@ export async function forceNewCluster(runtime: Runtime, data: string, logger: Lo
     revision: survivor.store.revision,
     old_directory: kept,
   });
+  for (const note of [reusedRevisionsWarning, ...notes]) logger.log("warn", note);
 }

@@ -67,7 +67,7 @@ function summarizeSpaces({ store }: Survivor, spaces: readonly SpaceSurvivor[]):
 }
 
 function printResult(
-  { directory, kept, clusterId, self, servers, survivor }: Recovered,
+  { directory, kept, clusterId, self, servers, survivor, revisionBump, notes }: Recovered,
   {
     data,
     contents,
@@ -98,6 +98,7 @@ function printResult(
     replicate: self.replicate,
     service: self.service,
     revision,
+    ...(replica === null && { skipped_revisions: revisionBump }),
     index: last.index,
     keys: store.keyCount,
     ...commitStatusFields(survivor),
@@ -105,6 +106,7 @@ function printResult(
     ...notePausedBackups(store, output),
     next,
   };
+  for (const note of notes) output.note(note);
   output.confirmation(
     json,
     `recovered ${replica === null ? `revision ${revision}, ` : ""}${countText(survivor)} to ${data}, for node ${nodeId} of the new cluster ${clusterId}\n` +
