@@ -46,7 +46,7 @@ import { Pipeline } from "./rpc/pipeline.ts";
 import { Router, type ClientClock } from "./rpc/router.ts";
 import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
-import { watchRange, type WatchedRevision, sameClusterCheck } from "./watch/watch.ts";
+import { watchRange, type WatchedRevision } from "./watch/watch.ts";
 import { Pacer, pageKeysMax } from "./pacer.ts";
 import { checkFields, isCondition, type IsRestriction, shapes, wrongType } from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
@@ -59,6 +59,7 @@ import { closedError } from "./call_errors.ts";
 import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { keyHistory, revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
+import { HistoryPin } from "./history_pin.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -216,8 +217,12 @@ export class Client {
     const { end } = rangeOf(selection);
     const { timeoutMs, signal, consistency, keysOnly, limit = pageKeysMax } = options;
     let { revision } = options.at === undefined ? options : await this.pinned(options);
+    const pin = HistoryPin.of(options) ?? new HistoryPin();
     for (let rest: Selection | null = selection; rest !== null;) {
-      const page: RangePage = await this.range(rest, { timeoutMs, signal, consistency, keysOnly, limit, revision });
+      const page: RangePage = await this.range(
+        rest,
+        pin.add({ timeoutMs, signal, consistency, keysOnly, limit, revision }),
+      );
       const pacer = new Pacer(this.clock);
       for (const item of page.items) {
         if (pacer.isOver()) await pacer.nextTurn();
@@ -243,18 +248,14 @@ export class Client {
     const signal = AbortSignal.any([this.closing.signal, ...(options.signal === undefined ? [] : [options.signal])]);
     const { router, clock } = this;
     const newest = (): Promise<number> => this.revision({ signal });
-    const checkCluster = sameClusterCheck();
+    const pin = HistoryPin.of(options) ?? new HistoryPin();
     const changes = (begin: Promise<number>): AsyncGenerator<WatchedRevision, void, void> =>
-      watchRange({ ...range, previous, only, progress, begin, newest, signal, checkCluster }, { router, clock });
-    const fromThisCluster = <T>(response: T): T => {
-      checkCluster(router.clusterId);
-      return response;
-    };
+      watchRange({ ...range, previous, only, progress, begin, newest, signal, pin }, { router, clock });
     if (options.initial === true) {
       if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
         const query = { ...page, limit: pageKeysMax, keysOnly: false, revision };
-        return this.run(rangeOperation(query, "linearizable"), { signal }).then(fromThisCluster);
+        return this.run(rangeOperation(query, "linearizable"), pin.add({ signal }));
       };
       const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts
       return watchWithInitialState({
@@ -266,7 +267,7 @@ export class Client {
       });
     }
     const begin =
-      from === null ? this.revision(options).then((revision) => fromThisCluster(revision + 1)) : Promise.resolve(from);
+      from === null ? this.revision(pin.add(options)).then((revision) => revision + 1) : Promise.resolve(from);
     begin.catch(() => undefined); // the error is thrown when the first change is read
     return changes(begin);
   }
@@ -322,9 +323,11 @@ export class Client {
   }
 
   /** Returns the store's current revision, or its revision at the time `at`, by a linearizable read. */
-  async revision({ timeoutMs, signal, at }: CallOptions & Pick<ReadOptions, "at"> = {}): Promise<number> {
+  async revision(options: CallOptions & Pick<ReadOptions, "at"> = {}): Promise<number> {
+    const { timeoutMs, signal, at } = options;
     if (at !== undefined) return this.revisionAt(at, { timeoutMs, signal });
-    return (await this.range(emptyRange, { timeoutMs, signal, limit: 1, keysOnly: true })).revision;
+    const query = { timeoutMs, signal, limit: 1, keysOnly: true };
+    return (await this.range(emptyRange, HistoryPin.of(options)?.add(query) ?? query)).revision;
   }
 
   /** Closes the connection and rejects every call in flight. */
@@ -339,8 +342,9 @@ export class Client {
   }
 
   /** Runs an operation that has no method of its own. Rejects as all calls do. */
-  run<T>(operation: Operation<T>, { timeoutMs = this.timeoutMs, signal }: CallOptions = {}): Promise<T> {
-    return this.pipeline.run(operation, { timeoutMs: checkedTimeout(timeoutMs), signal: signal ?? null });
+  run<T>(operation: Operation<T>, options: CallOptions = {}): Promise<T> {
+    const { timeoutMs = this.timeoutMs, signal = null } = options;
+    return this.pipeline.run(operation, { timeoutMs: checkedTimeout(timeoutMs), signal, pin: HistoryPin.of(options) });
   }
 
   /** Replaces `at` by its revision, and the timeout by the time that is left. */

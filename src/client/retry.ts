@@ -7,6 +7,7 @@ import type { Timers } from "../lib/deadlines.ts";
 import type { ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
 import { isError } from "../lib/system_errors.ts";
+import { otherHistoryText } from "./history_pin.ts";
 
 /** `identified`: a write with a request id, which the store applies at most once. */
 export type RequestKind = "read" | "write" | "identified";
@@ -30,10 +31,18 @@ export class Attempts {
   count = 0;
   /** One line for each attempt that may have been applied. */
   readonly lost: string[] = [];
+  private history: string | null = null;
 
   /** Whether an earlier attempt may have been applied. Only a result under the same id settles that. */
   get isUncertain(): boolean {
     return this.lost.length > 0;
+  }
+
+  /** Call it before each attempt. A write that one cluster may have applied is not repeated in its successor. */
+  mayContinueIn(history: string): boolean {
+    if (!this.isUncertain || this.history === null) this.history = history;
+    if (history !== this.history) this.addLoss(otherHistoryText);
+    return history === this.history;
   }
 
   /** Records a failed attempt and decides what happens next. */

@@ -79,7 +79,10 @@ describe("proa kv watch", () => {
       const next = (count: string): Promise<Finished> =>
         watch("--from", "2", "--cursor", cursor, "--count", count, "-q");
       expect((await next("1")).stdout).toBe("2\tput\ta\t1\n");
-      expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({ revision: 2 });
+      expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
+        revision: 2,
+        history: expect.stringMatching(/^\w{32}\/0$/),
+      });
       expect((await next("3")).stdout).toBe("3\tput\tb\t\\x09\\xff\n4\tput\ta\t2\n5\tdelete\ta\n");
       await client.put("c", "3");
       expect((await next("1")).stdout).toBe("6\tput\tc\t3\n");
@@ -111,6 +114,9 @@ describe("proa kv watch", () => {
         value: "1",
       });
       expect(first.stderr).toContain("The watch stopped: the command exited with 1 on revision 5");
-      expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({ revision: 4 });
+      expect(jsonObject(readFileSync(cursor, "utf8"))).toEqual({
+        revision: 4,
+        history: expect.stringMatching(/^\w{32}\/0$/),
+      });
     }));
 });

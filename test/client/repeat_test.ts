@@ -177,3 +177,20 @@ test("a write that never gets a response has an unknown outcome at its deadline"
       expect(new Set(asked().map(({ id }) => id)).size).toBe(1);
     },
   ));
+
+test("a write with an unknown outcome is not repeated in a restored cluster", async () => {
+  const server = await StubServer.start(
+    first((socket) => {
+      server.clusterId = "f".repeat(32);
+      socket.close(1001, "");
+    }),
+  );
+  try {
+    using client = connect({ endpoints: [server.endpoint], timeoutMs: 20_000 });
+    expect((await unknown(client.put("a", "1"))).tried.at(-1)).toContain("restored or replaced");
+    expect(server.requests.length).toBe(1);
+    expect((await client.put("a", "2")).ok).toBe(true);
+  } finally {
+    await server.server.stop();
+  }
+});

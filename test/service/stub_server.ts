@@ -17,6 +17,7 @@ export class StubServer {
   opened = 0;
   /** Who asks for the status gets it if he waits at least so long. Milliseconds. */
   statusMs = 0;
+  clusterId = "0";
 
   private constructor(readonly server: HttpServer) {}
 
@@ -33,7 +34,7 @@ export class StubServer {
             message: (data) => {
               const request = decodeRequest(data);
               if (request.kind === "status") {
-                if (request.timeoutMs >= stub.statusMs) answerStatus(socket, request);
+                if (request.timeoutMs >= stub.statusMs) answerStatus(socket, request, stub.clusterId);
                 return;
               }
               stub.requests.push(request);
@@ -55,8 +56,16 @@ export class StubServer {
 }
 
 /** What a client needs to believe that this is node 1, which leads. */
-function answerStatus(socket: ServerWebSocket, asked: RpcRequest): void {
-  const report = { cluster_id: "0", cluster: "test", node_id: 1, version: "0", role: "leader", term: 1, leader: 1 };
+function answerStatus(socket: ServerWebSocket, asked: RpcRequest, clusterId: string): void {
+  const report = {
+    cluster_id: clusterId,
+    cluster: "test",
+    node_id: 1,
+    version: "0",
+    role: "leader",
+    term: 1,
+    leader: 1,
+  };
   const rest = {
     last_index: 1,
     applied_index: 1,

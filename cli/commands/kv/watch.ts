@@ -16,6 +16,8 @@ import type { Client } from "../../../src/client/client.ts";
 import { eventJson } from "../../../src/client/watch/event_json.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { HistoryPin, isOtherHistory } from "../../../src/client/history_pin.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
 
 export interface WatchRequest {
   readonly key: string | undefined;
@@ -51,13 +53,16 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
   if (timeoutMs !== null) limitBlocking(context.deadline, timeoutError);
   const handler = await handlerOf(request, context, timeout);
   using client = libraryClient(context);
-  const from = cursor?.next ?? request.from ?? (request.initial ? null : (await client.revision()) + 1);
+  const pin = cursor?.pin ?? new HistoryPin();
+  const from = cursor?.next ?? request.from ?? (request.initial ? null : (await client.revision(pin.add({}))) + 1);
   if (from !== null) noteStart(from, cursor, context);
   const signals = [timeout, handler?.stopped].filter((signal) => signal !== undefined);
   const signal = AbortSignal.any(signals);
   try {
-    await follow(client, { request, selection, from, signal, cursor, handler }, context);
+    await follow(client, { request, selection, from, signal, cursor, pin, handler }, context);
   } catch (error) {
+    if (request.cursor !== undefined && isOtherHistory(error))
+      throw error.with({ hint: `delete the cursor ${quoteWord(request.cursor)}, and start again with --initial` });
     if (!signal.aborted || error !== signal.reason) throw error;
     cursor?.save();
     handler?.exitIfStopped();
@@ -95,17 +100,18 @@ async function follow(
     readonly from: number | null;
     readonly signal: AbortSignal;
     readonly cursor: Cursor | null;
+    readonly pin: HistoryPin;
     readonly handler: EventHandler | null;
   },
   context: Context,
 ): Promise<void> {
-  const { request, selection, from, signal, cursor, handler } = session;
+  const { request, selection, from, signal, cursor, pin, handler } = session;
   const { only, prev: previous } = request;
   let remaining = request.count ?? Infinity;
   const start = from === null ? { initial: true } : { from };
   let isInitial = from === null;
   const options = { ...start, only, previous, progress: cursor !== null, signal };
-  for await (const { revision, events, initial } of client.watch(selection, options)) {
+  for await (const { revision, events, initial } of client.watch(selection, pin.add(options))) {
     if (isInitial && initial !== true) {
       isInitial = false;
       noteStart(revision + 1, cursor, context);

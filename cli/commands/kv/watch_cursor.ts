@@ -3,11 +3,14 @@ import { existsSync, realpathSync, statSync } from "node:fs";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { readJsonObject, replaceFile } from "../../../src/host/state_file.ts";
+import { HistoryPin } from "../../../src/client/history_pin.ts";
 
 /** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
 const saveIntervalMs = 100;
 
 export class Cursor {
+  /** The history to which the revision belongs. A cursor of 0.3.0 or earlier names none. */
+  readonly pin: HistoryPin;
   private readonly path: string;
   private revision: number | null;
   private isDirty = false;
@@ -16,7 +19,9 @@ export class Cursor {
   /** Throws USAGE if the file is not a cursor. */
   constructor(path: string) {
     this.path = existsSync(path) ? realpathSync(path) : path; // replace a symlink's target, not the link
-    this.revision = readCursor(path);
+    const saved = readCursor(path);
+    this.revision = saved?.revision ?? null;
+    this.pin = new HistoryPin(saved?.history);
     process.on("exit", () => this.save());
   }
 
@@ -44,7 +49,7 @@ export class Cursor {
   save(): void {
     if (!this.isDirty) return;
     try {
-      replaceFile(this.path, jsonLine({ revision: this.revision }));
+      replaceFile(this.path, jsonLine({ revision: this.revision, history: this.pin.history ?? undefined }));
       this.isDirty = false;
     } catch (error) {
       throw new ProaError("LOCAL_RESOURCE", `Cannot write the cursor ${this.path}: ${String(error)}`, { cause: error });
@@ -52,12 +57,13 @@ export class Cursor {
   }
 }
 
-function readCursor(path: string): number | null {
+function readCursor(path: string): { readonly revision: number; readonly history: string | null } | null {
   const status = statSync(path, { throwIfNoEntry: false });
   if (status === undefined) return null;
   const object = status.isFile() ? readJsonObject(path) : null; // a pipe would never end
-  const revision = object?.["revision"];
-  if (typeof revision === "number" && Number.isSafeInteger(revision) && revision >= 0) return revision;
+  const { revision, history } = object ?? {};
+  if (typeof revision === "number" && Number.isSafeInteger(revision) && revision >= 0)
+    return { revision, history: typeof history === "string" ? history : null };
   throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it is not {"revision":N}`, {
     hint: "specify a file that does not exist, or one that an earlier run has written",
   });

@@ -304,6 +304,8 @@ export class HttpClient {
       return rejectionFailure(parseServerError(response.body, response.status) ?? notReady(state.request, response));
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
+    const cluster = response.headers.get(clusterHeader);
+    if (cluster !== null && !state.attempts.mayContinueIn(cluster)) throw unknownOutcome({ ...state, id: null });
     if (state.kind === "identified") state.id ??= newRequestId(response, this.platform);
     return null;
   }

@@ -8,6 +8,7 @@ import type { KeyStore } from "./key_store.ts";
 import { percentEncode, displayKey, utf8Text } from "./key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import type { Platform } from "../../runtime/platform.ts";
+import { HistoryPin, isOtherHistory } from "../history_pin.ts";
 
 /** Computes the text to store (null: leave the key unchanged) and the result of the update. */
 type Change<T> = (found: KeyValue | null) => Promise<{ readonly text: string | null; readonly value: T }>;
@@ -90,9 +91,11 @@ export class Updater {
       );
     };
     for (let conflicts = 1; ; conflicts++) {
-      const found = await this.store.get(key, limits());
+      const pin = new HistoryPin();
+      const found = await this.store.get(key, pin.add(limits()));
       const { text, value } = await change(found);
-      if (text === null || (await replace(this.store, { key, found, value: text }, limits())) !== null) return value;
+      if (text === null || (await replace(this.store, { key, found, value: text }, pin.add(limits()))) !== null)
+        return value;
       await pause(this.platform.clock, conflictPauseMs(conflicts, this.platform), { signal, closing: this.closing });
     }
   }
@@ -115,6 +118,7 @@ export async function replace(
     return ok ? revision : null;
   } catch (error) {
     if (error instanceof NotAppliedError && error.code === "LEASE_NOT_FOUND") return null; // the key expired meanwhile
+    if (isOtherHistory(error)) return null;
     throw error;
   }
 }

@@ -2,6 +2,7 @@
 import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { LeaseValidity } from "./validity.ts";
+import { isOtherHistory, otherHistoryText } from "../history_pin.ts";
 
 export interface KeepAliveOptions {
   readonly validity: LeaseValidity;
@@ -87,6 +88,7 @@ export class KeepAlive {
       if (denied !== undefined) this.denial = ` (${denied})`;
       if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
+      else if (isOtherHistory(error)) this.lose(otherHistoryText);
       else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * retryDelayFraction);
       return;
     }
@@ -98,4 +100,9 @@ export class KeepAlive {
     this.options.onRenewed();
     this.renewAt(validity.renewAt);
   }
+}
+
+/** Whether a revocation failed only because the lease does not exist any more. */
+export function hasLeaseEnded(error: unknown): boolean {
+  return (error instanceof ProaError && error.code === "LEASE_NOT_FOUND") || isOtherHistory(error);
 }

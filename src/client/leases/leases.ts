@@ -6,7 +6,7 @@ import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
-import { KeepAlive } from "./keep_alive.ts";
+import { hasLeaseEnded, KeepAlive } from "./keep_alive.ts";
 import {
   grantOperation,
   leaseQueryOperation,
@@ -16,6 +16,7 @@ import {
 } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
 import { checkFields, isCondition, shapes } from "../arguments.ts";
+import { HistoryPin } from "../history_pin.ts";
 
 export interface GrantOptions extends CallOptions {
   /** How long the lease lasts unless it is renewed, in milliseconds: from 1000 to ten years. */
@@ -113,8 +114,10 @@ export class ClientLeases {
     checkFields(options, shapes.keepAlive, "keepAlive options");
     const { client, clock, closing } = this.ports;
     const sentAt = clock.now();
-    const granted = await this.renew(id, options);
-    const kept = new KeptLease(granted, sentAt, { client, clock, onRenewed: options.onRenewed });
+    const pin = new HistoryPin();
+    const granted = await this.renew(id, pin.add(options));
+    const pinned: OperationRunner = { run: (operation, limits = {}) => client.run(operation, pin.add(limits)) };
+    const kept = new KeptLease(granted, sentAt, { client: pinned, clock, onRenewed: options.onRenewed });
     const stopSignals = options.signal === undefined ? [closing] : [closing, options.signal];
     const stopSignal = AbortSignal.any(stopSignals);
     if (stopSignal.aborted) kept.stop();
@@ -173,7 +176,7 @@ export class KeptLease {
     try {
       await this.client.run(revokeOperation(this.id), options);
     } catch (error) {
-      if (!(error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) throw error;
+      if (!hasLeaseEnded(error)) throw error;
     }
   }
 

@@ -11,12 +11,13 @@ import type { Selection } from "../keys/selection.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import type { WatchedRevision } from "../watch/watch.ts";
-import { KeepAlive } from "./keep_alive.ts";
+import { hasLeaseEnded, KeepAlive } from "./keep_alive.ts";
 import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
 import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
 import { grantOperation, renewOperation, revokeOperation } from "./operations.ts";
 import { LeaseValidity } from "./validity.ts";
 import type { WaitLimit } from "./wait_limit.ts";
+import { HistoryPin, isOtherHistory } from "../history_pin.ts";
 
 /** The client methods that a lock uses. */
 export interface LockClient extends OperationRunner {
@@ -88,14 +89,15 @@ export class LockWaiter {
     request: { readonly prefix: string; readonly ttlMs: number; readonly value: Bytes; readonly name: string },
     dependencies: LockDependencies & { readonly limit: WaitLimit },
   ): Promise<LockWaiter | null> {
-    const { client, clock, limit } = dependencies;
+    const { clock, limit } = dependencies;
+    const client = inOneHistory(dependencies.client);
     const { prefix, ttlMs, value, name } = request;
     let waiter: LockWaiter | null = null;
     try {
       const sentAt = clock.now();
       const { id: lease } = await client.run(grantOperation(ttlMs), limit.call);
       const validity = new LeaseValidity({ ttlMs, sentAt });
-      waiter = new LockWaiter({ key: `${prefix}${lease}`, lease, validity, name }, dependencies);
+      waiter = new LockWaiter({ key: `${prefix}${lease}`, lease, validity, name }, { ...dependencies, client });
       const command = { key: bytesOf(waiter.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
       const { status, modRevision } = await client.run(putOperation(command), limit.call);
       waiter.created = modRevision;
@@ -104,6 +106,7 @@ export class LockWaiter {
       return null;
     } catch (error) {
       await waiter?.abandon();
+      if (isOtherHistory(error)) return null;
       throw limit.reasonFor(error);
     }
   }
@@ -188,7 +191,7 @@ export class LockWaiter {
     this.leaving ??= this.client.run(revokeOperation(this.lease), { timeoutMs }).then(
       () => undefined,
       (error: unknown) => {
-        if (!(error instanceof ProaError && error.code === "LEASE_NOT_FOUND")) throw error;
+        if (!hasLeaseEnded(error)) throw error;
       },
     );
     return this.leaving;
@@ -198,6 +201,17 @@ export class LockWaiter {
   private abandon(): Promise<void> {
     return this.leave().catch(() => undefined);
   }
+}
+
+/** After a restore, the lease id and the key of an entry may belong to another client. */
+function inOneHistory(client: LockClient): LockClient {
+  const pin = new HistoryPin();
+  return {
+    run: (operation, options = {}) => client.run(operation, pin.add(options)),
+    range: (selection, options) => client.range(selection, pin.add(options)),
+    scan: (selection, options) => client.scan(selection, pin.add(options)),
+    watch: (selection, options) => client.watch(selection, pin.add(options)),
+  };
 }
 
 /** Whether to rejoin the queue and retry. */

@@ -6,11 +6,13 @@ import { beginOnce, endOnce, writeOnce, type RequestId } from "../../wire/mod.ts
 import type { Operation } from "../operation.ts";
 import type { Route, RouteWaiter } from "./router.ts";
 import { Attempts, type RequestKind } from "../retry.ts";
+import type { HistoryPin } from "../history_pin.ts";
 
 /** An operation, and the call that waits for its result. */
 export interface Call {
   readonly operation: Operation<unknown>;
   readonly expiry: Expiry;
+  readonly pin: HistoryPin | null;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Stops listening to the signal; null without one. */

@@ -18,11 +18,13 @@ import { failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
+import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 
 /** The timeout and abort signal of a call. */
 export interface CallLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | null;
+  readonly pin?: HistoryPin | null;
 }
 
 export interface PipelineOptions {
@@ -73,6 +75,7 @@ export class Pipeline {
       const call: Call = {
         operation,
         expiry: this.expiryAt(Math.ceil(this.options.clock.now() + limits.timeoutMs)),
+        pin: limits.pin ?? null,
         resolve: resolve as Call["resolve"], // the operation decodes the value
         reject,
         release: signal === null ? null : onAbort(signal, () => this.abort(call, signal)),
@@ -159,9 +162,14 @@ export class Pipeline {
     if (!this.closed && frame.isWaiting) this.options.router.seek(frame);
   }
 
-  private send(frame: Frame, { endpoint, connection }: Route): void {
+  private send(frame: Frame, { endpoint, connection, history }: Route): void {
     const { router } = this.options;
     const { writer } = this;
+    if (!frame.attempts.mayContinueIn(history))
+      return this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, frame.attempts.lost));
+    for (const call of frame.calls)
+      if (call.pin?.allows(history) === false) this.fail(call, otherHistoryError(call.operation.operationName));
+    if (!frame.isWaiting) return;
     frame.removeEnded();
     const { kind, consistency } = frame.first;
     if (kind === "write") frame.id ??= this.ids?.next(router.appliedIndex) ?? null;
@@ -171,7 +179,10 @@ export class Pipeline {
     const request = { kind, consistency, hops: 0, group: 0, timeoutMs: this.responseTimeoutMs(frame), count };
     const sentAt = this.options.clock.now();
     connection.request({ ...request, body: writer.peek() }, (outcome) => {
-      if (outcome.kind === "done") router.discovery.measure(this.options.clock.now() - sentAt);
+      if (outcome.kind === "done") {
+        router.discovery.measure(this.options.clock.now() - sentAt);
+        for (const { pin } of frame.calls) if (pin !== null) pin.history ??= history;
+      }
       if ("response" in outcome) router.onResponse(endpoint, outcome.response);
       this.onOutcome(frame, endpoint, outcome);
     });

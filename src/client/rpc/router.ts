@@ -14,6 +14,7 @@ import { RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown, upgradeFailed } from "../call_errors.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
+import { historyOf } from "../history_pin.ts";
 
 /** The timers that a client needs. */
 export interface ClientClock extends Timers {
@@ -39,7 +40,8 @@ export interface RouterOptions {
 export interface Route {
   readonly endpoint: string;
   readonly connection: RpcConnection;
-  readonly clusterId: string;
+  /** See history_pin.ts. */
+  readonly history: string;
 }
 
 /** A request that waits for a route. */
@@ -76,8 +78,6 @@ interface Candidate extends Route {
 
 export class Router {
   readonly discovery: Discovery;
-  /** The cluster of the latest route. */
-  clusterId: string | null = null;
   private readonly options: RouterOptions;
   private readonly connections = new Map<string, RpcConnection>();
   /** The latest status of each endpoint. It lists the addresses of the other nodes. */
@@ -174,7 +174,6 @@ export class Router {
       this.connections.set(found.endpoint, connection);
     }
     this.current = { ...found, connection };
-    this.clusterId = found.clusterId;
     this.lastAppliedIndex = found.report.applied_index;
     this.discovery.measure(found.elapsedMs, { isNewRoute: true });
   }
@@ -265,7 +264,7 @@ export class Router {
     const report = this.parseProbe(endpoint, outcome);
     if (!("reason" in report)) {
       failures.delete(endpoint);
-      this.candidates.push({ endpoint, connection, clusterId: report.cluster_id, report, elapsedMs });
+      this.candidates.push({ endpoint, connection, history: historyOf(report), report, elapsedMs });
       // An endpoint of another cluster may be the first to respond, and the leader may respond before a majority does.
       const isLeader = ({ report: { role, cluster_id } }: Candidate): boolean =>
         role === "leader" && this.options.clusters.isSettled(cluster_id);

@@ -16,6 +16,7 @@ import { Pacer } from "../pacer.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
 import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, Router } from "../rpc/router.ts";
+import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
@@ -47,27 +48,7 @@ export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "prev
   /** Reads the store's revision linearizably. Rejects with a `ProaError`. */
   readonly newest: () => Promise<number>;
   readonly signal: AbortSignal;
-  /** See {@link sameClusterCheck}. */
-  readonly checkCluster: (clusterId: string | null) => void;
-}
-
-/**
- * Returns a function that throws COMPACTED if it is given another cluster id than the first time. A restored cluster has
- * a new id, and uses the revisions after its backup for other changes.
- */
-export function sameClusterCheck(): WatchRequest["checkCluster"] {
-  let first: string | null = null;
-  return (clusterId) => {
-    first ??= clusterId;
-    if (clusterId === first) return;
-    throw new NotAppliedError(
-      "COMPACTED",
-      "Cannot watch: the cluster was restored or replaced, and has another history",
-      {
-        hint: "read the keys again, and watch from that revision",
-      },
-    );
-  };
+  readonly pin: HistoryPin;
 }
 
 interface WatchDependencies {
@@ -154,8 +135,9 @@ async function fetchChanges(
     // A large response on a slow link needs more time than the latency suggests, so the allowance grows with each timeout.
     const travelMs = router.discovery.travelMs + Math.min(jitterMs * 2 ** timeouts, nodeTimeoutMsMax);
     const startedAt = clock.now();
-    const { endpoint, clusterId, outcome } = await pollNode({ query, timeoutMs, travelMs }, request.signal, router);
-    request.checkCluster(clusterId);
+    const { endpoint, history, outcome } = await pollNode({ query, timeoutMs, travelMs }, request.signal, router);
+    if (!request.pin.allows(history)) throw otherHistoryError("watch");
+    request.pin.history = history;
     if (outcome.kind === "done") return decodeChanges(outcome.response.body);
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
@@ -170,7 +152,7 @@ function pollNode(
   { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
   signal: AbortSignal,
   router: Router,
-): Promise<{ readonly endpoint: string; readonly clusterId: string; readonly outcome: RpcOutcome }> {
+): Promise<{ readonly endpoint: string; readonly history: string; readonly outcome: RpcOutcome }> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {
       waiter.isWaiting = false;
@@ -178,14 +160,14 @@ function pollNode(
     };
     const waiter = {
       isWaiting: true,
-      onRoute({ endpoint, connection, clusterId }: Route): void {
+      onRoute({ endpoint, connection, history }: Route): void {
         const header = { kind: "watch", consistency: "stale", hops: 0, group: 0, timeoutMs, count: 1 } as const;
         connection.request(
           { ...header, body: query },
           (outcome) => {
             signal.removeEventListener("abort", abort);
             if ("response" in outcome) router.onResponse(endpoint, outcome.response);
-            resolve({ endpoint, clusterId, outcome });
+            resolve({ endpoint, history, outcome });
           },
           travelMs,
         );

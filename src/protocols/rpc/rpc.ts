@@ -72,20 +72,33 @@ export class RpcService implements WebSocketHandler {
   private readonly options: RpcServiceOptions;
   /** Shared by all connections, because a response is encoded and sent synchronously. */
   private readonly writer = new ByteWriter(64 * 1024);
+  /** The connections whose path names a space. */
+  private readonly inSpaces = new Set<RpcSession>();
 
   constructor(options: RpcServiceOptions) {
     this.options = options;
     this.messageBytesMax = Math.max(options.context.limits.messageBytesMax, forwardedBytesMax);
+    const { node, clock } = options.context;
+    let { spaces } = node;
+    node.onChange(() => {
+      if (spaces === node.spaces) return;
+      ({ spaces } = node);
+      clock.defer(() => this.inSpaces.forEach((session) => session.closeIfSpaceWasReplaced()));
+    });
   }
 
   open(socket: ServerWebSocket, handshake: ServerRequest): WebSocketReceiver {
     const space = this.options.spaceOf(handshake);
     const caller = this.options.context.access.callerOf(handshake);
-    return new RpcSession(socket, { caller, space, ...this.options }, this.writer);
+    const session = new RpcSession(socket, { caller, space, ...this.options }, this.writer);
+    if (space !== null) this.inSpaces.add(session);
+    session.onClosed = () => void this.inSpaces.delete(session);
+    return session;
   }
 }
 
 class RpcSession implements WebSocketReceiver {
+  onClosed: () => void = () => undefined;
   private readonly socket: ServerWebSocket;
   /** `space` is the space in the connection's path. Frames address it as group 0. */
   private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null };
@@ -96,6 +109,8 @@ class RpcSession implements WebSocketReceiver {
   /** The pending polls of this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
   private readonly postponed: PostponedReads;
+  /** The group of the space in the path, when this connection first found it. */
+  private firstGroup: GroupId | undefined;
   private waitingBytes = 0;
   private closed = false;
 
@@ -199,7 +214,18 @@ class RpcSession implements WebSocketReceiver {
     );
   }
 
+  /** A space that was created again has another history. The client finds that out when it reconnects. */
+  closeIfSpaceWasReplaced(): boolean {
+    const { space, context } = this.options;
+    const group = space === null ? undefined : context.spaces.named(space)?.id;
+    this.firstGroup ??= group;
+    if (group === undefined || group === this.firstGroup) return false;
+    if (!this.closed) this.drop(1001, "the space was replaced");
+    return true;
+  }
+
   private take(request: RpcRequest): void {
+    if (this.closeIfSpaceWasReplaced()) return;
     const { pipeline, limits } = this.options.context;
     const frameError = validateFrame(request, limits);
     if (frameError !== null) return this.end(request, failed(frameError));
@@ -229,6 +255,7 @@ class RpcSession implements WebSocketReceiver {
     this.closed = true;
     for (const { cancel } of this.polls) cancel();
     this.polls.clear();
+    this.onClosed();
   }
 
   /** The client of the connection, or the client that a forwarding node's delegation token names. */
