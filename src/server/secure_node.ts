@@ -55,6 +55,7 @@ export function secureNode(
       acceptsPlain,
       needsCertificate: settings.clientCertificates === "required",
       checkClient: policy?.checkClient.bind(policy),
+      trust: policy?.trust,
       certificates: () => tls.certificates(),
     },
   };

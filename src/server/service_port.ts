@@ -120,7 +120,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     limits,
     audit,
     jwt: options.jwt ?? null,
-    needsCertificateWithoutUsers: tls?.checkClient !== undefined,
+    trust: tls?.trust ?? null,
   });
   const router = new Router({ node, clock, platform, logger, limits, links, security, access });
   const pipeline: Pipeline = new Pipeline({

@@ -101,7 +101,10 @@ async function attachStore(
         publish(settings, ports, logger);
         running.defer(() => removeNodeFile(data));
         running.defer(() => drain(node, service));
-        for (const task of [rootResetTask(data, logger), ...managed.onServing(node, settings, { secure, running })])
+        for (const task of [
+          rootResetTask(data, logger),
+          ...managed.onServing(node, settings, { secure, running }, context),
+        ])
           running.defer(startTask(task, context, logger));
         const reload = (): void => {
           secure?.tls.credentials.reload();

@@ -11,6 +11,7 @@ import { encoded, PolicyCluster, rules } from "./policy_cluster.ts";
 import { withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, send } from "./users.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import { CaTrust } from "../../src/service/access/ca_trust.ts";
 
 const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
 
@@ -48,7 +49,10 @@ test("a client without a certificate loses access when users are disabled in a c
     node: cluster.node(1),
     clock,
     limits: defaultServiceLimits,
-    needsCertificateWithoutUsers: true,
+    trust: new CaTrust(
+      () => cluster.node(1).records,
+      () => "",
+    ),
   });
   const authorization = await rootToken(access);
   const bare = new Caller("10.0.0.1", { authorization, commonName: null, lacksCertificate: true });

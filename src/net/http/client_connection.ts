@@ -19,6 +19,10 @@ export interface ClientCertificate {
   /** Its alternative names, each with its kind: `DNS:kv.example.org`, `IP:10.0.0.1`, `email:ada@example.org`, `URI:spiffe://…`. */
   readonly alternativeNames: readonly string[];
   readonly serialNumber: string;
+  /** The certificate and then its issuers, as DER in Base64. The client may have sent issuers that did not sign it. */
+  readonly chain: readonly string[];
+  /** Equal for connections that have the same chain. */
+  readonly chainDigest: string;
   /** Whether the certificate is also valid for a server. Node certificates are, and user certificates are not. */
   readonly isServer: boolean;
 }

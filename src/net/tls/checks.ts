@@ -92,6 +92,18 @@ export function issuerMismatch(certificate: X509Certificate, cas: readonly X509C
   return `was signed by a CA named ${issuer}, but ${path} contains a different CA with the same name (SHA-256 ${namesake.fingerprint.slice(0, 16)}…)`;
 }
 
+/** Whether `ca` has signed the first certificate of a connection's `chain`, directly or through the CAs that follow it. */
+export function chainLeadsTo(chain: readonly string[], ca: string): boolean {
+  const anchor = parseCertificate(ca, "the CA");
+  const links = chain.map((der) => parseCertificate(Buffer.from(der, "base64"), "a connection"));
+  for (const [at, link] of links.entries()) {
+    if (hasSigned(anchor, link)) return true;
+    const issuer = links[at + 1];
+    if (issuer?.ca !== true || !hasSigned(issuer, link)) break;
+  }
+  return false;
+}
+
 /** Whether `issuer` has signed `certificate`. */
 export function hasSigned(issuer: X509Certificate, certificate: X509Certificate): boolean {
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);

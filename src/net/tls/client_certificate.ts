@@ -1,12 +1,16 @@
 /** Identifies a client by the certificate that it presented in the handshake. */
-import type { PeerCertificate, TLSSocket } from "node:tls";
+import { createHash } from "node:crypto";
+import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
 import { formatInstant } from "./instant.ts";
 
+/** Bounds the signatures that are checked for one connection. Certificates. */
+const chainLengthMax = 10;
+
 /** The client at the other end of a server's `socket`, once its handshake is done. */
 export function clientOf(socket: TLSSocket): ClientConnection {
-  const presented = socket.getPeerCertificate() as PeerCertificate | undefined;
+  const presented = socket.getPeerCertificate(true) as DetailedPeerCertificate | undefined;
   const base = { address: socket.remoteAddress ?? "", isEncrypted: true };
   if (presented?.raw === undefined) return { ...base, certificate: null, certificateError: null };
   if (socket.authorized) return { ...base, certificate: certificateOf(presented), certificateError: null };
@@ -17,16 +21,31 @@ export function clientOf(socket: TLSSocket): ClientConnection {
   };
 }
 
-function certificateOf(presented: PeerCertificate): ClientCertificate {
+function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
   const { subjectaltname = "", serialNumber, raw } = presented;
   const { subject } = presented as Partial<PeerCertificate>; // missing if the subject is empty
+  const chain = chainOf(presented);
   return {
     commonName: valuesOf(subject?.CN)[0] ?? "",
     organizations: valuesOf(subject?.O),
     alternativeNames: alternativeNamesOf(subjectaltname),
     serialNumber,
+    chain,
+    chainDigest: createHash("sha256").update(chain.join()).digest("base64"),
     isServer: usagesIn(raw)?.includes("server") ?? true,
   };
+}
+
+/** A self-signed certificate is its own issuer. */
+function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
+  const chain: string[] = [];
+  let link: Partial<DetailedPeerCertificate> | undefined = leaf;
+  for (; link?.raw !== undefined && chain.length < chainLengthMax; link = link.issuerCertificate) {
+    const der = link.raw.toString("base64");
+    if (chain.includes(der)) break;
+    chain.push(der);
+  }
+  return chain;
 }
 
 /** A field of a distinguished name may be repeated or absent. */

@@ -1,7 +1,7 @@
 /**
  * Extracts the subject, usages and validity of certificates as plain values, for checks, errors and `proa cert show`.
  */
-import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { type PemFile, tlsError } from "./pem.ts";
@@ -33,6 +33,12 @@ export function parseCertificate(pem: string | Uint8Array, path: string): X509Ce
     const hint = "copy the file again: part of it is missing or changed";
     throw tlsError(`Cannot use ${path}: its certificate is corrupt`, { hint, cause: error });
   }
+}
+
+/** Identifies the CA in `pem` by its public key, which stays the same when the CA is signed again. */
+export function keyIdOf(pem: string): string {
+  const key = parseCertificate(pem, "the CA").publicKey.export({ type: "spki", format: "der" });
+  return createHash("sha256").update(key).digest("hex").slice(0, 32);
 }
 
 export function certificateDetails(certificate: X509Certificate): CertificateDetails {

@@ -2,7 +2,7 @@
 import type { CallHead } from "../../net/http2/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
-import { Caller, credentialsOf, anonymousCaller } from "../../service/access/caller.ts";
+import { Caller, type Credentials, credentialsOf, anonymousCaller } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { ChangeFeed } from "../../service/watch/change_feed.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
@@ -60,6 +60,12 @@ export class Clients {
   };
 }
 
+/** A token is sent in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
+export function credentialsOfCall(call: CallHead): Credentials {
+  const token = call.metadata("token") ?? call.metadata("authorization");
+  return credentialsOf(call.client, token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`);
+}
+
 class ClientsOfSpace {
   private readonly known = new Map<string, EtcdContext>();
   private readonly open: EtcdContext;
@@ -87,17 +93,15 @@ class ClientsOfSpace {
     this.term = node.hosts(group) ? node.view(group).term : null;
   }
 
-  /** A token is sent in `token` over gRPC, and in `authorization` over HTTP/1.1, without a scheme. */
   contextOf(call: CallHead): EtcdContext {
     if (this.isAnonymous) return this.open;
     const { client } = call;
-    const token = call.metadata("token") ?? call.metadata("authorization");
-    const authorization = token === null || /\s/.test(token.trim()) ? token : `Bearer ${token}`;
-    const credentials = credentialsOf(client, authorization);
+    const credentials = credentialsOfCall(call);
+    const { authorization, certificate, lacksCertificate, commonName } = credentials;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
-    if (token !== null && (token.length > cachedTokenLengthMax || /^\s*basic\s/i.test(token)))
+    if (authorization !== null && (authorization.length > cachedTokenLengthMax || /^\s*basic\s/i.test(authorization)))
       return this.contextFor(new Caller(client.address, credentials));
-    const name = [client.address, credentials.lacksCertificate, credentials.commonName, authorization].join("\n");
+    const name = [client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join("\n");
     const known = this.known.get(name);
     if (known !== undefined) return known;
     const context = this.contextFor(new Caller(client.address, credentials));
@@ -107,10 +111,10 @@ class ClientsOfSpace {
     return context;
   }
 
-  /** Without users and without an audit log, nothing depends on which client calls. */
+  /** Without users, an audit log and a CA of the cluster, nothing depends on which client calls. */
   private get isAnonymous(): boolean {
-    const { rules, audit } = this.service.access;
-    return !rules.enabled && audit === null;
+    const { rules, audit, trust } = this.service.access;
+    return !rules.enabled && audit === null && trust === null;
   }
 
   private pollHost(query: ChangesQuery, done: (response: Uint8Array | null) => void): void {

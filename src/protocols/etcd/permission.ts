@@ -3,6 +3,8 @@ import type { ProaError } from "../../lib/errors.ts";
 import { authorize, deny } from "../../service/call.ts";
 import type { ChangesQuery } from "../../wire/mod.ts";
 import { callOf, type EtcdContext } from "./context.ts";
+import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import { requestTimeoutMs } from "./store_access.ts";
 
 /** If authentication is enabled, throws UNAUTHORIZED or FORBIDDEN unless the client has the role root. */
 export function ensureRoot(context: EtcdContext): Promise<void> {
@@ -26,6 +28,25 @@ export function authorizeWatch(context: EtcdContext, query: ChangesQuery): Promi
       context.user,
       (caller) => access.authorizeQuery(caller, query, space),
       (denial) => resolve(denial && deny(callOf(context, "etcd watch"), denial)),
+    );
+  });
+}
+
+/** A new watch on an open stream reads the history, so during a rotation of the CA it waits like a new call. */
+export function confirmCredentials({ service, user: { credentials } }: EtcdContext): Promise<void> {
+  if (service.access.trust?.mayHaveEnded(credentials) !== true) return Promise.resolve();
+  return new Promise((resolve, reject) => {
+    holdUntilCaughtUp(
+      service,
+      {
+        kind: "read",
+        credentials,
+        groupOf: () => service.group,
+        timeoutMs: requestTimeoutMs,
+        bytes: 0,
+        failsFast: false,
+      },
+      (error) => (error === null ? resolve() : reject(error)),
     );
   });
 }

@@ -10,6 +10,7 @@ import { etcdError, statusOfError } from "./errors.ts";
 import { errorResponse } from "./json_gateway.ts";
 import { rejectedStream, type Rpc } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
+import { credentialsOfCall } from "./clients.ts";
 
 export class StartupGate {
   constructor(
@@ -67,14 +68,21 @@ export class StartupGate {
     rpc: Rpc | undefined,
   ): Promise<ServerResponse | null> {
     const call = { client, metadata: (name: string) => headers.get(name) ?? headers.get(`grpc-metadata-${name}`) };
-    const isGated = path === "/metrics" ? this.service.node.catchUpOf(groupZero) === "behind" : path.startsWith("/v3");
+    const isGated =
+      path.startsWith("/v3") ||
+      (path === "/metrics" && this.service.node.catchUpOf(groupZero) === "behind") ||
+      (["/metrics", "/debug/vars"].includes(path) && this.mayHaveEnded(call));
     if (!isGated || this.isOpenFor(call) || this.isExempt(rpc)) return null;
     const status = await new Promise<GrpcStatus | null>((resolve) => this.hold(call, 0, resolve));
     return status && errorResponse(status);
   }
 
   private isOpenFor(call: CallHead): boolean {
-    return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero);
+    return this.service.access.freshness.hasCaughtUp(this.groupOf(call) ?? groupZero) && !this.mayHaveEnded(call);
+  }
+
+  private mayHaveEnded(call: CallHead): boolean {
+    return this.service.access.trust?.mayHaveEnded(credentialsOfCall(call)) === true;
   }
 
   private isExempt(rpc: Rpc | undefined): boolean {
@@ -89,6 +97,7 @@ export class StartupGate {
     const failsFast = call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
     const held = {
       kind: "other",
+      credentials: credentialsOfCall(call),
       groupOf: () => this.groupOf(call),
       timeoutMs: requestTimeoutMs,
       bytes,

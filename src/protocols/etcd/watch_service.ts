@@ -6,7 +6,7 @@ import { validateChangesQuery } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
 import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
-import { keepAuthenticated, authorizeWatch } from "./permission.ts";
+import { keepAuthenticated, authorizeWatch, confirmCredentials } from "./permission.ts";
 import { WatchRequest, WatchResponse, type WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id, MessageOf } from "./proto/schema.ts";
 import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
@@ -63,7 +63,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
 
   message(request: Request): void {
     const { access, node, group } = this.context.service;
-    if (!access.rules.enabled && node.hosts(group)) return this.handle(request);
+    if (!access.rules.enabled && access.trust === null && node.hosts(group)) return this.handle(request);
     this.sink.pause(); // the next request waits for the check of this request
     this.checkAndHandle(request).then(
       () => this.sink.resume(),
@@ -112,6 +112,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (this.isClosed) return;
     const { context } = this;
     const { create_request: create } = request;
+    if (create !== null) await confirmCredentials(context);
     const denial = create === null ? null : await authorizeWatch(context, queryOf(create));
     if (denial !== null) return this.reject(asGoError(statusOfFailure(denial, context.user)));
     if (create !== null) keepAuthenticated(context);

@@ -1,7 +1,8 @@
 /** Dispatches requests to handlers. A request without a handler is rejected here, with the valid alternatives. */
 import { invalidRequest, type ProaError } from "../../lib/errors.ts";
 import type { ServerResponse } from "../../net/http/response.ts";
-import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import { isMemberCertificate } from "../../service/access/ca_trust.ts";
+import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
 import { authorize, withRequirement } from "../../service/call.ts";
 import { groupZero } from "../../service/group.ts";
 import { misdirected } from "../../service/routing/peer_http.ts";
@@ -135,23 +136,44 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
   return errorResponse(context, methodNotAllowed(route, request.method, allow), { status: 405, headers: { allow } });
 }
 
+/** A member that still has a certificate of the old CA may need these to find its peers, before a leader can be elected. */
+const discoveryRoutes: ReadonlySet<RouteName> = new Set([
+  "GET /api/status",
+  "GET /v1/join/members",
+  "POST /v1/members",
+]);
+
 /** Holds a request until this node has caught up with `space`. Resolves with the error response if it does not in time. */
 export function awaitCaughtUp(exchange: Exchange, route: Route, space: string): Promise<ServerResponse | null> | null {
   const { context, request, forwardedTo } = exchange;
   const { node, access, spaces } = context;
   const groupOf = (): number | null => spaces.named(space)?.id ?? null;
-  if (access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;
+  const { credentials } = exchange.caller;
+  if (isGateOpen(context, groupOf(), credentials)) return null;
   const method = methodOf(request);
   const routeMethod = routeMethodOf(route, method);
-  if (routeMethod === undefined || routeMethod.early === "always") return null;
-  // Diagnostics hold no data of a space, so they need only the policy.
-  if (routeMethod.early === "founding" && node.catchUpOf(groupZero) !== "behind") return null;
-  const kind = routeMethod.needs !== "keys" ? "other" : method === "GET" ? "read" : "write";
+  if (routeMethod === undefined) return null;
+  const { early, needs, name } = routeMethod;
+  if (early === "always" && needs === "nothing") return null;
+  const isDiscovery = discoveryRoutes.has(name) && isMemberCertificate(credentials.certificate);
+  if (isDiscovery || access.trust?.mayHaveEnded(credentials) !== true) {
+    if (early === "always" || access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;
+    // Diagnostics hold no data of a space, so they need only the policy.
+    if (early === "founding" && node.catchUpOf(groupZero) !== "behind") return null;
+  }
+  const kind = needs !== "keys" ? "other" : method === "GET" ? "read" : "write";
   const failsFast = forwardedTo !== undefined;
   return new Promise((resolve) => {
     holdUntilCaughtUp(
       context,
-      { kind, groupOf, timeoutMs: timeoutOf(request.headers, context.limits), bytes: request.url.length, failsFast },
+      {
+        kind,
+        credentials,
+        groupOf,
+        timeoutMs: timeoutOf(request.headers, context.limits),
+        bytes: request.url.length,
+        failsFast,
+      },
       (error) => resolve(error && errorResponse(context, error, failsFast ? { status: misdirected } : {})),
     );
   });

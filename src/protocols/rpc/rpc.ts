@@ -6,8 +6,8 @@ import type { Logger } from "../../lib/logger.ts";
 import { detach, catchInternalErrors } from "../../net/http/failure_boundary.ts";
 import type { ServerRequest, ServerWebSocket, WebSocketHandler, WebSocketReceiver } from "../../net/http/types.ts";
 import type { GroupId } from "../../raft/mod.ts";
-import type { Caller } from "../../service/access/caller.ts";
-import { holdUntilCaughtUp } from "../../service/access/startup_gate.ts";
+import type { Caller, Credentials } from "../../service/access/caller.ts";
+import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate.ts";
 import { deny } from "../../service/call.ts";
 import { spaceStatus } from "../../service/cluster/status_json.ts";
 import type { ServiceContext } from "../../service/context.ts";
@@ -134,9 +134,15 @@ class RpcSession implements WebSocketReceiver {
     if (frame.length > this.options.context.limits.messageBytesMax && (request?.hops ?? 0) === 0)
       return this.drop(1009, "the message is too large");
     if (request === null) return;
-    const { freshness } = this.options.context.access;
-    if (request.kind === "status" || freshness.hasCaughtUp(this.groupOf(request) ?? groupZero)) this.dispatch(request);
-    else this.waitFor(this.dispatchWhenCaughtUp(request), request);
+    const { context, caller } = this.options;
+    const { proof, kind } = request;
+    const credentials =
+      proof === undefined || context.access.trust === null
+        ? caller.credentials
+        : { ...caller.credentials, authorization: `Bearer ${proof}` };
+    const isEarly = kind === "status" && context.access.trust?.mayHaveEnded(credentials) !== true;
+    if (isEarly || isGateOpen(context, this.groupOf(request), credentials)) this.dispatch(request);
+    else this.waitFor(this.dispatchWhenCaughtUp(request, credentials), request);
   }
 
   private dispatch(request: RpcRequest): void {
@@ -145,7 +151,7 @@ class RpcSession implements WebSocketReceiver {
     else this.take(group === request.group ? request : { ...request, group });
   }
 
-  private dispatchWhenCaughtUp(request: RpcRequest): Promise<void> {
+  private dispatchWhenCaughtUp(request: RpcRequest, credentials: Credentials): Promise<void> {
     const { context } = this.options;
     const { kind, hops, body } = request;
     const timeoutMs = Math.min(request.timeoutMs, context.limits.timeoutMsMax);
@@ -153,6 +159,7 @@ class RpcSession implements WebSocketReceiver {
     const groupOf = (): GroupId | null => this.groupOf(request);
     const held = {
       kind: kind === "write" ? kind : "read",
+      credentials,
       groupOf,
       timeoutMs,
       bytes: body.length,

@@ -3,28 +3,36 @@ import { ProaError } from "../../lib/errors.ts";
 import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import { type MemberName, parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import { caRecord } from "../../service/join/join_records.ts";
+import { authorityIn, caRecord } from "../../service/join/join_records.ts";
 import { clientRejected, noCertificate } from "../../service/access/tls.ts";
+import { CaTrust } from "../../service/access/ca_trust.ts";
+import { hasAdopted } from "../../service/join/ca_rotation.ts";
+import { chainLeadsTo } from "../../net/tls/checks.ts";
 
 export class CertificatePolicy {
+  readonly trust: CaTrust;
   private removed: readonly number[] = [];
 
   constructor(
     private readonly clusterId: string,
     private readonly node: () => Node,
-  ) {}
+    ownCa: () => string,
+  ) {
+    this.trust = new CaTrust(() => node().records, ownCa);
+  }
 
   /** Why `certificate` is not accepted as member `id` on a peer connection; null if it is. */
   checkPeer(certificate: ClientCertificate, id: number): string | null {
     const member = parseMemberName(certificate);
     if (member?.id !== id) return `the certificate of ${certificate.commonName} was not issued to node ${id}`;
-    return this.checkMember(member);
+    return this.checkMember(member) ?? this.checkCa(certificate) ?? this.checkSuperseded(certificate, id);
   }
 
   /** Why a client is rejected on the service port or the etcd port; null if it may proceed to authentication. */
   checkClient({ certificate, certificateError }: ClientConnection, path: string): ProaError | null {
     const member = certificate === null ? null : parseMemberName(certificate);
-    const reason = member === null ? certificateError : this.checkMember(member);
+    const reason =
+      certificate === null ? certificateError : ((member && this.checkMember(member)) ?? this.checkCa(certificate));
     const hint = "use a current client certificate: see docs/start/cluster.md";
     if (reason !== null)
       return clientRejected(
@@ -38,6 +46,23 @@ export class CertificatePolicy {
     if (node.records.get(caRecord) === null)
       return new ProaError("NO_LEADER", `Node ${node.id} is still catching up with the cluster`);
     return certificate === null ? noCertificate() : null;
+  }
+
+  private checkCa(certificate: ClientCertificate): string | null {
+    if (this.trust.statusOf(certificate) !== "ended") return null;
+    return `the certificate of ${certificate.commonName} was signed by a CA that has ended`;
+  }
+
+  /**
+   * Peers must connect before there is a leader to confirm the overlap. The old CA therefore counts only for the members
+   * that have no other certificate yet.
+   */
+  private checkSuperseded({ chain }: ClientCertificate, id: number): string | null {
+    const { records } = this.node();
+    const authority = authorityIn(records);
+    if (authority?.previous === undefined || !hasAdopted(records, id)) return null;
+    if (chainLeadsTo(chain, authority.cert) || !chainLeadsTo(chain, authority.previous.cert)) return null;
+    return `node ${id} has a certificate of the new CA, but this certificate was signed by the old CA`;
   }
 
   private checkMember(member: MemberName): string | null {

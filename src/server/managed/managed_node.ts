@@ -18,6 +18,7 @@ import { membersOf } from "../../raft/mod.ts";
 import { addressesOf } from "../../api/server_list.ts";
 import type { NodeSecurity } from "../secure_node.ts";
 import type { NodeParts } from "../startup.ts";
+import type { ServiceContext } from "../../service/context.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -59,10 +60,14 @@ export class ManagedNode {
       if (!(error instanceof ProaError && error.code === "DISK_FAILED" && pki.has("node.crt"))) throw error;
     });
     this.state = { member, maintenance };
-    this.certificatePolicy = new CertificatePolicy(member.clusterId, () => {
-      assert(this.node !== null, "a certificate was checked before the node existed");
-      return this.node;
-    });
+    this.certificatePolicy = new CertificatePolicy(
+      member.clusterId,
+      () => {
+        assert(this.node !== null, "a certificate was checked before the node existed");
+        return this.node;
+      },
+      () => maintenance.ownCa,
+    );
     return settings;
   }
 
@@ -97,6 +102,7 @@ export class ManagedNode {
     node: Node,
     settings: NodeSettings,
     { secure, running }: Pick<NodeParts, "secure" | "running">,
+    context: ServiceContext,
   ): readonly BackgroundTask[] {
     if (this.state === null || secure === null) return [];
     const { member, maintenance } = this.state;
@@ -105,6 +111,8 @@ export class ManagedNode {
     running.defer(node.onChange(() => maintenance.recordMove(node)));
     maintenance.announceAdministrator(node, this.token !== null);
     running.defer(node.onChange(() => maintenance.announceAdministrator(node)));
+    // Closes the connections of an ended CA at once. The rotation task repeats a failed attempt, and reports its error.
+    running.defer(node.onChange(() => void maintenance.followApplied(secure.tls, context).catch(() => undefined)));
     if (this.token !== null) managed?.onInitialized(this.token, member.self.service);
     return [
       maintenance.rotationTask(secure.tls),

@@ -9,7 +9,13 @@ import type { Server } from "../../raft/mod.ts";
 import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { isOwnAddress, resolveHost } from "../../service/join/host_lookup.ts";
-import { inheritedSpaces, requireAuthority, type Authority, caRecord } from "../../service/join/join_records.ts";
+import {
+  inheritedSpaces,
+  requireAuthority,
+  type Authority,
+  caRecord,
+  replacedKeyIds,
+} from "../../service/join/join_records.ts";
 import { finishReplacement } from "../../service/join/replacement.ts";
 import { parseAddress, isSameAddress } from "../addresses.ts";
 import type { BackgroundTask } from "../background_task.ts";
@@ -17,13 +23,18 @@ import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
 import { validityError } from "../../net/tls/checks.ts";
-import { parseCertificate } from "../../net/tls/inspect.ts";
+import { keyIdOf, parseCertificate } from "../../net/tls/inspect.ts";
 import type { NodeTls } from "../../net/tls/node_tls.ts";
 import { recordAdoption, finishRotation } from "../../service/join/ca_rotation.ts";
+import type { ServiceContext } from "../../service/context.ts";
 
 const requestTimeoutMs = 5000;
 
 export class PkiMaintenance {
+  /** The CA of this node's certificate, in PEM. */
+  ownCa: string;
+  /** The revision of the CA's record that {@link followApplied} has last handled. */
+  private comparedRevision = 0;
   private announcedEndpoints = "";
   /** Changes of the files run one at a time. */
   private writing: Promise<unknown> = Promise.resolve();
@@ -37,7 +48,9 @@ export class PkiMaintenance {
     private recorded: Server,
     private readonly settings: NodeSettings,
     private readonly logger: Logger,
-  ) {}
+  ) {
+    this.ownCa = ownCaIn(pki);
+  }
 
   /** Needs no other node, so it also works for certificates that expired while the whole cluster was down. */
   renewCertificates(): Promise<void> {
@@ -67,6 +80,7 @@ export class PkiMaintenance {
 
   private async renew(): Promise<void> {
     const { pki, member } = this;
+    this.ownCa = ownCaIn(pki);
     await this.repairAuthority();
     const { tlsSan = [], certLifetime = certificateLifetimeMsDefault } = this.settings;
     const { id, replicate, service } = parseAddress(member.self);
@@ -102,19 +116,14 @@ export class PkiMaintenance {
       failure: "cannot follow the rotation of the CA",
       intervalMs: 250,
       run: async (call) => {
-        const { node, router } = call.context;
+        const { node } = call.context;
+        await this.followApplied(tls, call.context);
         const { removed, ready } = node.view(0);
         if (removed || !ready) return removed;
         const revision = node.records.get(caRecord)?.revision;
         if (revision !== undefined && revision !== followed) {
           const records = await newestRecords(call); // a node that replays its log must not return to an old CA
-          const hasEnded = await this.follow(requireAuthority(records));
-          tls.credentials.reloadIfChanged();
-          if (hasEnded) {
-            tls.connections.closeUntrusted();
-            router.reconnect();
-            this.logger.log("info", "the old CA has ended");
-          }
+          await this.switchTo(requireAuthority(records), tls, call.context);
           await recordAdoption(call, records);
           followed = records.get(caRecord)?.revision;
         }
@@ -122,6 +131,28 @@ export class PkiMaintenance {
         return false;
       },
     };
+  }
+
+  /** Follows the applied record without asking a leader, if the record is certainly newer than the files. */
+  async followApplied(tls: NodeTls, context: ServiceContext): Promise<void> {
+    const { records } = context.node;
+    const revision = records.get(caRecord)?.revision;
+    if (revision === undefined || revision === this.comparedRevision) return;
+    const authority = requireAuthority(records);
+    const hasOverlapEnded =
+      authority.previous === undefined && isSameCa(authority.cert, this.ownCa) && this.pki.trusted().length > 1;
+    const isNewer = hasOverlapEnded || replacedKeyIds(authority).includes(keyIdOf(this.ownCa));
+    if (isNewer && !context.node.view(0).removed) await this.switchTo(authority, tls, context);
+    this.comparedRevision = revision;
+  }
+
+  private async switchTo(authority: Authority, tls: NodeTls, { router }: ServiceContext): Promise<void> {
+    const hasEnded = await this.follow(authority);
+    tls.credentials.reloadIfChanged();
+    if (!hasEnded) return;
+    tls.connections.closeUntrusted();
+    router.reconnect();
+    this.logger.log("info", "the old CA has ended");
   }
 
   /** Records the node's addresses once its log has them, so that a mistyped address does not outlast the process. */
@@ -219,7 +250,12 @@ export class PkiMaintenance {
   }
 }
 
+/** A joining node has no CA key yet, and trusts one CA. */
+function ownCaIn(pki: PkiDirectory): string {
+  return pki.authority()?.cert ?? pki.trusted()[0] ?? "";
+}
+
 /** Compares the keys, because a CA may have been signed again. */
 function isSameCa(a: string, b: string): boolean {
-  return parseCertificate(a, "ca.crt").publicKey.equals(parseCertificate(b, "ca.crt").publicKey);
+  return keyIdOf(a) === keyIdOf(b);
 }

@@ -41,6 +41,7 @@ import {
   wrongPassword,
   wrongPasswordThrottled,
 } from "./access_errors.ts";
+import type { CaTrust } from "./ca_trust.ts";
 import { Caller, type Credentials, type Identity, type Login } from "./caller.ts";
 import { Freshness, type FreshnessOptions } from "./freshness.ts";
 import { SlidingTokens } from "./sliding_tokens.ts";
@@ -62,19 +63,19 @@ export interface AccessOptions extends FreshnessOptions {
   readonly audit?: AuditLog | null;
   /** Issues the tokens of etcd clients, which are then accepted besides the cluster's own. */
   readonly jwt?: JwtTokens | null;
-  /** Whether clients need a certificate while authentication is disabled. */
-  readonly needsCertificateWithoutUsers?: boolean;
+  /** Set in a cluster with its own CA, whose clients need a certificate while authentication is disabled. */
+  readonly trust?: CaTrust | null;
 }
 
 export class Access {
   readonly audit: AuditLog | null;
   readonly freshness: Freshness;
   readonly slidingTokens = new SlidingTokens();
+  readonly trust: CaTrust | null;
   private readonly jwt: JwtTokens | null;
   private readonly node: NodeService;
   private readonly clock: Clock;
   private readonly platform: AccessOptions["platform"];
-  private readonly needsCertificateWithoutUsers: boolean;
   private readonly passwords: PasswordChecks;
   private readonly delegationTokens = new WeakMap<
     Caller,
@@ -83,17 +84,9 @@ export class Access {
   private readonly callers = new WeakMap<ServerRequest, Caller>();
   private clusterId: string | null = null;
 
-  constructor({
-    node,
-    clock,
-    platform,
-    limits,
-    audit = null,
-    jwt = null,
-    needsCertificateWithoutUsers = false,
-  }: AccessOptions) {
+  constructor({ node, clock, platform, limits, audit = null, jwt = null, trust = null }: AccessOptions) {
     this.freshness = new Freshness({ node, clock, limits });
-    this.needsCertificateWithoutUsers = needsCertificateWithoutUsers;
+    this.trust = trust;
     this.audit = audit;
     this.jwt = jwt;
     this.node = node;
@@ -110,6 +103,8 @@ export class Access {
   rightsOf(caller: Caller, space = defaultSpace): Rights | ProaError {
     const { rules } = this;
     if (!rules.enabled) return this.authorizeWithoutUsers(caller) ?? Rights.all;
+    const untrusted = this.trust?.authorize(caller.credentials) ?? null;
+    if (untrusted !== null) return untrusted;
     if (caller.identity.kind === "nobody" && caller.checkedBy !== rules) this.identifyWithoutPassword(caller);
     const { identity, cachedRights } = caller;
     if (identity.kind === "nobody") return identity.error ?? noUser();
@@ -131,7 +126,8 @@ export class Access {
 
   /** The ports check this for each new request. A connection that was opened while users were enabled gets here. */
   authorizeWithoutUsers({ credentials }: Caller): ProaError | null {
-    return this.needsCertificateWithoutUsers && credentials.lacksCertificate === true ? noCertificate() : null;
+    if (this.trust === null) return null;
+    return credentials.lacksCertificate === true ? noCertificate() : this.trust.authorize(credentials);
   }
 
   /**
@@ -380,8 +376,8 @@ export class Access {
     );
   }
 
-  private claimsOf({ identity }: Caller, expiresAt: number): Claims | null {
-    if (identity.kind === "nobody") return null;
+  private claimsOf({ identity, credentials }: Caller, expiresAt: number): Claims | null {
+    if (identity.kind === "nobody" || this.trust?.authorize(credentials)) return null;
     if (identity.kind === "node") return { kind: "node", name: String(this.node.id), since: 0, expiresAt };
     const user = this.rules.users.get(identity.name);
     if (user === undefined) return null;

@@ -2,7 +2,7 @@
 import type { Rights } from "../../auth/rights.ts";
 import type { Rules } from "../../auth/rules.ts";
 import type { ProaError } from "../../lib/errors.ts";
-import type { ClientConnection } from "../../net/http/client_connection.ts";
+import type { ClientCertificate, ClientConnection } from "../../net/http/client_connection.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { SlidingToken } from "./sliding_tokens.ts";
 
@@ -12,6 +12,8 @@ export interface Credentials {
   readonly authorization: string | null;
   /** The common name of the client's certificate. */
   readonly commonName: string | null;
+  /** The certificate of the connection, which for a forwarded request is that of a node. */
+  readonly certificate?: ClientCertificate | undefined;
   /** Set for a TLS connection without a client certificate. */
   readonly lacksCertificate?: boolean;
   /** The name and password of a request to sign in. A name from etcd may contain a colon, unlike one in a header. */
@@ -95,6 +97,7 @@ export function credentialsOf(
   return {
     authorization,
     commonName: name === "" ? null : name,
+    certificate: certificate ?? undefined,
     lacksCertificate: isEncrypted && certificate === null,
   };
 }

@@ -1,16 +1,22 @@
 /**
  * Holds requests at the ports until this node has caught up after its start. Before that its policy, its spaces and its
  * keys are older than what it has already served, or are empty.
+ *
+ * During a rotation of the CA, each request whose credentials end with the rotation waits here too, until the node has
+ * applied everything that was committed before the request arrived. A node that is cut off therefore rejects it.
  */
-import type { ProaError } from "../../lib/errors.ts";
-import type { GroupId } from "../../raft/mod.ts";
+import { ProaError } from "../../lib/errors.ts";
+import type { GroupId, NodeId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
 import { notCaughtUpError, type RequestKind, waitError } from "../errors.ts";
 import { groupZero } from "../group.ts";
 import { nodeTimeoutMs } from "../limits.ts";
+import type { Credentials } from "./caller.ts";
+import type { WaitOutcome } from "./freshness.ts";
 
 export interface GatedRequest {
   readonly kind: RequestKind;
+  readonly credentials: Credentials;
   /** The group that the request addresses, as far as this node knows. The name of a space may resolve only later. */
   readonly groupOf: () => GroupId | null;
   readonly timeoutMs: number;
@@ -20,24 +26,40 @@ export interface GatedRequest {
   readonly failsFast: boolean;
 }
 
+/** Whether a request to `group` need not wait. */
+export function isGateOpen({ access }: ServiceContext, group: GroupId | null, credentials: Credentials): boolean {
+  return access.freshness.hasCaughtUp(group ?? groupZero) && access.trust?.mayHaveEnded(credentials) !== true;
+}
+
 /** Calls `done` once, with null when the node has caught up, or with an error. Returns a function that cancels. */
 export function holdUntilCaughtUp(
-  { node, clock, access: { freshness } }: ServiceContext,
-  { kind, groupOf, timeoutMs, bytes, failsFast }: GatedRequest,
+  { node, clock, access: { freshness, trust } }: ServiceContext,
+  { kind, credentials, groupOf, timeoutMs, bytes, failsFast }: GatedRequest,
   done: (error: ProaError | null) => void,
 ): () => void {
+  const arrivedAt = clock.now();
   const group = (): GroupId => groupOf() ?? groupZero;
   const hasCaughtUp = (): boolean => freshness.hasCaughtUp(group());
+  const isConfirmed = (): boolean => trust?.mayHaveEnded(credentials) !== true || freshness.isConfirmedSince(arrivedAt);
   const cannotCatchUp = (): boolean => node.view(groupZero).removed || node.health.outOfService !== null;
-  if (failsFast || cannotCatchUp()) {
+  if ((failsFast && (!hasCaughtUp() || node.view(groupZero).leader === null)) || cannotCatchUp()) {
     done(notCaughtUpError(kind, { node, group: group() }, 0));
     return () => undefined;
   }
-  return freshness.hold({
-    isReady: () => hasCaughtUp() || cannotCatchUp(),
-    deadline: clock.now() + nodeTimeoutMs(timeoutMs),
-    bytes,
-    done: (outcome) =>
-      done(outcome === "ready" && hasCaughtUp() ? null : waitError(kind, outcome, { node, group: group() }, timeoutMs)),
+  const isReady = (): boolean => (hasCaughtUp() && (isConfirmed() || freshness.isCutOff)) || cannotCatchUp();
+  const end = (outcome: WaitOutcome): void => {
+    if (!hasCaughtUp() || outcome === "overloaded" || outcome === "stopping")
+      done(waitError(kind, outcome, { node, group: group() }, timeoutMs));
+    else done(isConfirmed() ? (trust?.authorize(credentials) ?? null) : unconfirmedRotationError(node.id));
+  };
+  if (!isReady()) return freshness.hold({ isReady, deadline: arrivedAt + nodeTimeoutMs(timeoutMs), bytes, done: end });
+  end("ready");
+  return () => undefined;
+}
+
+function unconfirmedRotationError(id: NodeId): ProaError {
+  const reason = `its credentials end with the old CA, and node ${id} reaches no leader to confirm that they are still valid`;
+  return new ProaError("NO_LEADER", `Cannot serve the request: ${reason}`, {
+    hint: "try another node, or use a certificate of the new CA",
   });
 }

@@ -3,6 +3,7 @@ import type { Security } from "../../client/security.ts";
 import { ProaError, type ErrorReason } from "../../lib/errors.ts";
 import type { ClientConnection } from "../../net/http/client_connection.ts";
 import type { Listen } from "../../net/http/stream.ts";
+import type { CaTrust } from "./ca_trust.ts";
 
 /** A certificate that this node uses now. */
 export interface ActiveCertificate {
@@ -21,6 +22,8 @@ export interface ServiceTls {
   readonly needsCertificate: boolean;
   /** Further reasons to reject a client, such as the certificate of a removed node. */
   readonly checkClient?: ((client: ClientConnection, path: string) => ProaError | null) | undefined;
+  /** Set in a cluster with its own CA. */
+  readonly trust?: CaTrust | undefined;
   readonly certificates?: () => readonly ActiveCertificate[];
 }
 

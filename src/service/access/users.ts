@@ -11,6 +11,8 @@ import {
   type Right,
   type RulesChange,
   type RulesRejection,
+  type RecordChange,
+  writeRecordChanges,
   writeRules,
 } from "../../wire/mod.ts";
 import { type Call, catchUp, deny, submit } from "../call.ts";
@@ -106,10 +108,20 @@ export async function disableUsers(call: Call): Promise<void> {
   await changeRules(call, [{ kind: "disable" }]);
 }
 
-/** Replaces the secret that signs access tokens. Without authentication it does nothing, because enabling does that. */
-export async function endAccessTokens(call: Call): Promise<void> {
-  if (!(await newestRules(call)).enabled) return;
-  await change(call, [{ kind: "disable" }, { kind: "enable", secret: call.context.platform.randomBytes(32) }]);
+/**
+ * Replaces the secret that signs access tokens, and changes `records` in the same log entry. Without authentication the
+ * secret stays, because enabling replaces it.
+ */
+export async function endAccessTokens(call: Call, records: readonly RecordChange[] = []): Promise<void> {
+  const { enabled } = await newestRules(call);
+  const writer = new ByteWriter();
+  if (records.length > 0) writeRecordChanges(writer, records);
+  // Last, because it changes the auth revision that the entry is checked against.
+  if (enabled)
+    writeRules(writer, [{ kind: "disable" }, { kind: "enable", secret: call.context.platform.randomBytes(32) }]);
+  const count = Number(records.length > 0) + Number(enabled);
+  if (count > 0)
+    await submit(call, { kind: "write", consistency: "linearizable", count, body: writer.take() }, readResult);
 }
 
 /**

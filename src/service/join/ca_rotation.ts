@@ -21,6 +21,7 @@ import {
   authorityIn,
   tokenRecordPrefix,
   caRecord,
+  replacedKeyIds,
 } from "./join_records.ts";
 import { groupZero } from "../group.ts";
 import { endAccessTokens } from "../access/users.ts";
@@ -30,6 +31,8 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { ServiceContext } from "../context.ts";
 
 const action = "rotate the CA";
+/** Keeps the record small. A node that has missed more rotations needs a copy of the CA. */
+const endedCasMax = 100;
 
 export const readCa = operation({
   action: "show the CA",
@@ -74,12 +77,13 @@ export async function finishRotation(call: Call): Promise<void> {
   if (rotation === null || !node.isEstablishedLeader(groupZero) || platform.wallTime() < rotation.endsAt) return;
   const waiting = membersToAdopt(node);
   if (waiting.length > 0 && !(rotation.isForced && keepsQuorums(node, waiting))) return;
-  // First, so that a crash in between repeats this step.
-  await endAccessTokens(call);
-  const { cert, key, unknownTo = [] } = requireAuthority(records);
-  await changeRecords(call, [
+  const authority = requireAuthority(records);
+  const { cert, key, unknownTo = [] } = authority;
+  const ended = replacedKeyIds(authority).slice(0, endedCasMax);
+  // One entry, so that no node signs a delegation token for the old CA with the new secret.
+  await endAccessTokens(call, [
     { name: rotationRecord, value: null, ifRevision: records.get(rotationRecord)?.revision ?? 0 },
-    ...replacementOf(records, { cert, key, unknownTo, missedBy: waiting }),
+    ...replacementOf(records, { cert, key, unknownTo, ended, missedBy: waiting }),
   ]);
 }
 
@@ -125,6 +129,7 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
   return {
     ...next,
     unknownTo,
+    ended: current.ended ?? [],
     previous: { cert: current.cert, crossCert: await signAuthority(current, next.cert) },
   };
 }
@@ -143,7 +148,8 @@ function membersToAdopt(node: NodeService): readonly NodeId[] {
   return [...new Set([...voters, ...outgoing, ...learners])].filter((id) => !hasAdopted(node.records, id));
 }
 
-function hasAdopted(records: Records, id: NodeId): boolean {
+/** Whether member `id` has recorded that it has a certificate of the CA in `records`. */
+export function hasAdopted(records: Records, id: NodeId): boolean {
   return (
     authorityIn(records)?.unknownTo === undefined ||
     records.get(`${adoptedRecordPrefix}${id}`)?.value === revisionOfCa(records)

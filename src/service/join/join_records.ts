@@ -4,6 +4,7 @@ import { invalidRequest } from "../../lib/errors.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
+import { keyIdOf } from "../../net/tls/inspect.ts";
 
 type Records = NodeService["records"];
 
@@ -33,6 +34,8 @@ export interface Authority extends KeyPair {
   readonly unknownTo?: readonly number[];
   /** The members that a forced rotation has left out. */
   readonly missedBy?: readonly number[];
+  /** The key ids of the CAs that have ended, newest first. Version 0.3.0 did not record them. */
+  readonly ended?: readonly string[];
   /** The CA that is being replaced, and the new CA as signed by it, for clients and nodes that know only the old one. */
   readonly previous?: { readonly cert: string; readonly crossCert: string };
 }
@@ -53,6 +56,11 @@ export function rotationIn(records: Records): Rotation | null {
 export function authorityIn(records: Records): Authority | null {
   const record = records.get(caRecord);
   return record === null ? null : (JSON.parse(record.value) as Authority);
+}
+
+/** The key ids of the CAs that `authority` is known to succeed, newest first. */
+export function replacedKeyIds({ previous, ended = [] }: Authority): readonly string[] {
+  return previous === undefined ? ended : [keyIdOf(previous.cert), ...ended];
 }
 
 /** Throws INVALID_REQUEST if the cluster has no CA. */

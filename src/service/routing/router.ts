@@ -286,7 +286,8 @@ export class Router {
     const { group, body, count, consistency } = request;
     const { node, access } = this.options;
     if (node.health.outOfService !== null) return this.fail(pending, new OutOfServiceError(node.health.outOfService));
-    if (access.rules !== pending.rules) return this.end(pending, { kind: "policyChanged" });
+    if (access.rules !== pending.rules || access.trust?.authorize((request.caller ?? anonymousCaller).credentials))
+      return this.end(pending, { kind: "policyChanged" });
     if (!node.hosts(group)) return this.forwardToHost(pending);
     if (!this.isFreshFor(pending)) return this.holdUntilCaughtUp(pending);
     pending.phase = "local";

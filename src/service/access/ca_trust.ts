@@ -1,0 +1,96 @@
+/**
+ * Judges certificates by the cluster's record of its CAs. A handshake proves only that the node's files trusted a CA when
+ * the connection was opened, and the files may be older or newer than the record that the node has applied.
+ */
+import { ProaError } from "../../lib/errors.ts";
+import type { ClientCertificate } from "../../net/http/client_connection.ts";
+import { chainLeadsTo } from "../../net/tls/checks.ts";
+import { keyIdOf } from "../../net/tls/inspect.ts";
+import { parseMemberName } from "../../net/tls/member_certificate.ts";
+import type { NodeService } from "../../store/groups/mod.ts";
+import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/join_records.ts";
+import type { Credentials } from "./caller.ts";
+
+/**
+ * - `current`: issued by the newest CA that this node knows.
+ * - `previous`: issued by a CA that is being replaced. It is valid until the rotation ends.
+ * - `ended`: issued by no CA of the record.
+ * - `unknown`: the same, but the record may be older than this node's files, as while the log is replayed.
+ */
+export type CertificateStatus = "current" | "previous" | "ended" | "unknown";
+
+/** What follows from one revision of the record and one CA in the files. */
+interface TrustState {
+  readonly revision: number | undefined;
+  readonly ownCa: string;
+  readonly authority: Authority | null;
+  /** Whether the record does not mention the CA that this node signs with. */
+  readonly isRecordBehind: boolean;
+  readonly statuses: WeakMap<ClientCertificate, CertificateStatus>;
+}
+
+export class CaTrust {
+  private cached: TrustState | null = null;
+
+  constructor(
+    private readonly records: () => NodeService["records"],
+    /** The CA of this node's own certificate, in PEM. */
+    private readonly ownCa: () => string,
+  ) {}
+
+  statusOf(certificate: ClientCertificate): CertificateStatus {
+    const { state } = this;
+    let status = state.statuses.get(certificate);
+    if (status === undefined) state.statuses.set(certificate, (status = statusIn(state, certificate)));
+    return status;
+  }
+
+  /**
+   * Whether the credentials end with a rotation that has begun. Only the leader can tell that it has not ended yet. Tokens
+   * end too, because their secret is on every disk that has the old CA key.
+   */
+  mayHaveEnded({ certificate, authorization }: Credentials): boolean {
+    if (certificate !== undefined && this.statusOf(certificate) !== "current") return true;
+    if (isMemberCertificate(certificate)) return false; // a node has checked the client whose token it forwards
+    const { authority, isRecordBehind } = this.state;
+    const isRotating = isRecordBehind || authority?.previous !== undefined;
+    return isRotating && authorization !== null && !/^\s*basic\s/i.test(authorization);
+  }
+
+  /**
+   * Why a request that a port has admitted may not continue. The error is retryable, because the client may have a new
+   * certificate by now. The port denies a new connection with the old certificate.
+   */
+  authorize({ certificate }: Credentials): ProaError | null {
+    const status = certificate === undefined ? "current" : this.statusOf(certificate);
+    if (status === "current" || status === "previous") return null;
+    return new ProaError("NO_LEADER", "Cannot serve this connection: the CA of its certificate has ended", {
+      hint: "connect again with a certificate of the new CA",
+    });
+  }
+
+  private get state(): TrustState {
+    const records = this.records();
+    const ownCa = this.ownCa();
+    const revision = records.get(caRecord)?.revision;
+    if (this.cached?.ownCa === ownCa && this.cached.revision === revision) return this.cached;
+    const authority = authorityIn(records);
+    const isRecordBehind =
+      authority !== null && ![keyIdOf(authority.cert), ...replacedKeyIds(authority)].includes(keyIdOf(ownCa));
+    return (this.cached = { revision, ownCa, authority, isRecordBehind, statuses: new WeakMap() });
+  }
+}
+
+/** Whether `certificate` was issued to a node. */
+export function isMemberCertificate(certificate: ClientCertificate | undefined): boolean {
+  return certificate !== undefined && parseMemberName(certificate) !== null;
+}
+
+function statusIn({ authority, ownCa, isRecordBehind }: TrustState, { chain }: ClientCertificate): CertificateStatus {
+  // Before the first rotation, the handshake has checked the only CA.
+  if (authority === null || (authority.unknownTo === undefined && !isRecordBehind)) return "current";
+  if (chainLeadsTo(chain, authority.cert))
+    return !isRecordBehind || chainLeadsTo(chain, ownCa) ? "current" : "previous";
+  if (authority.previous !== undefined && chainLeadsTo(chain, authority.previous.cert)) return "previous";
+  return isRecordBehind ? "unknown" : "ended";
+}

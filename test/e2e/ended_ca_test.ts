@@ -1,0 +1,166 @@
+/** A CA that has ended has no access through a node that missed the end. */
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { request } from "node:https";
+import { join } from "node:path";
+import { createServer } from "node:tls";
+import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
+import { connect } from "../../src/mod.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { until } from "../helpers/until.ts";
+import { type LocalHost, pki, withHosts } from "./host.ts";
+
+interface Identity {
+  readonly cert?: Buffer;
+  readonly key?: Buffer;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** The certificate that `host` has at this moment. */
+function identityOf({ home }: LocalHost, name = "root"): Identity {
+  const read = (extension: string): Buffer => readFileSync(join(home, pki, `${name}.${extension}`));
+  return { cert: read("crt"), key: read("key") };
+}
+
+/** Sends one request on a new connection. The status is 0 if there is no response. */
+function send(identity: Identity, url: string, body?: unknown): Promise<{ status: number; text: string }> {
+  const options = { ...identity, method: body === undefined ? "GET" : "POST", rejectUnauthorized: false, agent: false };
+  return new Promise((resolve) => {
+    request(`https://${url}`, options, (response) => {
+      let text = "";
+      response.on("data", (chunk) => (text += String(chunk)));
+      response.on("error", () => undefined).on("close", () => resolve({ status: response.statusCode ?? 0, text }));
+    })
+      .on("error", () => resolve({ status: 0, text: "" }))
+      .end(body === undefined ? undefined : JSON.stringify(body));
+  });
+}
+
+/** Unlike `proa cert rotate`, this does not wait until all nodes know of the end. */
+async function endOverlap(host: LocalHost): Promise<void> {
+  const status = async (): Promise<string> => (await send(identityOf(host), `${host.service}/v1/ca`)).text;
+  const { previous } = JSON.parse(await status()) as { previous: { fingerprint: string } };
+  await send(identityOf(host), `${host.service}/v1/ca/rotation`, { replace: previous.fingerprint });
+  await until("the old CA has ended", async () => (await status()).includes('"previous":null'));
+}
+
+/** Starts the voter `a` and the learner `b`. Returns the command that starts `b`. */
+async function startPair(a: LocalHost, b: LocalHost, flags = ""): Promise<string> {
+  await a.start(`proa node start --init --advertise ${a.at}`);
+  const command = `PROA_JOIN_TOKEN=${await a.token()} proa node start --join ${a.service} --advertise ${b.at} --learner ${flags}`;
+  await b.start(command, "administrator context saved");
+  await a.ok("proa put k v");
+  return command;
+}
+
+async function setCutOff(learner: LocalHost, cut: boolean): Promise<void> {
+  const directory = join(learner.home, "faults");
+  writeFaults(
+    directory,
+    [1, 2].map((from) => ({ from, to: 3 - from, cut, delayMs: 0, jitterMs: 0, drop: 0 })),
+  );
+  const identity = { ...identityOf(learner), headers: { "x-proa-secret": ensureSecret(directory) } };
+  expect((await send(identity, `${learner.service}/v1/faults`, {})).status).toBe(200);
+}
+
+for (const hasUsers of [true, false]) {
+  test(
+    `a node that is cut off, or restarts alone, serves only the new CA ${hasUsers ? "with" : "without"} users`,
+    withHosts(async (a, b) => {
+      const etcdPort = await freePort();
+      const command = await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort}`);
+      const old = [identityOf(a)];
+      if (hasUsers) {
+        const token = await a.ok("echo secret | proa -q user add ada --role root && proa auth token --user ada:secret");
+        old.push({ headers: { authorization: `Bearer ${token}` } });
+      } else await a.ok("proa auth disable --yes");
+      await a.ok(`cp -r ${pki} old && proa cert rotate --overlap 1h`);
+      const statusesOf = async (identities: readonly Identity[]): Promise<readonly number[]> => {
+        const paths = ["/v1/kv/k?consistency=stale", "/v1/snapshot?consistency=stale", "/api/status", "/metrics"];
+        const responses = identities.flatMap((identity) => [
+          ...paths.map((path) => send(identity, b.service + path)),
+          send(identity, `127.0.0.1:${etcdPort}/v3/kv/range`, { key: "aw==", serializable: true }),
+        ]);
+        return [...new Set((await Promise.all(responses)).map(({ status }) => status))];
+      };
+      for (const identity of old) expect(await statusesOf([identity])).toEqual([200]);
+
+      const tls = { cert: join(a.home, "old/root.crt") };
+      const open = connect({ endpoints: [b.service], tls, timeoutMs: 30_000 });
+      try {
+        await open.get("k", { consistency: "stale" });
+        await setCutOff(b, true);
+        await endOverlap(a);
+        const read = open.get("k", { consistency: "stale", timeoutMs: 1000 }).then(
+          () => "served",
+          () => "rejected",
+        );
+        expect([await statusesOf(old), await read]).toEqual([[503], "rejected"]);
+      } finally {
+        await open.close();
+      }
+      expect(await statusesOf([identityOf(a)])).toEqual([200]);
+
+      await b.kill();
+      await b.start(command);
+      expect(await statusesOf(old)).toEqual([503]);
+      await setCutOff(b, false);
+      await b.logs("the old CA has ended");
+      for (const identity of old) expect((await send(identity, `${b.service}/v1/snapshot`)).status).toBe(401);
+    }),
+    120_000,
+  );
+}
+
+test(
+  "a node that was down grants nothing to the requests that await its return",
+  withHosts(async (a, b) => {
+    const command = await startPair(a, b);
+    const old = identityOf(a);
+    await a.ok("proa cert rotate --overlap 1h");
+    await b.kill();
+    await endOverlap(a);
+    const verdictOf = async (path: string, body?: unknown): Promise<number> => {
+      let status = 0;
+      await until(
+        "a verdict",
+        async () => ![0, 503].includes((status = (await send(old, b.service + path, body)).status)),
+      );
+      return status;
+    };
+    const verdicts = [verdictOf("/v1/users", { name: "eve", password: null }), verdictOf("/v1/snapshot")];
+    await b.start(command);
+    expect(await Promise.all(verdicts)).toEqual([401, 401]);
+    expect(await a.ok("proa user ls")).not.toContain("eve");
+  }),
+  120_000,
+);
+
+test(
+  "the old certificate of a member that has adopted the new CA is not accepted as a peer",
+  withHosts(async (a, b) => {
+    await startPair(a, b);
+    const old = identityOf(b, "node");
+    await a.ok("proa cert rotate --overlap 1h");
+    await b.kill();
+    const server = createServer(old, (socket) => socket.on("error", () => undefined).resume());
+    await once(server.listen(Number(b.peer.split(":")[1]), "127.0.0.1"), "listening");
+    await a.logs("this certificate was signed by the old CA").finally(() => server.close());
+  }),
+  120_000,
+);
+
+test(
+  "a repaired node that a rotation had left out drops the old CA",
+  withHosts(async (a, b) => {
+    const command = await startPair(a, b);
+    const old = identityOf(a);
+    await b.kill();
+    await a.ok(`proa cert rotate --force && proa node repair --yes --data ${b.home}/${pki}/..`);
+    await b.start(command, "the old CA has ended");
+    expect((await send(old, `${b.service}/v1/snapshot?consistency=stale`)).status).toBe(401);
+    expect(await b.ok(`proa get k -e ${b.service}`)).toBe("v");
+  }),
+  120_000,
+);
