@@ -4,6 +4,7 @@ import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:t
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
 import { formatInstant } from "./instant.ts";
+import { namesIn } from "./names.ts";
 
 /** Bounds the signatures that are checked for one connection. Certificates. */
 const chainLengthMax = 10;
@@ -23,11 +24,11 @@ export function clientOf(socket: TLSSocket): ClientConnection {
 
 function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
   const { subjectaltname = "", serialNumber, raw } = presented;
-  const { subject } = presented as Partial<PeerCertificate>; // missing if the subject is empty
+  const { subject } = namesIn(raw);
   const chain = chainOf(presented);
   return {
-    commonName: valuesOf(subject?.CN)[0] ?? "",
-    organizations: valuesOf(subject?.O),
+    commonName: subject.commonName ?? "",
+    organizations: subject.organizations,
     alternativeNames: alternativeNamesOf(subjectaltname),
     serialNumber,
     chain,
@@ -46,11 +47,6 @@ function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
     chain.push(der);
   }
   return chain;
-}
-
-/** A field of a distinguished name may be repeated or absent. */
-function valuesOf(field: string | readonly string[] | undefined): readonly string[] {
-  return field === undefined ? [] : [field].flat();
 }
 
 /** Describes why the TLS library rejected a certificate for `reason`, with the subject and the relevant date. */

@@ -6,6 +6,7 @@ import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { type PemFile, tlsError } from "./pem.ts";
 import { childrenOf } from "./der.ts";
+import { namesIn } from "./names.ts";
 
 export interface CertificateDetails {
   /** The common name, else the first alternative name, else the whole subject. */
@@ -47,10 +48,11 @@ export function certificateDetails(certificate: X509Certificate): CertificateDet
   const { subject = "", issuer = "" } = names;
   const { subjectAltName, serialNumber, fingerprint256, ca } = certificate;
   const alternativeNames = alternativeNamesOf(subjectAltName ?? "");
+  const decoded = namesIn(certificate.raw);
   return {
-    name: commonNameOf(subject) ?? alternativeNames[0]?.replace(/^[^:]*:/, "") ?? subject,
+    name: decoded.subject.commonName ?? alternativeNames[0]?.replace(/^[^:]*:/, "") ?? oneLine(subject),
     subject: oneLine(subject),
-    issuer: commonNameOf(issuer) ?? oneLine(issuer),
+    issuer: decoded.issuer.commonName ?? oneLine(issuer),
     isCa: ca,
     alternativeNames,
     from: new Date(certificate.validFrom),
@@ -59,11 +61,6 @@ export function certificateDetails(certificate: X509Certificate): CertificateDet
     fingerprint: fingerprint256.replaceAll(":", "").toLowerCase(),
     usages: usagesIn(certificate.raw),
   };
-}
-
-/** A distinguished name has one line for each part, such as `CN=ada`, with the escapes of RFC 4514. */
-function commonNameOf(name: string): string | null {
-  return /^CN=(.+)$/m.exec(name)?.[1]?.replaceAll(/\\([ #"+,;<=>\\])/g, "$1") ?? null;
 }
 
 function oneLine(name: string): string {

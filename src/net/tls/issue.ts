@@ -8,6 +8,8 @@ import {
   type Extension,
   KeyUsageFlags,
   KeyUsagesExtension,
+  type JsonAttributeObject,
+  Name,
   PublicKey,
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
@@ -19,6 +21,7 @@ import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import { ProaError } from "../../lib/errors.ts";
 import { newPrivateKey, publicKeyOf } from "./keys.ts";
+import { certificateHost } from "./names.ts";
 
 /** A certificate with its private key, both in PEM. */
 export interface KeyPair {
@@ -31,7 +34,6 @@ export interface Validity {
   readonly until: Date;
 }
 
-const utf8StringTag = 0x0c;
 const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
 /** Creates a self-signed CA. */
@@ -39,7 +41,7 @@ export async function createCa(name: string, validity: Validity): Promise<KeyPai
   const keys = await newKeys();
   const certificate = await X509CertificateGenerator.createSelfSigned({
     serialNumber: newSerialNumber(),
-    name: [{ CN: [literal(name)] }],
+    name: new Name([{ CN: [literal(name)] }]),
     notBefore: validity.from,
     notAfter: validity.until,
     signingAlgorithm: signingAlgorithm,
@@ -111,9 +113,9 @@ export async function signPublicKey(
     await SubjectKeyIdentifierExtension.create(publicKey),
   ];
   if (hosts.length > 0) {
-    const names = hosts.map((host) => ({
+    const names = hosts.map(certificateHost).map((host) => ({
       type: isIP(host) === 0 ? ("dns" as const) : ("ip" as const),
-      value: withoutDottedQuad(host),
+      value: host,
     }));
     extensions.push(new SubjectAlternativeNameExtension(names));
   }
@@ -121,20 +123,14 @@ export async function signPublicKey(
     ...organizations.map((organization) => ({ O: [literal(organization)] })),
     { CN: [literal(commonName)] },
   ];
-  return sign(ca, { subject: name, publicKey, validity, extensions });
+  return sign(ca, { subject: new Name(name), publicKey, validity, extensions });
 }
 
-/** The library reads a leading `#` and quotes as the syntax of RFC 4514, so such a name is passed as hexadecimal DER. */
-function literal(text: string): string {
-  if (!/^#|"/.test(text)) return text;
-  const bytes = Buffer.from(text);
-  const length = bytes.length < 0x80 ? [bytes.length] : [0x81, bytes.length];
-  return `#${Buffer.from([utf8StringTag, ...length, ...bytes]).toString("hex")}`;
-}
-
-/** The library encodes an IPv6 address such as `::ffff:10.0.0.1` incorrectly, unless all groups are hexadecimal. */
-function withoutDottedQuad(host: string): string {
-  return isIP(host) === 6 && host.includes(".") ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host;
+/** The library would interpret `#`, quotes and backslashes in a plain string. It leaves a typed value as it is. */
+function literal(text: string): JsonAttributeObject {
+  if (/[\0\p{Cs}]/u.test(text))
+    throw new ProaError("USAGE", `Cannot use the name ${JSON.stringify(text)} in a certificate: it is not valid text`);
+  return Name.isPrintableString(text) ? { printableString: text } : { utf8String: text };
 }
 
 interface UnsignedCertificate {

@@ -24,6 +24,7 @@ import { splitPem } from "../../net/tls/pem.ts";
 import type { Authority } from "../../service/join/join_records.ts";
 import { fingerprintOf } from "../../auth/join_token.ts";
 import { hasSigned } from "../../net/tls/checks.ts";
+import { certificateHost } from "../../net/tls/names.ts";
 
 const server = z.object({ id: z.int().positive(), replicate: z.string(), service: z.string() });
 const memberFile = z.object({
@@ -157,12 +158,11 @@ function isCurrent(certificate: X509Certificate, { commonName, hosts = [] }: Sub
   const remainingMs = until.getTime() - Date.now();
   // More than a lifetime remains if the setting was lowered or the clock was set back.
   if (name !== commonName || remainingMs < lifetimeMs / 2 || remainingMs > lifetimeMs) return false;
-  return hosts.map(alternativeNameOf).join() === alternativeNames.join();
+  return hosts.map(certificateHost).map(alternativeNameOf).join() === alternativeNames.join();
 }
 
 function alternativeNameOf(host: string): string {
-  if (isIP(host) === 0) return `DNS:${host}`;
-  return `IP:${isIP(host) === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1)}`;
+  return `${isIP(host) === 0 ? "DNS" : "IP"}:${host}`;
 }
 
 /** The member that a data directory belongs to; null unless it is the directory of a managed node. */

@@ -125,7 +125,9 @@ async function successorOf(current: Authority, { node, platform }: ServiceContex
   const unknownTo = members.retired;
   const { newAuthority, signAuthority } = await import("../../net/tls/issue.ts");
   // The name differs from that of the old CA, because verifiers take a certificate with its issuer's name for a root.
-  const next = await newAuthority(`${cluster.slice(0, 50)}-${Buffer.from(platform.randomBytes(4)).toString("hex")}`);
+  const next = await newAuthority(
+    `${Array.from(cluster).slice(0, 50).join("")}-${Buffer.from(platform.randomBytes(4)).toString("hex")}`,
+  );
   return {
     ...next,
     unknownTo,
