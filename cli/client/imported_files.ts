@@ -5,6 +5,7 @@ import type { Environment } from "../context.ts";
 import { contextsFile, readContexts, type ConnectionSettings } from "../../src/client/contexts.ts";
 import { AtomicFile } from "../../src/host/atomic_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { canonicalPath, isSameFile } from "../../src/host/same_file.ts";
 
 type TlsFields = Pick<ConnectionSettings, "ca" | "cert" | "key">;
 
@@ -28,7 +29,11 @@ export function writeImportedFiles(env: Environment, name: string, texts: TlsFie
 
 /** Whether `settings` use the files that were imported as the context `name`. */
 export function usesImportedFiles(env: Environment, name: string, { ca, cert, key }: TlsFields): boolean {
-  return [ca, cert, key].some((path) => path !== undefined && dirname(path) === directoryOf(env, name));
+  return [ca, cert, key].some(
+    (path) =>
+      path !== undefined &&
+      [path, canonicalPath(path)].some((file) => isSameFile(dirname(file), directoryOf(env, name))),
+  );
 }
 
 /** Deletes the files that were imported as the context `name`, unless a context uses them. */

@@ -5,6 +5,7 @@ import type { Environment } from "../context.ts";
 import { writeContexts } from "./contexts.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { hasCode } from "../../src/lib/system_errors.ts";
+import { isSameFile } from "../../src/host/same_file.ts";
 
 /** Redirects the contexts that use the node's former `pki` directory to the directory of `node.cert`. */
 export function followMovedNode(
@@ -14,7 +15,9 @@ export function followMovedNode(
   const { current, contexts } = readContexts(env);
   const cert = resolve(node.cert);
   const all = [...contexts.values()];
-  if (all.some((saved) => saved.cert === cert)) return;
+  // A directory that was copied with hard links shares its files only until they are renewed.
+  if (all.some((saved) => isSameFile(saved.cert && dirname(saved.cert), dirname(cert)) && isSameFile(saved.cert, cert)))
+    return;
   const candidates = all.filter(
     (saved) => saved.endpoints.some((each) => node.endpoints.includes(each)) && isFormerFile(saved.cert, cert),
   );
@@ -22,7 +25,7 @@ export function followMovedNode(
   const former = (candidates.find(({ endpoints }) => endpoints[0] === node.endpoints[0]) ?? candidates[0])?.cert;
   if (former === undefined) return;
   const moved = (path: string | undefined): string | undefined =>
-    path !== undefined && dirname(path) === dirname(former) ? join(dirname(cert), basename(path)) : path;
+    path !== undefined && isSameFile(dirname(path), dirname(former)) ? join(dirname(cert), basename(path)) : path;
   const update = (saved: SavedContext): SavedContext => ({
     ...saved,
     ca: moved(saved.ca),

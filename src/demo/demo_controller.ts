@@ -12,6 +12,7 @@ import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
 import type { Json } from "../api/types.ts";
 import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
+import { isSameFile } from "../host/same_file.ts";
 
 /** What `proa demo` printed, and its exit status. */
 export interface DemoCommandResult {
@@ -28,7 +29,7 @@ export class DemoController {
   /** Opens the demo that owns this faults directory; null if no demo does. `self` is the command that runs proa. */
   static of(faultsDirectory: string, self: readonly string[]): DemoController | null {
     const layout = new Layout(dirname(faultsDirectory));
-    const isOurs = layout.faultsDirectory === faultsDirectory && readClusterFile(layout) !== null;
+    const isOurs = isSameFile(layout.faultsDirectory, faultsDirectory) && readClusterFile(layout) !== null;
     return isOurs ? new DemoController(layout, self) : null;
   }
 

@@ -1,14 +1,16 @@
 /** Keeps the contents of settings files that are pipes, which can be read only once. */
 import { statSync } from "node:fs";
+import { fileIdentity } from "./same_file.ts";
 
 const contents = new Map<string, unknown>();
 
 /** The result of `read`. If `path` is a pipe, or `-` for stdin, later calls return the same result. */
 export function readOnce<T>(path: string, read: () => T): T {
   if (contents.has(path)) return contents.get(path) as T;
-  const isStream = isPipe(path);
-  const content = read();
-  if (isStream) contents.set(path, content);
+  if (!isPipe(path)) return read();
+  const identity = fileIdentity(path);
+  const content = contents.has(identity) ? (contents.get(identity) as T) : read();
+  contents.set(identity, content).set(path, content); // a named pipe may be deleted after it was read
   return content;
 }
 

@@ -20,6 +20,7 @@ import { detach } from "../net/http/failure_boundary.ts";
 import type { Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { pause } from "../client/retry.ts";
+import { canonicalPath } from "../host/same_file.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;
@@ -53,8 +54,8 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
     });
   if (managed?.init === false && managed.token !== null) return;
   if (!servers.some((server) => server.id === id)) throw notListed(id, servers);
-  const path = membersDirectory ? recordPath(membersDirectory, data) : null;
-  const record = path === null ? undefined : hostRecord.safeParse(readJsonObject(path)).data;
+  const paths = membersDirectory ? recordPaths(membersDirectory, data).filter((path) => existsSync(path)) : [];
+  const [record] = paths.flatMap((path) => hostRecord.safeParse(readJsonObject(path)).data ?? []);
   if (record === undefined) return;
   // On the same file system, explicit flags may mean that the operator has wiped all members and starts again. If the
   // cluster still runs, it rejects a listed member that has lost its data (rule P13).
@@ -64,7 +65,7 @@ export async function checkEmptyDirectory(options: StartOptions, { membersDirect
   }
   const member = `node ${record.id} of the cluster "${record.cluster}", with ${record.peers.length + 1} members`;
   throw new ProaError("USAGE", `Cannot create a cluster: ${data} is empty, but this host ran ${member}, from it`, {
-    hint: `${check}. If the data is lost, replace the member: see docs/operating/members.md. To create a separate cluster, delete ${path}`,
+    hint: `${check}. If the data is lost, replace the member: see docs/operating/members.md. To create a separate cluster, delete ${paths.join(" and ")}`,
   });
 }
 
@@ -81,16 +82,18 @@ export function memberRecorder(
       member.stateOf(0)?.isRemoved === true
         ? []
         : servers.flatMap((server) => (server.id === id ? [] : server[etcdMember ? "replicate" : "service"]));
-    // A record on the node's own volume would be lost with it.
-    if (!membersDirectory || membersDirectory.startsWith(data + sep) || peers.join() === recorded) return;
+    if (!membersDirectory || peers.join() === recorded) return;
     recorded = peers.join();
-    const path = recordPath(membersDirectory, data);
+    // A record on the node's own volume would be lost with it.
+    if (canonicalPath(membersDirectory).startsWith(canonicalPath(data) + sep)) return;
+    const paths = recordPaths(membersDirectory, data);
     try {
-      if (peers.length === 0) return rmSync(path, { force: true });
-      writeStateFile(path, `${JSON.stringify({ format: 1, data, cluster, id, peers, device: deviceOf(data) })}\n`);
+      if (peers.length === 0) return paths.forEach((path) => rmSync(path, { force: true }));
+      for (const path of paths)
+        writeStateFile(path, `${JSON.stringify({ format: 1, data, cluster, id, peers, device: deviceOf(data) })}\n`);
       const files = readdirSync(membersDirectory).map((name) => join(membersDirectory, name));
       if (files.length <= recordsMax) return;
-      const ages = new Map(files.map((file) => [file, file === path ? Infinity : statSync(file).mtimeMs]));
+      const ages = new Map(files.map((file) => [file, paths.includes(file) ? Infinity : statSync(file).mtimeMs]));
       for (const file of files.sort((a, b) => (ages.get(b) ?? 0) - (ages.get(a) ?? 0)).slice(recordsMax)) rmSync(file);
     } catch (error) {
       logger.log("debug", "cannot record this member on the host", { reason: String(error) }); // as with a read-only home
@@ -154,8 +157,11 @@ function deviceOf(path: string): number {
   return existsSync(path) ? statSync(path).dev : deviceOf(dirname(path));
 }
 
-function recordPath(directory: string, data: string): string {
-  return join(directory, `${createHash("sha256").update(data).digest("hex").slice(0, 32)}.json`);
+/** The given path counts besides the real path, because a link may be missing together with its volume. */
+function recordPaths(directory: string, data: string): readonly string[] {
+  return [...new Set([data, canonicalPath(data)])].map((path) =>
+    join(directory, `${createHash("sha256").update(path).digest("hex").slice(0, 32)}.json`),
+  );
 }
 
 function acceptsConnections(address: string): Promise<boolean> {

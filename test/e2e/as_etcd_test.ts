@@ -110,7 +110,15 @@ siteTest("client restrictions hold on every port", async (site) => {
   // Without --client-cert-auth, a common name is not a user.
   for (const read of reads) expect(await get(site, ...read, ...as("root"))).toMatch(/user name is empty|UNAUTHORIZED/);
 
-  const sharedCa = ["--peer-trusted-ca-file=client-ca.crt", "--peer-cert-file=root.crt", "--peer-key-file=root.key"];
+  // The files are compared by their contents.
+  await site.run("sh", "-c", "cat peer-ca.crt client-ca.crt > bundle.crt && cp root.crt copy.crt");
+  const sharedCa = [
+    "--peer-trusted-ca-file=bundle.crt",
+    "--peer-client-cert-file=copy.crt",
+    "--peer-client-key-file=./root.key",
+    "--peer-cert-file=root.crt",
+    "--peer-key-file=root.key",
+  ];
   await site.startCluster(proaAsEtcd, [3], [...sharedCa, "--client-crl-file=client.crl"]);
   expect(await get(site, `https://${site.host(3)}:2380/v1/kv/k`, ...as("client"))).toContain("is revoked");
 });

@@ -209,6 +209,7 @@ test(
     expect(readFileSync(join(a.home, "log"), "utf8")).toContain("node 1 serving");
     await a.ok("mv volume unmounted");
     await a.fails("proa node start --data volume", 2, "this host ran node 1 of the cluster");
+    await a.fails("ln -s . link && proa node start --data link/volume", 2, "this host ran node 1 of the cluster");
     expect(existsSync(join(a.home, "volume"))).toBe(false);
     // The record of format 1, from a volume that is not mounted now.
     const sample = `{"format":1,"data":"${a.home}/volume","cluster":"proa","id":1,"peers":["${b.service}"],"device":-1}`;

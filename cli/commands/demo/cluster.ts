@@ -13,6 +13,7 @@ import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { globalsInContext } from "../../client/contexts.ts";
+import { isSameFile } from "../../../src/host/same_file.ts";
 
 /** The cluster in `dir`, or this user's own. */
 export function clusterIn(dir: string | undefined, { env, runtime }: Context): LocalCluster {
@@ -25,13 +26,13 @@ export function clusterIn(dir: string | undefined, { env, runtime }: Context): L
 
 /** The `proa demo` command line that selects this cluster. */
 export function demoCommand({ layout }: LocalCluster, words: string, { env }: Context): string {
-  return `proa demo ${words}${layout.directory === demoDirectory(env) ? "" : ` --dir ${quoteWord(layout.directory)}`}`;
+  return `proa demo ${words}${isSameFile(demoDirectory(env), layout.directory) ? "" : ` --dir ${quoteWord(layout.directory)}`}`;
 }
 
 /** `proa`, with the options that select this cluster if the default is another. */
 export function clientCommand(cluster: LocalCluster, { servers, secure }: ClusterFile, context: Context): string {
   const isDefaultCluster =
-    cluster.layout.directory === demoDirectory(context.env) && !targetsOtherCluster(servers, context);
+    isSameFile(demoDirectory(context.env), cluster.layout.directory) && !targetsOtherCluster(servers, context);
   if (isDefaultCluster) return "proa";
   const { cert } = demoTlsPaths(cluster.layout.directory);
   const certificate = secure === true && cert !== null ? ` --cert ${quoteWord(cert)}` : "";

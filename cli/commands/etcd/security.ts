@@ -12,6 +12,10 @@ import { choice, integer } from "../../parser/values.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
 import { dataDirectoryOf } from "./initial_cluster.ts";
 import { clientUrl } from "./urls.ts";
+import { isSameFile } from "../../../src/host/same_file.ts";
+import { hasSigned } from "../../../src/net/tls/checks.ts";
+import { parseCertificate } from "../../../src/net/tls/inspect.ts";
+import { readPemFile } from "../../../src/net/tls/pem.ts";
 
 type Side = "client" | "peer";
 
@@ -48,7 +52,10 @@ export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
     : { cert: flags.text("peer-cert-file"), key: flags.text("peer-key-file") };
   if (cert === undefined || key === undefined)
     throw etcdUsageError("An https peer URL requires --peer-cert-file and --peer-key-file, or --peer-auto-tls");
-  if ((flags.text("peer-client-cert-file") ?? cert) !== cert || (flags.text("peer-client-key-file") ?? key) !== key) {
+  if (
+    !haveSamePem(flags.text("peer-client-cert-file") ?? cert, cert) ||
+    !haveSamePem(flags.text("peer-client-key-file") ?? key, key)
+  ) {
     throw etcdUsageError(
       "--peer-client-cert-file and --peer-client-key-file are not supported",
       "use one peer certificate with the key usages serverAuth and clientAuth",
@@ -74,6 +81,14 @@ export async function peerTlsOf(flags: EtcdFlags): Promise<NodeTlsSettings> {
     hasSeparateClientCa: true,
     isUnverified: isSelfSigned,
   };
+}
+
+function haveSamePem(one: string, other: string): boolean {
+  const contentOf = (path: string): string => {
+    const { certificates, keys } = readPemFile(path);
+    return [...certificates, ...keys].join("");
+  };
+  return isSameFile(one, other) || (existsSync(one) && contentOf(one) === contentOf(other));
 }
 
 /** Refuses flags that demand certificates on a side that has no TLS listener. */
@@ -115,20 +130,35 @@ function selfSignedPaths(flags: EtcdFlags, side: Side): { readonly cert: string;
 }
 
 async function restrictionsOf(flags: EtcdFlags, side: Side): Promise<TlsRestrictions> {
-  // With a shared CA, a revoked client must not get in through the service port.
-  const sharesCa = side === "peer" && flags.text("peer-trusted-ca-file") === flags.text("trusted-ca-file");
-  const files = (sharesCa ? ["peer", "client"] : [side]).flatMap((name) => flags.text(`${name}-crl-file`) ?? []);
-  const checks = await Promise.all(
-    files.map(async (file) => (await import("../../../src/net/tls/revocation_list.ts")).revocationCheck(file)),
-  );
+  const { revocationCheck } = await import("../../../src/net/tls/revocation_list.ts");
+  const [ownList, clientList] = [flags.text(`${side}-crl-file`), flags.text("client-crl-file")];
+  const checks = ownList === undefined ? [] : [revocationCheck(ownList)];
+  // With a shared CA, a revoked client must not get in through the peer port.
+  if (side === "peer" && clientList !== undefined && !usesAutoTls(flags, side) && sharesCa(flags))
+    checks.push(revocationCheck(clientList, { matchesIssuer: true }));
   return {
     handshake: handshakeOf(flags),
     commonNames: side === "peer" ? flags.list("peer-cert-allowed-cn", String) : [],
     hosts: flags.list(`${side}-cert-allowed-hostname`, String),
-    checkRevocation: checks.length === 0 ? null : (serial) => checks.flatMap((check) => check(serial) ?? [])[0] ?? null,
+    checkRevocation:
+      checks.length === 0 ? null : (certificate) => checks.flatMap((check) => check(certificate) ?? [])[0] ?? null,
     needsServerUsage: side === "peer",
     authenticatesUser: true,
   };
+}
+
+/** Whether a certificate can be valid on both sides: the CA files have a key in common, or one CA has signed another. */
+function sharesCa(flags: EtcdFlags): boolean {
+  const casIn = (path: string | undefined): readonly X509Certificate[] =>
+    path === undefined || !existsSync(path)
+      ? []
+      : readPemFile(path).certificates.map((pem) => parseCertificate(pem, path));
+  const peerCas = casIn(flags.text("peer-trusted-ca-file"));
+  return casIn(flags.text("trusted-ca-file")).some((client) =>
+    peerCas.some(
+      (peer) => peer.publicKey.equals(client.publicKey) || hasSigned(peer, client) || hasSigned(client, peer),
+    ),
+  );
 }
 
 function handshakeOf(flags: EtcdFlags): TlsRestrictions["handshake"] {

@@ -10,6 +10,7 @@ import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import { readTokenFile } from "../token/subcommands.ts";
 import type { ManagedOptions, AdministratorAccess } from "../../../src/server/settings.ts";
+import { isSameFile } from "../../../src/host/same_file.ts";
 
 export interface ManagedFlags {
   readonly token: string | undefined;
@@ -85,7 +86,7 @@ function saveAdministratorContext(
   if (!isNewCluster) followMovedNode(env, connection);
   const { contexts } = readContexts(env);
   let name = cluster;
-  for (let number = 2; contexts.has(name) && contexts.get(name)?.cert !== connection.cert; number++)
+  for (let number = 2; contexts.has(name) && !isSameFile(contexts.get(name)?.cert, connection.cert); number++)
     name = `${cluster}-${number}`;
   const isCurrent = saveContext(env, name, { ...contexts.get(name), ...connection }, { use: isNewCluster });
   if (!contexts.has(name)) logger.log("info", "administrator context saved", { context: name, current: isCurrent });

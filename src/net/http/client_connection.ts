@@ -18,6 +18,8 @@ export interface ClientCertificate {
   readonly organizations: readonly string[];
   /** Its alternative names, each with its kind: `DNS:kv.example.org`, `IP:10.0.0.1`, `email:ada@example.org`, `URI:spiffe://…`. */
   readonly alternativeNames: readonly string[];
+  /** The common name of its issuer, if that has one. */
+  readonly issuer: string | null;
   readonly serialNumber: string;
   /** The certificate and then its issuers, as DER in Base64. The client may have sent issuers that did not sign it. */
   readonly chain: readonly string[];

@@ -24,12 +24,13 @@ export function clientOf(socket: TLSSocket): ClientConnection {
 
 function certificateOf(presented: DetailedPeerCertificate): ClientCertificate {
   const { subjectaltname = "", serialNumber, raw } = presented;
-  const { subject } = namesIn(raw);
+  const { subject, issuer } = namesIn(raw);
   const chain = chainOf(presented);
   return {
     commonName: subject.commonName ?? "",
     organizations: subject.organizations,
     alternativeNames: alternativeNamesOf(subjectaltname),
+    issuer: issuer.commonName,
     serialNumber,
     chain,
     chainDigest: createHash("sha256").update(chain.join()).digest("base64"),

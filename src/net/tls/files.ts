@@ -17,7 +17,10 @@ export function completePaths({ ca, cert, key }: TlsPaths): TlsPaths {
   const directory = dirname(cert);
   const stem = basename(cert).replace(/\.[^.]*$/, "");
   const findSibling = (names: readonly string[]): string | null =>
-    names.map((name) => join(directory, name)).find((path) => path !== cert && existsSync(path)) ?? null;
+    names
+      .filter((name) => name !== basename(cert))
+      .map((name) => join(directory, name))
+      .find((path) => existsSync(path)) ?? null;
   return { ca: ca ?? findSibling(caFileNames), cert, key: key ?? findSibling([`${stem}.key`, `${stem}-key.pem`]) };
 }
 

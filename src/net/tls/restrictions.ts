@@ -9,7 +9,7 @@ export interface TlsRestrictions {
   /** If not empty, a certificate must be valid for one of these hosts. */
   readonly hosts: readonly string[];
   /** Returns why a certificate counts as revoked, or null. */
-  readonly checkRevocation: ((serialNumber: string) => string | null) | null;
+  readonly checkRevocation: ((certificate: ClientCertificate) => string | null) | null;
   /** Whether a certificate must also be valid for a server, as the certificate of a node is. */
   readonly needsServerUsage: boolean;
   /** Whether the common name of a certificate authenticates the user of that name. */
@@ -35,15 +35,16 @@ export function applyRestrictions(
 }
 
 function findViolation(
-  { commonName, serialNumber, isServer }: ClientCertificate,
+  certificate: ClientCertificate,
   socket: TLSSocket,
   { commonNames, hosts, checkRevocation, needsServerUsage }: TlsRestrictions,
 ): string | null {
+  const { commonName, isServer } = certificate;
   if (needsServerUsage && !isServer) return "is for a client, and this port accepts only peers";
   if (commonNames.length > 0 && !commonNames.includes(commonName)) return "does not have an allowed common name";
   const isValidFor = (host: string): boolean => hasAlternativeName(socket.getPeerCertificate(), host);
   if (hosts.length > 0 && !hosts.some(isValidFor)) return "is not valid for an allowed host name";
-  return checkRevocation?.(serialNumber) ?? null;
+  return checkRevocation?.(certificate) ?? null;
 }
 
 /** Whether an alternative name of the certificate matches `host`. `checkServerIdentity` also tries the common name. */

@@ -1,5 +1,4 @@
 /** The steps that a cluster with its own CA adds to the startup sequence: enrolling, certificates and `--init`. */
-import { resolve } from "node:path";
 import { CertificatePolicy } from "./certificate_policy.ts";
 import { joinCheckTask } from "./join_check.ts";
 import { type MemberFile, PkiDirectory, managedMember, isManaged } from "./pki_directory.ts";
@@ -19,6 +18,7 @@ import { addressesOf } from "../../api/server_list.ts";
 import type { NodeSecurity } from "../secure_node.ts";
 import type { NodeParts } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
+import { isSameFile } from "../../host/same_file.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -164,7 +164,7 @@ function memberSettings(
 }
 
 function rejectConflicts({ tls, transport, clusterKey }: NodeSettings, pki: PkiDirectory): void {
-  if (tls !== null && resolve(tls.cert ?? "") !== pki.path("node.crt")) {
+  if (tls !== null && !isSameFile(tls.cert, pki.path("node.crt"))) {
     throw new ProaError(
       "USAGE",
       "Cannot use --cert: with --init or a join token, the cluster issues the certificates",
