@@ -18,6 +18,7 @@ import {
   codecFile,
 } from "../storage/mod.ts";
 import { restoredGroup } from "./restore.ts";
+import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { defaultRevisionBump, fenceStore, fencingNotes } from "./fencing.ts";
@@ -80,6 +81,7 @@ export async function recoverDirectory(
     } = survivor;
     const clusterId = randomBytes(16).toString("hex"); // two recovered nodes must not share a cluster id
     const membership = newMembership({ voters: [nodeId], servers: [self] });
+    endSavedRotation(store);
     const kept = spaces.filter((entry) => entry.survivor.last.index > 0);
     store.replaceSpaces(store.spaces.forNewCluster([nodeId], ({ id }) => kept.some(({ space }) => space.id === id)));
     const revisionBump = replica === null ? (request.revisionBump ?? defaultRevisionBump) : 0;

@@ -16,6 +16,7 @@ import { Store } from "../store/mod.ts";
 import { type Space, defaultSpace } from "../wire/mod.ts";
 import { missingSpaces, storeOf, withBackup, imageSlices, replicaOf } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
+import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import type { ReplicaData } from "../raft_app/mod.ts";
 import { ProaError } from "../lib/errors.ts";
@@ -119,11 +120,13 @@ function newCluster(
   const missing = missingSpaces(store, others, recorded);
   const spaces = store.spaces.list.filter(({ name }) => others.has(name));
   store.replaceSpaces(store.spaces.forNewCluster(membership.voters, ({ name }) => others.has(name)));
+  const hasEndedRotation = endSavedRotation(store);
   if (withoutAuth) store.disableAuth();
   const revision = (replica?.state ?? store).revision + bumpRevision;
   const keepsRevisions = replica !== undefined || losses !== undefined || isEtcdMember;
   const revisionBump = request.bumpRevision ?? (keepsRevisions ? 0 : defaultRevisionBump);
   const changes = [
+    ...(hasEndedRotation ? ["rotation ended"] : []),
     ...(withoutAuth ? ["without auth"] : []),
     ...(replica === undefined ? [`new lease ids, bump ${revisionBump}`] : []),
     ...(markCompacted ? ["compacted"] : []),

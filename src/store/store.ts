@@ -8,7 +8,14 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Steps } from "../lib/steps.ts";
 import type { Entry, Index } from "../raft/mod.ts";
-import { type CommandCursor, areSingleKeyCommands, payloadCursor, payloadStamp } from "../wire/mod.ts";
+import {
+  type CommandCursor,
+  areSingleKeyCommands,
+  payloadCursor,
+  payloadStamp,
+  type RecordChange,
+  type RulesChange,
+} from "../wire/mod.ts";
 import { EntryApplier, applyToKeys, newResult, rejectAllAsOutdated } from "./entry_applier.ts";
 import { ImageRestorer, StoreImage, HashedVersions } from "./images/mod.ts";
 import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
@@ -259,6 +266,16 @@ export class Store implements StateMachine {
   disableAuth(): void {
     const disabled = this.state.rules.after([{ kind: "disable" }]);
     if (disabled instanceof Rules) this.state.rules = disabled; // otherwise auth is already off
+  }
+
+  /** Changes the cluster records and the access policy. Only for a store that has no log yet. */
+  amend(changes: { readonly records: readonly RecordChange[]; readonly rules: readonly RulesChange[] }): void {
+    const records = this.state.records.after(changes.records);
+    const rules = this.state.rules.after(changes.rules);
+    assert(typeof records !== "string", "the records of a restored store rejected a change");
+    assert(rules instanceof Rules, "the policy of a restored store rejected a change");
+    this.state.records = records;
+    this.state.rules = rules;
   }
 
   /** Replaces the space directory. Only for a store that has no log yet. */

@@ -3,8 +3,9 @@ import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { createServer } from "node:tls";
+import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { connect } from "../../src/mod.ts";
 import { freePort } from "../helpers/free_port.ts";
@@ -161,6 +162,34 @@ test(
     await b.start(command, "the old CA has ended");
     expect((await send(old, `${b.service}/v1/snapshot?consistency=stale`)).status).toBe(401);
     expect(await b.ok(`proa get k -e ${b.service}`)).toBe("v");
+  }),
+  120_000,
+);
+
+test(
+  "a restore and a recovery end the overlap of their data, and name the CA that they trust",
+  withHosts(async (a) => {
+    await a.start(`proa node start --init --advertise ${a.at}`, "administrator context saved");
+    const old = identityOf(a);
+    await a.ok("proa backup save before");
+    const status = JSON.parse(await a.ok("proa cert rotate --overlap 1h --json")) as Json<"caStatus">;
+    const current = identityOf(a);
+    await a.ok("proa backup save during");
+    await a.kill();
+    const early = await a.run("proa -q backup restore before --data early");
+    expect(early.stderr).toContain(`trusts only the CA proa (${status.previous?.fingerprint.slice(0, 16)}`);
+    for (const [command, data] of [
+      [`backup restore during --id 1 --servers 1,${a.at}`, "restored"],
+      ["node recover --yes", dirname(pki)],
+    ]) {
+      const result: unknown = JSON.parse(await a.ok(`proa ${command} --data ${data} --json`));
+      await a.start(`proa node start --existing --data ${data}`);
+      expect((await send(current, `${a.service}/v1/ca`)).text).toContain('"previous":null');
+      expect((await send(old, `${a.service}/v1/users`)).status).toBe(401);
+      expect(result).toMatchObject({ trusted_ca: { fingerprint: status.fingerprint } });
+      expect(a.log).toContain(status.fingerprint);
+      await a.kill();
+    }
   }),
   120_000,
 );

@@ -82,6 +82,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
   { from: /^src\/net\/tls\//, to: /^src\/host\/pipes\.ts$/, because: "a certificate may come from a pipe" },
   {
+    from: /^src\/recovery\/restored_ca\.ts$/,
+    to: /^src\/service\/join\/join_records\.ts$/,
+    because: "the records of the CA",
+  },
+  {
     from: /^src\/recovery\//,
     to: /^src\/service\/backup\//,
     because: "it shares the targets and the encryption of scheduled backups",

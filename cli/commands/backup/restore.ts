@@ -5,6 +5,7 @@ import type { NodeSettingValues, NodeValues } from "../../config/node_settings.t
 import { initialMembersOf } from "../../config/initial_members.ts";
 import { resolveNode, sourcedSettings } from "../../config/resolve.ts";
 import type { Context } from "../../context.ts";
+import { noteTrustedCa } from "../cert/restored_ca.ts";
 import { err } from "../../output/output.ts";
 import { notePausedBackups, backupAccessOf } from "./scheduled.ts";
 import type { Store } from "../../../src/store/mod.ts";
@@ -85,6 +86,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
       ...(losses.length > 0 && { losses }),
       ...(unpinned.length > 0 && { unpinned }),
       ...notePausedBackups(store, output),
+      ...noteTrustedCa(store, output),
     },
     `restored ${summary} to ${values.data}, for node ${id} of the new cluster ${clusterId}`,
   );

@@ -4,6 +4,7 @@
  */
 import type { Context } from "../../context.ts";
 import { requireConfirmation, canAsk } from "../../input/confirmation.ts";
+import { noteTrustedCa } from "../cert/restored_ca.ts";
 import { err } from "../../output/output.ts";
 import { commitStatusFields, commitStatusText } from "../../../src/recovery/commit_status.ts";
 import { notePausedBackups } from "../backup/scheduled.ts";
@@ -104,6 +105,7 @@ function printResult(
     ...commitStatusFields(survivor),
     ...contents,
     ...notePausedBackups(store, output),
+    ...noteTrustedCa(store, output),
     next,
   };
   for (const note of notes) output.note(note);

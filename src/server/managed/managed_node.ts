@@ -4,7 +4,7 @@ import { joinCheckTask } from "./join_check.ts";
 import { type MemberFile, PkiDirectory, managedMember, isManaged } from "./pki_directory.ts";
 import { PkiMaintenance } from "./pki_maintenance.ts";
 import type { Node } from "../../store/groups/mod.ts";
-import type { JoinToken } from "../../auth/join_token.ts";
+import { fingerprintOf, type JoinToken } from "../../auth/join_token.ts";
 import type { NodeEnvironment, NodeSettings, ManagedOptions } from "../settings.ts";
 import { hasIdentity, checkNewDirectory, wrapFileErrors, createDirectory, lockDirectory } from "../../storage/mod.ts";
 import { selfOf, parseAddress, listenAddresses, isSameAddress } from "../addresses.ts";
@@ -19,6 +19,7 @@ import type { NodeSecurity } from "../secure_node.ts";
 import type { NodeParts } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { isSameFile } from "../../host/same_file.ts";
+import type { Logger } from "../../lib/logger.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */
 export class StartAgain extends Error {}
@@ -89,7 +90,7 @@ export class ManagedNode {
       return;
     }
     const isRestored = authorityIn(node.records) !== null && tls === null && insecure !== true;
-    if (managed?.init === true || isRestored) await createPki(node, settings);
+    if (managed?.init === true || isRestored) await createPki(node, settings, this.environment.logger);
     if (!managed?.token) return;
     const hint = "join with an empty --data directory";
     throw new ProaError("DATA_FOREIGN", `Cannot join with a token: ${data} holds the data of another cluster`, {
@@ -126,7 +127,7 @@ export class ManagedNode {
 }
 
 /** Sets up a CA for a node that already has data: the CA stored in that data, as after a restore, or a new one. */
-async function createPki(node: Node, settings: NodeSettings): Promise<never> {
+async function createPki(node: Node, settings: NodeSettings, logger: Logger): Promise<never> {
   if (isSoleMember(node)) await waitUntilLeading(node);
   const stored = authorityIn(node.records);
   if (stored === null && !isSoleMember(node)) {
@@ -138,6 +139,10 @@ async function createPki(node: Node, settings: NodeSettings): Promise<never> {
   const { cert, key } = stored ?? (await (await import("../../net/tls/issue.ts")).newAuthority(cluster));
   const member = { cluster, clusterId, self: addressesOf(selfOf(node, settings)), seeds: [], wantsPromotion: false };
   new PkiDirectory(settings.data).create(member, { "ca.crt": cert, "ca.key": key });
+  if (stored !== null && settings.managed?.newCa !== true) {
+    const hint = "if a later rotation has ended this CA, its certificates work again: run proa cert rotate";
+    logger.log("warn", "this node trusts the CA in its restored data", { fingerprint: fingerprintOf(cert), hint });
+  }
   throw new StartAgain();
 }
 

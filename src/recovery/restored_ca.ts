@@ -1,0 +1,32 @@
+/** Decides which CA a restored or recovered cluster trusts. */
+import { createHmac } from "node:crypto";
+import {
+  adoptedRecordPrefix,
+  type Authority,
+  authorityIn,
+  caRecord,
+  rotationRecord,
+} from "../service/join/join_records.ts";
+import type { Store } from "../store/mod.ts";
+
+/**
+ * Ends the rotation that `store` was saved in, because the original cluster may have ended it since. Returns whether
+ * there was a rotation. The result is the same on every node that restores the backup.
+ */
+export function endSavedRotation(store: Store): boolean {
+  const { records, rules } = store;
+  const authority = authorityIn(records);
+  if (authority?.previous === undefined) return false;
+  const { cert, key } = authority;
+  // The old disks have the secret of the access tokens, but not the new key.
+  const secret = new Uint8Array(createHmac("sha256", key).update(rules.secret).digest());
+  store.amend({
+    records: [
+      { name: caRecord, value: JSON.stringify({ cert, key } satisfies Authority) },
+      { name: rotationRecord, value: null },
+      ...records.list(adoptedRecordPrefix).map(({ name }) => ({ name, value: null })),
+    ],
+    rules: rules.enabled ? [{ kind: "disable" }, { kind: "enable", secret }] : [],
+  });
+  return true;
+}
