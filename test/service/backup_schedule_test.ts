@@ -6,6 +6,8 @@ import { ownCaller } from "../../src/service/access/access.ts";
 import { backupName } from "../../src/service/backup/listing.ts";
 import { changeRecords } from "../../src/service/cluster/records.ts";
 import { backupStatus, resultRecord, scheduleRecord } from "../../src/service/backup/schedule.ts";
+import { assert } from "../../src/lib/assert.ts";
+import { caRecord } from "../../src/service/join/join_records.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
 import { until, withCluster } from "./service_cluster.ts";
@@ -94,6 +96,20 @@ for (const [fault, outcome] of [
       expect(await status()).toMatchObject(outcome);
     }));
 }
+
+test("a change of the CA is followed by one backup, also if the leader fails", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, leader } = scene;
+    const { files } = await schedule(scene, "24h", 5);
+    await cluster.sleep(5000);
+    const context = cluster.wholeNodeOf(leader)?.service?.context;
+    assert(context !== undefined, "the leader does not serve");
+    const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
+    await changeRecords(call, [{ name: caRecord, value: "{}" }]);
+    cluster.kill(leader);
+    await cluster.sleep(20_000);
+    expect(files().length).toBe(2);
+  }));
 
 test("a failed verification is repeated for the same file", () =>
   inVirtualTime(async (scene) => {

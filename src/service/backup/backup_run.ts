@@ -42,6 +42,7 @@ export class BackupRun {
   /** The start times of the results that this run may replace. */
   private readonly predecessors: readonly (number | undefined)[];
   private readonly startedAt: number;
+  private readonly recordsRevision: number;
   private durationMs = 0;
   private file: WrittenBackup | null = null;
   /** The spaces that the file lacks. */
@@ -70,6 +71,7 @@ export class BackupRun {
     this.known = options.known;
     this.predecessors = [previous?.startedAt, resultIn(node.records)?.startedAt];
     this.startedAt = platform.wallTime();
+    this.recordsRevision = node.records.revision;
     this.last = previous?.last ?? null;
     this.warning = isSameSchedule ? previous.warning : null;
     this.unpruned = isSameSchedule ? previous.unpruned : null;
@@ -87,6 +89,7 @@ export class BackupRun {
     return {
       ...{ since: this.schedule.since, startedAt, durationMs, warning, unpruned, foreignUpTo, last },
       ...{ wrote: file !== null, verified: outcomeOf("verify"), pruned: outcomeOf("prune") },
+      recordsRevision: this.recordsRevision,
       failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
       error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
     };

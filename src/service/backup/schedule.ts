@@ -31,6 +31,8 @@ const resultShape = z.object({
   /** The `since` of the schedule that this run belongs to. */
   since: z.number(),
   startedAt: z.number(),
+  /** The revision of the cluster records at the start. Version 0.3.0 did not store it. */
+  recordsRevision: z.number().optional(),
   /** Whether the run has left a file, complete or not. The next file is then due only after the interval. */
   wrote: z.boolean(),
   /** This field and the next are null if the step was not attempted. */

@@ -4,7 +4,8 @@ import type { ServiceContext } from "../context.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { groupZero } from "../group.ts";
-import { scheduleIn, resultIn, type Schedule, type RunResult } from "./schedule.ts";
+import { scheduleIn, resultIn, resultRecord, type Schedule, type RunResult } from "./schedule.ts";
+import { caRecord } from "../join/join_records.ts";
 
 const tickMs = 1000;
 
@@ -44,7 +45,11 @@ export class BackupScheduler {
     const schedule = role === "leader" && ready ? scheduleIn(node.records) : null;
     if (schedule?.clusterId !== node.clusterId) return;
     const recorded = resultIn(node.records);
-    if ([recorded, run?.result ?? null].every((last) => isDue(schedule, last, platform.wallTime()))) {
+    if (
+      [recorded, run?.result ?? null].every(
+        (last) => isDue(schedule, last, platform.wallTime()) || precedesCa(last, node.records),
+      )
+    ) {
       const previous = run?.isCurrent === true ? run : null;
       const options = { context, logger, known: previous?.known ?? [] };
       this.run = new BackupRun(schedule, previous?.result ?? recorded, options);
@@ -61,4 +66,10 @@ function isDue({ since, intervalMs }: Schedule, previous: RunResult | null, now:
     Math.abs(now - startedAt) >=
     Math.min(intervalMs, wrote && failures === 0 ? Infinity : durationMs + backoffMs(failures))
   );
+}
+
+/** Each step of a rotation is followed by a backup, so that the newest backup never restores a CA that has ended. */
+function precedesCa(run: RunResult | null, records: ServiceContext["node"]["records"]): boolean {
+  const revision = run?.recordsRevision ?? records.get(resultRecord)?.revision ?? 0;
+  return revision < (records.get(caRecord)?.revision ?? 0);
 }
