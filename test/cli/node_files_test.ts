@@ -10,6 +10,7 @@ import type { StartOptions } from "../../src/server/settings.ts";
 import type { NodeSettings } from "../../src/server/settings.ts";
 import { enforceRecordedSecurity } from "../../src/server/recorded_security.ts";
 import { joinCluster } from "../../src/server/join.ts";
+import { tokenFileIn } from "../../src/server/token_file.ts";
 
 const clusterId = "0123456789abcdef".repeat(2);
 const self = '{"id":2,"replicate":"b:4001","service":"b:5001"}';
@@ -56,3 +57,13 @@ test("--join and --advertise take hosts without ports", () => {
   ]);
   expect(() => advertised("0.0.0.0")).toThrow("--listen");
 });
+
+test("the expiries of tokens are read in format 1, and a truncated file is ignored", () =>
+  inTempDirectory(async (data) => {
+    const sample = '{"format":1,"tokens":[{"id":"A_ADCZur05pxYJPwcw69TG","expires_at":1798452796102}]}';
+    const file = tokenFileIn(data, { log: () => undefined });
+    writeStateFile(join(data, "token_expiries.json"), sample);
+    expect(file.load()).toEqual(JSON.parse(sample).tokens);
+    writeStateFile(join(data, "token_expiries.json"), sample.slice(0, 40));
+    expect(file.load()).toEqual([]);
+  }));

@@ -86,6 +86,10 @@ describe("proa kv watch", () => {
       expect((await next("3")).stdout).toBe("3\tput\tb\t\\x09\\xff\n4\tput\ta\t2\n5\tdelete\ta\n");
       await client.put("c", "3");
       expect((await next("1")).stdout).toBe("6\tput\tc\t3\n");
+      for (const sample of ['{"revision":5}', `{"revision":5,"history":"${"0123456789abcdef".repeat(2)}/0"}`]) {
+        writeFileSync(cursor, sample);
+        expect((await next("1")).stdout).toBe("6\tput\tc\t3\n");
+      }
       writeFileSync(cursor, "nonsense");
       const refused = await next("1");
       expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([
