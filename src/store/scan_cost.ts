@@ -20,12 +20,12 @@ import type { StoreState } from "./store_state.ts";
 import { comparisonCost, isDecidedByFirstKey } from "./txn.ts";
 
 /** The limit for one request, in visited keys. */
-export const scanCostMax = 1_000_000;
+export const scanCostMax = 500_000;
 
 /** No page of a range holds more keys. */
 const pageKeysMax = Math.ceil(rangeResponseBytesMax / rangeItemBytes({ keyLength: 1, valueLength: 0 }));
 /** Each request id whose commands read keys can store a response of the maximum size. */
-const storedResponseCost = scanCostMax / 32;
+const storedResponseCost = scanCostMax / 16;
 const putBytesMin = 9;
 /** The cost of counting the keys of one range, as a step. */
 const countCost = 8;

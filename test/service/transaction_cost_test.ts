@@ -20,11 +20,11 @@ test("every protocol rejects an expensive transaction, and no other call of its 
   inVirtualTime(async ({ follower, newSession }) => {
     const session = newSession();
     const { library } = session;
-    await fill(library, 100);
+    await fill(library, 50);
     const calls = [library.txn(comparisons(100)), library.put("a", "1"), library.txn(comparisons(99))];
     expect(await Promise.all(calls.map(outcomeOf))).toEqual([tooLarge, "ok", "ok"]);
 
-    await fill(library, 8000);
+    await fill(library, 4000);
     const batch = [library.txn(comparisons(1)), library.txn(comparisons(2)), library.txn(comparisons(1))];
     expect(await Promise.all(batch.map(outcomeOf))).toEqual(["ok", tooLarge, "ok"]);
     const body = JSON.stringify({ then: times(127, { op: "range", prefix: "k", keys_only: true }) });
@@ -36,7 +36,7 @@ test("every protocol rejects an expensive transaction, and no other call of its 
         success: [...times(count, range), { request_put: { key: Buffer.from(`x${count}`) } }],
       });
     const [large, small] = await Promise.all([etcd(127).catch((error) => error.message), etcd(1)]);
-    expect([large, small.responses[0].response_range.count]).toEqual(["etcdserver: request is too large", 8000]);
+    expect([large, small.responses[0].response_range.count]).toEqual(["etcdserver: request is too large", 4000]);
     expect(await library.get("x127")).toBeNull();
   }));
 

@@ -39,7 +39,7 @@ for (const [title, cost, commands] of [
   [
     "further request ids with reads count",
     scanCostMax,
-    times(33, (at) => once(at + 1, txn({ then: [{ kind: "get", key: "k1" }] }))),
+    times(17, (at) => once(at + 1, txn({ then: [{ kind: "get", key: "k1" }] }))),
   ],
   ["a test for an empty range is free", 0, [txn({ compare: [{ ...every, operand: 0 }] })]],
   ["a range of one key is free", 0, [txn({ then: [put("k1", "")], else: [{ ...all, start: "k1", end: "k1\0" }] })]],
