@@ -23,6 +23,7 @@ import { type GrpcStatus, grpcCodes } from "../../../net/http2/mod.ts";
 import { spaceHeader } from "../../../protocols/etcd/clients.ts";
 import { pathInSpace } from "../../../client/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
+import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
 
 export interface SessionOptions {
   /** The password of a user is its name. */
@@ -70,13 +71,22 @@ export class Session {
     const leader = this.cluster.haveFaultsEnded ? this.cluster.leader : null;
     if (leader === null && this.token !== null && happens(this.random, 0.5)) return;
     const { policies } = this.cluster.ledger;
-    const request = { method: "POST", path: "/v1/auth/token", body: JSON.stringify({ user, password: user }) } as const;
-    const response = await this.http(leader ?? this.cluster.pickNode(this.random), request).catch(errorOfCall);
-    if (response instanceof ProaError) return;
-    this.token = (parseJson(response.body) as { token: string }).token;
+    const token = await this.signIn(leader ?? this.cluster.pickNode(this.random), user).catch(errorOfCall);
+    if (token instanceof ProaError) return;
+    this.token = token;
     this.identity = { user, signers: [...policies] };
     this.client?.close();
     this.client = null;
+  }
+
+  /** A token of the etcd API is extended by its uses, which the nodes share. */
+  private async signIn(host: Host, user: string): Promise<string> {
+    if (happens(this.random, 0.5)) {
+      const method = ["/etcdserverpb.Auth/Authenticate", AuthenticateRequest, AuthenticateResponse] as const;
+      return (await this.etcd(host, method, { name: user, password: user })).token;
+    }
+    const request = { method: "POST", path: "/v1/auth/token", body: JSON.stringify({ user, password: user }) } as const;
+    return (parseJson((await this.http(host, request)).body) as { token: string }).token;
   }
 
   /** Sends one request to one node. Rejects with a `ProaError` unless it succeeds. */
