@@ -1,15 +1,15 @@
 /** Confirmation prompts at the terminal. */
 import { isatty } from "node:tty";
-import { isTypedCommand } from "./typed_command.ts";
+import { isOnlyCommandOfTerminal, isTypedCommand } from "./typed_command.ts";
 import { type Output, err } from "../output/output.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** How long a question waits if the command may be part of a script. Milliseconds. */
+/** How long a question waits as the terminal's only command, which a script may have started. Milliseconds. */
 const unattendedWaitMs = 30_000;
 
-/** Whether a question could be shown and answered. */
+/** Whether a person may be there to answer: the command was typed, or has a terminal of its own. False in a script. */
 export function canAsk(output: Pick<Output, "mode">): boolean {
-  return output.mode === "table" && isatty(0) && isatty(2);
+  return output.mode === "table" && isatty(0) && isatty(2) && (isTypedCommand() || isOnlyCommandOfTerminal());
 }
 
 /** Whether a person typed the command, and can answer a question. */
@@ -31,7 +31,7 @@ export async function confirmAtTerminal(
   if (text !== null) await requireConfirmation(text);
 }
 
-/** Asks a script too, for a limited time, so it is only for the loss of a whole space or cluster. Requires {@link canAsk}. Throws USAGE. */
+/** Also asks under `ssh -t`, so it is only for the loss of a whole space or cluster. Requires {@link canAsk}. Throws USAGE. */
 export async function requireConfirmation(question: string): Promise<void> {
   if (await askConfirmation(question)) return;
   throw new ProaError("USAGE", "Cancelled: nothing was changed", { hint: "--yes skips the question" });

@@ -85,7 +85,9 @@ test.skipIf(noTerminal !== null)(
         [false, "exec sh -i", `sh -c '${revoke}; exit'; exit\n`],
         [false, "exec sh -i", `xargs -a /dev/null ${revoke}; exit\n`],
         [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
-        [true, "$P del --prefix ''; exit"],
+        [true, "$P del --prefix ''"],
+        [false, "$P del --prefix ''; exit"],
+        [false, "$P space create team; ! $P space rm team && $P space rm team --yes"],
         [true, "$P cluster set 3"],
       ] as const) {
         for (const setup of ["lease grant 1h --id 8", "put other 1 --lease 8"]) await demo.proa(setup);

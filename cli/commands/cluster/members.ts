@@ -1,7 +1,7 @@
 /** The `proa cluster` commands that list, add, promote and remove members. */
 import { InvalidValueError } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
-import { isOnlyCommandOfTerminal, isTypedCommand } from "../../input/typed_command.ts";
+import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -137,7 +137,6 @@ export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptio
 async function confirmRemoval(planned: () => Promise<Change>, yes: boolean, context: Context): Promise<void> {
   if (yes || !canAsk(context.output)) return;
   const isTyped = isTypedCommand();
-  if (!isTyped && !isOnlyCommandOfTerminal()) return;
   const { before, after } = await planned();
   const kept = [...after.voters, ...after.learners];
   const removed = [...before.voters, ...before.learners].filter((id) => !kept.includes(id));

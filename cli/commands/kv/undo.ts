@@ -9,7 +9,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
-/** Asks at a terminal, and throws USAGE unless the reply is yes. */
+/** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
 export async function confirmEveryKey(action: string, context: Context): Promise<void> {
   const { canAsk, requireConfirmation } = await import("../../input/confirmation.ts");
   const scope = `the space ${context.globals.space ?? "default"} at ${endpointsOf(context).join(",")}`;
