@@ -20,6 +20,7 @@ import {
 import { restoredGroup } from "./restore.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
+import { checkStartupFiles, resetStartupFiles } from "../server/startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { defaultRevisionBump, fenceStore, fencingNotes } from "./fencing.ts";
 
@@ -69,6 +70,7 @@ export async function recoverDirectory(
     rejectIncompleteRecovery(directory, "repair"); // each store of an interrupted repair is intact
     const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null });
     rejectEmptyLog(survivor, data);
+    checkStartupFiles(directory);
     const self = addressOf(survivor, directory, request);
     await request.confirm(survivor, spaces);
 
@@ -94,6 +96,7 @@ export async function recoverDirectory(
     };
     const create = (path: string): void => createRestoredDirectory({ runtime, directory: path }, contents);
     const old = replaceDirectory(directory, create, [...copiedFiles, ...etcdMemberFiles(directory)]);
+    resetStartupFiles(directory, self);
     return {
       directory,
       kept: old,

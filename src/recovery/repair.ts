@@ -4,7 +4,7 @@ import {
   type DirectoryLocation,
   type Identity,
   rejectIncompleteRecovery,
-  readIdentity,
+  readIdentityOrExplain,
   lockDirectory,
   ReplicaRepair,
   unusedPath,
@@ -18,6 +18,7 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { assessHealth, spareVoters } from "../api/cluster_health.ts";
+import { checkStartupFiles, resetStartupFiles } from "../server/startup_files.ts";
 import { sleep } from "../lib/sleep.ts";
 
 export interface RepairRequest extends DirectoryLocation, ClusterAccess {
@@ -53,24 +54,34 @@ interface RepairSource {
 export async function repairDirectory(request: RepairRequest): Promise<Repaired> {
   const { directory } = request;
   rejectIncompleteRecovery(directory, "repair");
-  const identity = readIdentity(directory);
+  const identity = readIdentityOrExplain(request);
   if (identity === null) throw new ProaError("NOT_FOUND", `Cannot repair ${directory}: it is not a data directory`);
   const job = { ...request, identity };
-  await checkCluster(job);
+  checkStartupFiles(directory);
+  const { servers } = await checkCluster(job);
   await request.stopNode();
   const lock = lockDirectory(request);
   try {
-    return await replaceData(job);
+    const repaired = await replaceData(job);
+    resetStartupFiles(
+      directory,
+      servers.find(({ id }) => id === identity.nodeId),
+    );
+    return repaired;
   } finally {
     lock.release();
   }
 }
 
-/** Runs before the node is stopped. */
-async function checkCluster(job: RepairJob): Promise<void> {
+/** Runs before the node is stopped. Returns the status of the best informed node. */
+async function checkCluster(job: RepairJob): Promise<NodeReport> {
   const others = await peerReports(job, defaultSpace);
   const { authority, alarms } = assessHealth(others);
   if (authority === null) throw repairError("no other node of its cluster responds", "specify one with --endpoints");
+  if (authority.cluster !== job.identity.cluster) {
+    const reason = `identity.json names the cluster "${job.identity.cluster}" instead of "${authority.cluster}"`;
+    throw new ProaError("DATA_CORRUPT", `Cannot repair ${job.directory}: ${reason}`, { hint: "correct the file" });
+  }
   if (alarms.some(({ kind }) => kind === "CLONE"))
     throw repairError("a cloned node is running", "stop the clone, and wait until the alarm clears");
   if (!hasQuorumWithoutNode(job, authority)) throw noQuorumError(defaultSpace);
@@ -79,11 +90,12 @@ async function checkCluster(job: RepairJob): Promise<void> {
     throw repairError(`node ${unresponsive.join(" and node ")} must respond`, "start or remove it");
   // Like the downloads, this request needs the role root. A caller without the role must not leave the node stopped.
   await job.clientFor(defaultSpace).call("GET /v1/users", {}, "repair the node");
+  return authority;
 }
 
 async function replaceData(job: RepairJob): Promise<Repaired> {
   const { directory, identity } = job;
-  const repair = new ReplicaRepair(job, identity.nodeId);
+  const repair = new ReplicaRepair(job, identity);
   const copy = unusedPath(join(directory, "before-repair"));
   const repaired: string[] = [];
   const kept: string[] = [];

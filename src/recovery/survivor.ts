@@ -12,6 +12,7 @@ import type { Entry, EntryId, GroupId, Index, Membership } from "../raft/mod.ts"
 import type { Runtime } from "../runtime/runtime.ts";
 import {
   decodeIdentity,
+  encodeIdentity,
   inspectDirectory,
   openSnapshotFiles,
   parseSnapshotName,
@@ -90,10 +91,17 @@ function readGroup(log: StoredLog, directory: string, group: GroupId): Survivor 
   return { ...reader.result(identity), alarm: quarantine?.group === group ? quarantine.alarm : null };
 }
 
-/** Works even if `identity.json` is corrupt or missing, because `raft.db` holds a copy. */
+/** Works even if one of the two copies, in `identity.json` and `raft.db`, is corrupt or missing. */
 function identityOf(directory: string, log: StoredLog): Identity {
-  if (log.owner !== null) return decodeIdentity(directory, log.owner);
-  const identity = readIdentity(directory);
+  const { owner } = log;
+  let identity: Identity | null = null;
+  try {
+    identity = readIdentity(directory);
+  } catch (error) {
+    if (!(error instanceof ProaError) || owner === null) throw error;
+  }
+  if (owner !== null && (identity === null || (encodeIdentity(identity) !== owner && log.wasWrittenBy(owner, 0))))
+    return decodeIdentity(directory, owner);
   if (identity !== null) return identity;
   throw new ProaError("DATA_CORRUPT", `Cannot read ${directory}: it has no node identity`, {
     hint: "no node has ever started on it",

@@ -101,6 +101,12 @@ export function enforceRecordedSecurity(given: StartOptions): NodeSettings {
   return settings;
 }
 
+/** Throws unless a start can read the record. */
+export function checkRecordedSecurity(data: string): void {
+  const stored = readRecord(data);
+  for (const [key, parse] of Object.values(fields)) if (typeof stored[key] === "string") parse(stored[key]);
+}
+
 /**
  * Whether a member of `proa etcd` keeps a service port that programs may be using: it has run with one, or it starts for
  * the first time with an address that a restore has chosen.

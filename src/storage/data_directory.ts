@@ -188,7 +188,8 @@ function createIdentity(storage: SqliteStorage, directory: string, owner: Owner)
   return identity;
 }
 
-function missingStoreError(directory: string): ProaError {
+/** The error for a directory that has an identity, but has lost its Raft state. */
+export function missingStoreError(directory: string): ProaError {
   return new ProaError(
     "DATA_CORRUPT",
     `Cannot open ${directory}: ${databaseFile} is missing, and with it this node's votes`,

@@ -71,7 +71,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
       database.close();
     }
   } catch (error) {
-    if (!(error instanceof SqliteError)) throw error;
+    if (!(error instanceof SqliteError || error instanceof CorruptError)) throw error;
     throw new ProaError("DATA_CORRUPT", `Cannot read the log in ${directory}: ${error.message}`, {
       hint:
         "the file is not a database, or too corrupt to open: keep the directory. With a quorum of other voters, " +
@@ -178,6 +178,13 @@ export class StoredLog {
     for (const id of notes)
       if (id !== null && id.index > (newest?.index ?? 0) && this.containsEntry(group, id)) newest = id;
     return newest;
+  }
+
+  /** Whether a commit note in the log confirms `owner`. The stored owner has no checksum of its own. */
+  wasWrittenBy(owner: string, group: GroupId): boolean {
+    const sql = "SELECT committed FROM entries WHERE place BETWEEN ? AND ? AND committed IS NOT NULL LIMIT 1";
+    const note = this.first(sql, ...rowKeyRange(group))?.["committed"];
+    return typeof note === "string" && decodeNote(owner, note) !== null;
   }
 
   private containsEntry(group: GroupId, { index, term }: EntryId): boolean {

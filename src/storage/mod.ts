@@ -15,7 +15,7 @@ export {
   type DirectoryLock,
   reservedNameError,
 } from "./directory_lock.ts";
-export { decodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
+export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identity, type Owner } from "./identity.ts";
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
@@ -33,6 +33,7 @@ export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";
 export { unusedPath, replaceDirectory, resumeReplacement } from "./replaced_directory.ts";
 export {
+  copyOwner,
   createRestoredDirectory,
   restoreDirectory,
   type RestoredGroup,

@@ -38,7 +38,7 @@ export function replaceDirectory(
     copyDurably(directory, outgoing, copied);
     // The root of a volume often belongs to root even if the node runs as another user.
     const reference = statSync(directory).uid === 0 ? join(directory, databaseFile) : directory;
-    for (const path of [building, outgoing]) copyOwner(reference, path);
+    for (const path of [building, outgoing, join(directory, lockFile)].filter(existsSync)) copyOwner(reference, path);
     renameSync(building, join(directory, readyDirectory));
     syncDirectory(directory);
     const inner = exchangeInPlace(directory);

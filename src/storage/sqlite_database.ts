@@ -124,7 +124,7 @@ export function diskError(action: string, cause: unknown): unknown {
 }
 
 /** The hint for a log that has lost durable data. */
-const corruptHint =
+export const corruptHint =
   "the log of this node cannot be trusted any more: keep the directory, and replace the node by one with a new id " +
   "(proa cluster remove, then add). For details: proa log verify DIR. If the quorum is lost, save what can be " +
   "read: proa backup save FILE --data DIR";

@@ -98,7 +98,8 @@ test.skipIf(noStrace !== null)(
       const data = join(parent, "n");
       writeTenPuts(data);
       mkdirSync(join(data, "pki"));
-      for (const name of ["security.json", "pki/node.key"]) writeFileSync(join(data, name), "{}");
+      for (const name of ["security.json", "pki/node.key"])
+        writeFileSync(join(data, name), '{"format":1,"settings":{}}');
       const recover = [...proaCommand, "node", "recover", "--data", data, "--servers", servers, "--yes", "--quiet"];
       const { stderr } = await run("strace", ["-y", "-e", "trace=fsync,/^rename", ...recover], {
         env: cleanEnvironment,

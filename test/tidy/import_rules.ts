@@ -81,6 +81,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
   { from: /^src\/net\/tls\//, to: /^src\/host\/pipes\.ts$/, because: "a certificate may come from a pipe" },
+  { from: /^src\/recovery\//, to: /^src\/server\/startup_files\.ts$/, because: "its result must start" },
   {
     from: /^src\/recovery\/restored_ca\.ts$/,
     to: /^src\/service\/join\/join_records\.ts$/,

@@ -42,6 +42,9 @@ export type MemberFile = Omit<z.infer<typeof memberFile>, "format">;
 const managedFiles = ["member.json", "ca.crt", "ca.key", "node.crt", "node.key", "root.crt", "root.key"] as const;
 type PkiFile = (typeof managedFiles)[number] | "README" | "cross.crt" | "ca.history";
 
+/** `README` marks the other files as created by proa. */
+export const readmeText = "proa manages the files in this directory. See docs/operating/security.md.\n";
+
 /** Methods that write require the lock of the data directory. */
 export class PkiDirectory {
   constructor(private readonly data: string) {}
@@ -65,7 +68,7 @@ export class PkiDirectory {
   /** Replaces the files of an earlier or interrupted setup. */
   create(member: MemberFile, files: Partial<Record<PkiFile, string>>): void {
     this.rejectForeignFiles();
-    this.write("README", "proa manages the files in this directory. See docs/operating/security.md.\n");
+    this.write("README", readmeText);
     for (const file of [...managedFiles, "cross.crt"] as const) rmSync(this.path(file), { force: true });
     for (const [file, text] of Object.entries(files)) writeStateFile(join(this.data, "pki", file), text);
     this.writeMember(member);

@@ -1,0 +1,73 @@
+/** Makes the files beside the store usable for the next start. A repair or recovery replaces only the store itself. */
+import type { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { hasSigned } from "../net/tls/checks.ts";
+import { parseCertificate, parseKey } from "../net/tls/inspect.ts";
+import { splitPem } from "../net/tls/pem.ts";
+import type { Server } from "../raft/mod.ts";
+import { copyOwner, isEtcdMemberDirectory, readIdentity, rejectEtcdData, wrapFileErrors } from "../storage/mod.ts";
+import { isSameAddress, joiningPath } from "./addresses.ts";
+import { managedMember, PkiDirectory, readmeText } from "./managed/pki_directory.ts";
+import { checkRecordedSecurity } from "./recorded_security.ts";
+
+/** Throws the error of the next start if it concerns a file that only the operator can replace. Changes nothing. */
+export function checkStartupFiles(data: string): void {
+  rejectEtcdData(data);
+  checkRecordedSecurity(data);
+}
+
+/**
+ * Removes the unusable files that a start creates again. Call it with the directory lock, once the store is replaced.
+ * `self` has the node's addresses according to that store.
+ */
+export function resetStartupFiles(data: string, self: Server | undefined): void {
+  wrapFileErrors(`prepare ${data} for a start`, () => {
+    rmSync(joiningPath(data), { force: true }); // the store lists the members
+    for (const side of isEtcdMemberDirectory(data) ? ["client", "peer"] : []) {
+      const [cert, key] = [join(data, "fixtures", side, "cert.pem"), join(data, "fixtures", side, "key.pem")];
+      if (existsSync(cert) && !holds(() => isSignedPair({ ca: cert, cert, key }))) rmSync(cert);
+    }
+    const pki = new PkiDirectory(data);
+    if (!pki.has("README") && !pki.has("member.json")) return;
+    if (!pki.has("README")) pki.write("README", readmeText);
+    copyOwner(join(data, "pki"), pki.path("README"));
+    // Without this file, the node issues its certificates from the CA in the store, as after a restore.
+    if (!holds(() => isUsable(pki, data, self))) rmSync(pki.path("member.json"), { force: true });
+  });
+}
+
+function isUsable(pki: PkiDirectory, data: string, self: Server | undefined): boolean {
+  const member = managedMember(data);
+  if (member === null) return true; // it is missing, or belongs to the cluster before a recovery
+  if (member.cluster !== readIdentity(data)?.cluster || (self && !isSameAddress(member.self, self))) return false;
+  const ca = pki.path("ca.crt");
+  if (pki.has("cross.crt")) certificatesIn(pki.path("cross.crt"));
+  return (
+    pki.authority() !== null &&
+    certificatesIn(ca).every((authority) => hasSigned(authority, authority)) &&
+    (["node", "root"] as const).every((name) =>
+      isSignedPair({ ca, cert: pki.path(`${name}.crt`), key: pki.path(`${name}.key`) }),
+    )
+  );
+}
+
+function isSignedPair({ ca, cert, key }: Readonly<Record<"ca" | "cert" | "key", string>>): boolean {
+  const [leaf] = certificatesIn(cert);
+  if (leaf?.checkPrivateKey(parseKey({ path: key, certificates: [], keys: [readFileSync(key, "utf8")] })) !== true)
+    return false;
+  return certificatesIn(ca).some((authority) => hasSigned(authority, leaf));
+}
+
+function certificatesIn(path: string): readonly X509Certificate[] {
+  return splitPem(readFileSync(path, "utf8")).map((pem) => parseCertificate(pem, path));
+}
+
+/** False also if `check` cannot parse a file. The errors of OpenSSL differ between runtimes. */
+function holds(check: () => boolean): boolean {
+  try {
+    return check();
+  } catch {
+    return false;
+  }
+}
