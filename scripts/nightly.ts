@@ -19,7 +19,7 @@ const seconds = Math.ceil(60 * Number(values.minutes));
 const jobs = String(availableParallelism());
 const sim = ["dist/proa", "sim", "--seeds", `${seed}..${seed + 999_999}`, "--jobs", jobs, "--timeout", `${seconds}s`];
 const long = ["node", "scripts/run.mjs", "test:long"];
-const testsWithSlowVariants = ["node_states", "package", "real_etcd", "released_library", "upgrade"].map(
+const testsWithSlowVariants = ["node_states", "package", "real_etcd", "released", "released_library", "upgrade"].map(
   (name) => `test/long/${name}_test.ts`,
 );
 

@@ -12,9 +12,11 @@ import process from "node:process";
 import { freePorts } from "../helpers/free_port.ts";
 import { expectDocumentedOutput } from "../helpers/guide_examples.ts";
 import {
+  allReleases as releases,
+  latestRelease,
   obstacleToReleasedBuilds,
   previousRelease,
-  releasedCommits,
+  type Release,
   releasedFiles,
 } from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
@@ -25,15 +27,12 @@ import { breakingChanges, programOf } from "./api_changes.ts";
 import { root, sourceOfEntry } from "./project.ts";
 
 const obstacle = obstacleToReleasedBuilds();
-const releases = [...releasedCommits, previousRelease] as const;
 
 /** The last build of each version. The nightly run adds the earlier builds of 0.1.0. */
 const comparedReleases = runsAllSetups ? releases : releases.slice(releases.indexOf("33df7d8"));
 
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
 const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
-
-type Release = (typeof releases)[number];
 
 describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`, () => {
   test(
@@ -48,7 +47,7 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
             pairs.push({ name: `${release} ${entry}`, released, current: current.get(entry) ?? "" });
         }
         expect(pairs.map(({ name }) => name)).toEqual(
-          expect.arrayContaining(["33df7d8 proa", "f0320a97 proa/raft/testing"]),
+          expect.arrayContaining(["33df7d8 proa", "f0320a97 proa/raft/testing", "f19bdd1e proa/client"]),
         );
         const program = programOf(
           root,
@@ -64,16 +63,16 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
 
   test("the examples in the released guides print their documented output", async () => {
     const guides = new Map(
-      releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
+      comparedReleases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
     );
     for (const examples of guides.values()) await expectDocumentedOutput(examples);
   }, 600_000);
 
-  test(
-    "the released examples of proa/raft run",
-    () =>
+  test.each([previousRelease, latestRelease] as const)(
+    "the examples of proa/raft in %s run",
+    (release) =>
       inTempDirectory(async (cwd) => {
-        const example = (name: string): string => join(releasedFiles(previousRelease), "examples", "raft", name);
+        const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
         const [replicate, service, http] = await freePorts(3);
         const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
         const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 import { withBackup, storeOf } from "../../src/recovery/backup_reader.ts";
@@ -61,7 +62,10 @@ const samples: Readonly<Record<ReleasedCommit, Sample>> = {
 /** One node, whose store and directory each sample replaces. */
 const onLoneNode = shareCluster(1);
 
-describe.each(releasedCommits)("data written by release %s", (commit) => {
+/** The first build of 0.1.0, the first with users, and the last. The nightly run adds the others. */
+const openedCommits = runsAllSetups ? releasedCommits : (["f3a0b72", "beb5d7d", "33df7d8"] as const);
+
+describe.each([...openedCommits])("data written by release %s", (commit) => {
   const sample = (name: string): string => join(import.meta.dirname, "..", "released", commit, name);
   const exported = readFileSync(sample("export.jsonl"), "utf8");
   const revision = (JSON.parse(exported.slice(0, exported.indexOf("\n"))) as { revision: number }).revision;

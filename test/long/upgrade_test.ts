@@ -10,6 +10,7 @@ import { localNode, TestAuthority } from "../net/tls/certificates.ts";
 import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import {
+  latestRelease,
   obstacleToReleasedBuilds,
   releasedBinary,
   releasedCommits,
@@ -122,11 +123,11 @@ async function useAll(program: string, cluster: RealCluster): Promise<void> {
   await proa("kv history two");
 }
 
-test.skipIf(obstacle !== null)(
-  "a cluster of 0.2.0 with TLS and users is upgraded under writes, and all three nodes return to 0.2.0",
-  () =>
+test.skipIf(obstacle !== null).each([previousRelease, latestRelease] as const)(
+  "a cluster of %s with TLS and users is upgraded under writes, and all three nodes return to that release",
+  (release) =>
     inTempDirectory(async (directory) => {
-      const old = releasedBinary(previousRelease);
+      const old = releasedBinary(release);
       const addresses = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
       const endpoints = addresses.slice(3);
       const servers = endpoints.map((service, at) => `${at + 1},${addresses[at]},${service}`).join(";");
@@ -150,7 +151,7 @@ test.skipIf(obstacle !== null)(
           tls: { ca: join(directory, "ca") },
           credentials: { user: "root", password: "secret-word" },
           timeoutMs: 60_000,
-          repeatUnknown: false, // a request id would make a node of 0.2.0 raise the level
+          repeatUnknown: release !== previousRelease, // a request id would make a node of 0.2.0 raise the level
         });
         const load = (async () => {
           const isUnknown = (error: unknown) => error instanceof UnknownOutcomeError || Promise.reject(error);
@@ -167,13 +168,13 @@ test.skipIf(obstacle !== null)(
           }
           if (program !== old) {
             await operator.ok("proa kv incr counter --request-id 1-nightly");
-            expect((await operator.run("proa doctor")).stdout).toContain("proa cluster upgrade");
+            const { stdout } = await operator.run("proa doctor");
+            expect(stdout.includes("proa cluster upgrade")).toBe(before < supportedLevel);
           }
           expect(await level()).toBe(before);
         }
         isWriting = false;
         await load;
-        expect(before).toBeLessThan(supportedLevel);
         expect(await operator.ok(`${old} kv ls --prefix key/ --keys-only | grep -c key/`)).toBe(String(acknowledged));
       } finally {
         isWriting = false;
