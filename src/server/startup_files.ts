@@ -10,11 +10,13 @@ import { copyOwner, isEtcdMemberDirectory, readIdentity, rejectEtcdData, wrapFil
 import { isSameAddress, joiningPath } from "./addresses.ts";
 import { managedMember, PkiDirectory, readmeText } from "./managed/pki_directory.ts";
 import { checkRecordedSecurity } from "./recorded_security.ts";
+import { readCodecRecord } from "./replica/value_encoding.ts";
 
 /** Throws the error of the next start if it concerns a file that only the operator can replace. Changes nothing. */
 export function checkStartupFiles(data: string): void {
   rejectEtcdData(data);
   checkRecordedSecurity(data);
+  readCodecRecord(data);
 }
 
 /**

@@ -24,6 +24,7 @@ test(
       [() => c.ok("rm data/raft.db"), "raft.db is missing"],
       [() => c.ok(": > data/raft.db"), "lost the node's state"],
       [() => c.ok(": > data/security.json"), "security.json is corrupt"],
+      [() => c.ok(": > data/codec.json"), "codec.json is corrupt"],
       [() => flipAfter("raft.db", "only-"), "of group 1"],
       [() => flipAfter("identity.json", '"cluster":"'), "names the cluster"],
       [() => c.ok("sed -i 's/[0-9]*}/7}/' data/identity.json"), "directory_number"],

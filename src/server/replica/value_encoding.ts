@@ -18,6 +18,11 @@ const record = z.object({ format: z.literal(1), exact_values: z.boolean().nullab
 const surveyTimeoutMs = 1000;
 const surveyPauseMs = { min: 50, max: 10_000 };
 
+/** Null if the directory has no record. Throws DATA_CORRUPT. */
+export function readCodecRecord(data: string): z.infer<typeof record> | null {
+  return readStateJson(join(data, codecFile), record);
+}
+
 export class ValueEncoding {
   private isDecided = false;
   private readonly exactPeers = new Set<NodeId>();
@@ -53,7 +58,7 @@ export class ValueEncoding {
   }
 
   private recorded(): boolean | null {
-    const stored = readStateJson(join(this.data, codecFile), record);
+    const stored = readCodecRecord(this.data);
     if (stored !== null) return stored.exact_values;
     // Since 0.3.0, every start of a replica writes the security file. A new or restored directory lacks it too, but no
     // leader has recorded the directories of its members.
