@@ -230,7 +230,7 @@ test(
     lone.start(1, data);
     await lone.leader();
     expect((await lone.proa(["kv", "get", "kept"])).stdout.trim()).toBe("value");
-    expect((await lone.proa(["kv", "put", "new", "1"])).stdout).toBe("ok rev=3\n");
+    expect((await lone.proa(["kv", "put", "new", "1"])).stdout).toBe("ok rev=1000000003\n");
   }),
   60_000,
 );
