@@ -37,6 +37,11 @@ export const historyMutants: readonly Mutant[] = [
     find: "if (second === null || second < newest - clockSkewSecondsMax)",
     replace: "if (second === null)",
   }),
+  mutant("times from before a clock was set back are trusted", {
+    file: "src/store/revision_times.ts",
+    find: "if (gap > revision) return",
+    replace: "if (gap < 0) return",
+  }),
   mutant("compaction drops the time of a readable revision", {
     file: "src/store/revision_times.ts",
     find: "if (this.revision(this.start + 1) > compactedRevision + (isBeforeGap ? 1 : 0)) break;",

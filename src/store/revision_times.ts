@@ -15,6 +15,9 @@ const capacityMin = 8;
  *
  * Invariants: known seconds increase strictly. An unknown mark follows a known one. Only the first and the last mark may
  * date no revision, so there are at most two more marks than retained revisions.
+ *
+ * An unknown mark also casts doubt on all earlier marks: their clock may have been ahead, and the marks show neither by
+ * how much nor since when.
  */
 export class RevisionTimes {
   /** The marks are the pairs from `start` up to `end`. */
@@ -22,6 +25,9 @@ export class RevisionTimes {
   private start = 0;
   private end = 0;
   private readonly hash = new StateHash();
+  /** The revisions of the unknown marks. */
+  private readonly gaps: number[] = [];
+  private isLastReadingBehind = false;
 
   get length(): number {
     return this.end - this.start;
@@ -33,6 +39,14 @@ export class RevisionTimes {
   }
 
   /**
+   * Whether the last clock reading was far behind the latest time. Not part of the replicated state, because the next
+   * revision preserves that fact as an unknown mark.
+   */
+  get isContradicted(): boolean {
+    return this.isLastReadingBehind && this.length > 0;
+  }
+
+  /**
    * Dates the revisions from `next` on. A clock that is slightly behind the latest time leaves that time in force. If it
    * is far behind, one of the two clocks is wrong, and the revisions get no time. Null also gives them no time.
    */
@@ -41,9 +55,15 @@ export class RevisionTimes {
     // The first mark is the only evidence for the age of the earlier revisions.
     if (isLastUnused && (this.length > 1 || (second !== null && second < this.second(this.start)))) this.pop();
     const newest = this.newestSecond;
+    if (second !== null) this.isLastReadingBehind = second < (newest ?? 0) - clockSkewSecondsMax;
     if (second !== null && (newest === null || second > newest)) return this.push(next, second);
     if (newest === null || this.second(this.end - 1) === unknown) return;
     if (second === null || second < newest - clockSkewSecondsMax) this.push(next, unknown);
+  }
+
+  /** Called before the revisions from `next` on are skipped, which must not count as writes without a time. */
+  beforeSkip(next: number): void {
+    if (this.length > 1 && this.revision(this.end - 1) === next) this.pop();
   }
 
   /** The second in which `revision` was written; null if it is unknown. */
@@ -70,7 +90,11 @@ export class RevisionTimes {
       return { outcome: "found", revision: store.revision, second: null };
     const [revision, following] = [this.revision(firstUnknown) - 1, this.second(firstUnknown)];
     if (following === unknown) return { outcome: "unrecorded", revision, second: null };
-    return { outcome: following > horizon ? "ahead" : "found", revision, second: following };
+    const newest = this.knownSecondOf(store.revision);
+    if (newest > horizon) return { outcome: "ahead", revision, second: newest };
+    const gap = this.gaps.findLast((first) => first <= store.revision || this.isContradicted) ?? 0;
+    if (gap > revision) return { outcome: "unrecorded", revision, second: this.knownSecondOf(gap) };
+    return { outcome: "found", revision, second: following };
   }
 
   /** The newest revision that is known to have been written by the end of `second`: 0 if none is, Infinity if all are. */
@@ -87,7 +111,9 @@ export class RevisionTimes {
       const isBeforeGap = this.second(this.start + 1) === unknown;
       if (this.revision(this.start + 1) > compactedRevision + (isBeforeGap ? 1 : 0)) break;
       this.hash.subtract(this.hashOf(this.start++));
-      if (isBeforeGap) this.hash.subtract(this.hashOf(this.start++));
+      if (!isBeforeGap) continue;
+      this.hash.subtract(this.hashOf(this.start++));
+      this.gaps.shift();
     }
     if (8 * this.length < this.pairs.length / 2 - capacityMin) this.resize();
     return dropped;
@@ -144,6 +170,11 @@ export class RevisionTimes {
     return this.second(mark) === unknown ? this.second(mark - 1) : this.second(mark);
   }
 
+  /** The latest time of any revision up to `revision`, which must have a mark. */
+  private knownSecondOf(revision: number): number {
+    return this.knownSecond(this.lastWhere((at) => this.revision(at) <= revision));
+  }
+
   private hashOf(mark: number): ReturnType<typeof hashOfNumbers> {
     return hashOfNumbers([this.revision(mark), this.second(mark)]);
   }
@@ -152,11 +183,13 @@ export class RevisionTimes {
     if (2 * this.end === this.pairs.length) this.resize();
     this.pairs[2 * this.end] = revision;
     this.pairs[2 * this.end + 1] = second;
+    if (second === unknown) this.gaps.push(revision);
     this.hash.add(this.hashOf(this.end++));
   }
 
   private pop(): void {
     this.hash.subtract(this.hashOf(--this.end));
+    if (this.second(this.end) === unknown) this.gaps.pop();
   }
 
   private resize(): void {

@@ -61,7 +61,7 @@ export interface StateMachine {
   /** The settings as of {@link appliedIndex}. */
   readonly settings: Settings;
   /** The times of revisions. Includes the effects of an entry that is partly applied. */
-  readonly times: Pick<RevisionTimes, "newestSecond" | "secondOf" | "writtenBy">;
+  readonly times: Pick<RevisionTimes, "newestSecond" | "isContradicted" | "secondOf" | "writtenBy">;
   /** The memory usage that the store tracks. */
   readonly memory: StoreMemory;
   /** The changes of keys since the store was created or loaded. For metrics only: replicas differ in them. */

@@ -285,7 +285,9 @@ export class Store implements StateMachine {
 
   /** Skips revisions. Only for a store that is being restored and has no log yet. */
   bumpRevision(by: number): void {
-    this.state.keys.revision += by;
+    const { keys } = this.state;
+    if (by > 0) keys.times.beforeSkip(keys.revision + 1);
+    keys.revision += by;
   }
 
   /** Only for a store that is being restored and has no log yet. */

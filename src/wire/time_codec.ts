@@ -33,8 +33,9 @@ const outcomes = ["found", "tooOld", "unrecorded", "ahead"] as const;
 export interface RevisionAt {
   /**
    * - `tooOld`: the time precedes all retained times, which begin at `second`.
-   * - `unrecorded`: the revisions after `revision` have no time.
-   * - `ahead`: the revision after `revision` was recorded at `second`, which is beyond the horizon.
+   * - `unrecorded`: the revisions after `revision` have no time. With `second`: they have times, but a clock was set
+   *   back after it had recorded that second.
+   * - `ahead`: a revision after `revision` was recorded at `second`, which is beyond the horizon.
    */
   readonly outcome: (typeof outcomes)[number];
   /** The result, or else the nearest readable revision. */

@@ -108,3 +108,73 @@ test("a new leader keeps the history that is younger than history_age", () =>
     await wait(cluster, 100);
     expect((await client.history("a")).compactedRevision).toBe(4);
   }));
+
+/** A number shifts the clock of the first leader by that many seconds. */
+const clockFaults: Readonly<Record<string, readonly (number | "write" | "idle" | "kill" | "transfer")[]>> = {
+  "is ahead for one write": [25, "write", 0, "write"],
+  "is slightly ahead": [8, "write", 0, "write"],
+  "is ahead for longer than its error": [10, "write", "idle", "write", "write", 0, "write"],
+  "is ahead, and no write follows the correction": [25, "write", 0],
+  "is corrected long after its last write": [10, "write", "idle", 0],
+  "jumps several times": [25, "write", 0, "write", 40, "write", -20, "write", 0],
+  "is behind by less than the time since the last write": ["idle", -20, "write", "write", 0],
+  "is ahead until another node leads": [25, "write", "transfer"],
+  "is corrected during a restart": [25, "write", "kill", 0],
+};
+
+for (const [title, steps] of Object.entries(clockFaults)) {
+  test(`a read by time is right or rejected after a clock that ${title}`, () =>
+    withTimes(async ({ cluster, client, leader, follower }) => {
+      const nowSecond = (): number => Math.floor((wallEpochMs + cluster.timeline.now) / 1000);
+      const written: number[] = [];
+      const write = async (): Promise<void> => {
+        await wait(cluster, 1100 - ((wallEpochMs + cluster.timeline.now) % 1000));
+        written.push(nowSecond());
+        await client.put("a", "1");
+      };
+      const checkEverySecond = async (): Promise<void> => {
+        for (let second = nowSecond(); second >= (written[0] ?? 0); second--) {
+          const read = client.revision({ at: new Date(1000 * second) });
+          if ((await failure(read)).startsWith("TIME_UNKNOWN")) continue;
+          expect(await read).toBe(1 + written.filter((one) => one <= second).length);
+        }
+      };
+      for (const step of ["write", ...steps, "idle"] as const) {
+        if (step === "write") await write();
+        else if (step === "kill") cluster.kill(leader);
+        else if (step === "transfer") await client.admin.transferLeadership(follower.id);
+        else if (step !== "idle") shiftWallClock(cluster, leader, 1000 * step);
+        await wait(cluster, step === "idle" ? 30_000 : 2000);
+      }
+      await checkEverySecond();
+      for (let count = 0; count < 4; count++) await write();
+      await checkEverySecond();
+      expect(await client.revision({ at: new Date(1000 * (written.at(-2) ?? 0)) })).toBe(written.length);
+    }));
+}
+
+test("a clock that jumps and returns without a write leaves every time readable", () =>
+  withTimes(async ({ cluster, client, leader }) => {
+    await client.put("a", "old");
+    for (const offsetMs of [1e10, 0, -1e10, 0]) {
+      shiftWallClock(cluster, leader, offsetMs);
+      await client.delete("missing");
+      await wait(cluster, 2000);
+    }
+    await client.put("a", "new");
+    for (const at of ["1s", "3s", "5s", "7s"]) expect((await client.get("a", { at }))?.text).toBe("old");
+  }));
+
+test("an idle space notices that its leader's clock was set back", () =>
+  withTimes(async ({ cluster, client, newSession }) => {
+    await client.admin.createSpace({ name: "team" });
+    const team = newSession({ space: "team" }).library;
+    await team.put("a", "old");
+    await wait(cluster, 20_000); // leadership is balanced
+    const undos = cluster.hosts.map((host) => shiftWallClock(cluster, host, 10_000));
+    await team.put("a", "new");
+    await wait(cluster, 2000);
+    for (const undo of undos) undo();
+    await wait(cluster, 10_000);
+    expect(await failure(team.get("a", { at: "8s" }))).toMatch(/^TIME_UNKNOWN .* set back/);
+  }));

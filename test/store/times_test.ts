@@ -98,3 +98,31 @@ test("a client cannot record a time, and needs feature level 6 for history_age",
   expect(check(time(100))).toMatchObject({ code: "INVALID_REQUEST" });
   expect(check({ kind: "set", settings: { history_age: 60 } })).toMatchObject({ code: "UPGRADE_NEEDED" });
 });
+
+test("no time before a clock was set back selects a revision, also in an image", () => {
+  const store = storeAfter(...[100, 125, 126, 103, 127, 150, 130, 151, 160].flatMap((one) => [time(one), write]));
+  const copy = new Store();
+  const sink = copy.restore(store.appliedIndex);
+  for (const slice of imageSlices(store)) sink.push(slice);
+  sink.finish();
+  for (const each of [store, copy]) {
+    for (let second = 99; second <= 150; second++) expect(at(each, second)).toMatch(/^unrecorded/);
+    expect([at(each, 151), at(each, 160)]).toEqual(["found 9", "found 10"]);
+  }
+});
+
+test("no time selects a revision while the newest revision is dated in the future", () => {
+  const store = storeAfter(time(100), write, time(110), write, time(200), write);
+  expect(at(store, 105, 150)).toBe("ahead 2");
+});
+
+test("revisions that a restore skips hide no time, and do not count towards history_revisions", () => {
+  const store = storeAfter({ kind: "set", settings: { history_revisions: 3 } }, time(100), write, time(110), write);
+  store.apply(nextEntry(store, new Uint8Array(0), "noop"), null);
+  store.bumpRevision(1000);
+  apply(store, time(200), write);
+  expect([105, 150, 200].map((second) => at(store, second))).toEqual(["found 2", "found 1003", "found 1004"]);
+  expect(store.compactionDue).toBe(null);
+  apply(store, write);
+  expect(store.compactionDue).toBe(2);
+});

@@ -66,13 +66,18 @@ export async function revisionAt(call: Call, moment: Moment, consistency: Consis
     }
     case "unrecorded":
       throw unknown(
-        `the revisions after ${revision} have no time, as happens if the leader's clock is behind an earlier recorded time`,
+        recorded === null
+          ? `the revisions after ${revision} have no time, as happens if the leader's clock was set back`
+          : `the times up to ${recorded} are unreliable, because the leader's clock was set back afterwards`,
         hint,
         revision,
       );
     case "ahead":
+      // The query may have waited, for example for an election, while newer revisions were written.
+      if ((result.second ?? Infinity) <= secondOf(call.context.platform.wallTime()) + clockSkewSecondsMax)
+        return revisionAt(call, { kind: "time", timeMs: 1000 * second }, consistency);
       throw unknown(
-        `revision ${revision + 1} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
+        `a revision after ${revision} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
         hint,
         revision,
       );

@@ -9,6 +9,7 @@ import {
   payloadCursor,
   readHistoryResponse,
   readRevisionAtResponse,
+  type RevisionAt,
   writeHistory,
   writeRevisionAtQuery,
 } from "../../wire/mod.ts";
@@ -21,6 +22,8 @@ export class RecordedTimes {
   private appliedIndex: Index = 0;
   /** The time of each revision when it was first applied. */
   private readonly seconds: (number | null)[] = [null, null];
+  /** The latest reading under which each revision may have been written; null if the leader had made none. */
+  private readonly readings: (number | null)[] = [null, null];
   /** The last reading of the current leader's clock; null before its first. */
   private reading: number | null = null;
   /** The latest reading of any leader, and the latest one before {@link reading}. */
@@ -38,7 +41,10 @@ export class RecordedTimes {
         check(now === before, "I13", () => `the time of revision ${each} changed from ${before} to ${now} (I13)`);
       }
     }
-    if (first <= revision) this.checkQuery(store, first + (entry.index % (revision - first + 1)));
+    if (first > revision) return;
+    const sampled = first + (entry.index % (revision - first + 1));
+    this.checkQuery(store, sampled);
+    this.checkNotOmitted(store, sampled);
   }
 
   private onFirstApplied(entry: Entry, store: Store): void {
@@ -60,6 +66,7 @@ export class RecordedTimes {
     for (let revision = this.seconds.length; revision <= store.revision; revision++) {
       const second = store.times.secondOf(revision);
       this.seconds.push(second);
+      this.readings.push(readings.includes(null) ? null : Math.max(...readings.map(Number)));
       if (second !== null) this.checkNewTime(store, revision, readings);
       else if (mustBeDated)
         check(revision <= compactedRevisionOf(store), "I13", () => `revision ${revision} has no time (I13)`);
@@ -85,13 +92,30 @@ export class RecordedTimes {
     if (second === null) return;
     let last = revision;
     while (last < store.revision && this.seconds[last + 1] === second) last++;
-    const expected = `${last < store.revision && this.seconds[last + 1] === null ? "unrecorded" : "found"} ${last}`;
-    const result = readRevisionAtResponse(
-      read(store, (writer) => writeRevisionAtQuery(writer, { second, horizon: Number.MAX_SAFE_INTEGER })),
-    );
-    const actual = `${result.outcome} ${result.revision}`;
+    const { outcome, revision: selected } = revisionAt(store, second);
+    const isUndatedLater = this.seconds.lastIndexOf(null, store.revision) > last;
+    const isDoubted = isUndatedLater || (last < store.revision && store.times.isContradicted);
+    const [actual, expected] = [`${outcome} ${selected}`, `${isDoubted ? "unrecorded" : "found"} ${last}`];
     check(actual === expected, "I13", () => `time ${second} gives "${actual}" instead of "${expected}" (I13)`);
   }
+
+  /** A time after the leader's reading for a revision never selects an older revision, whatever other clocks said. */
+  private checkNotOmitted(store: Store, revision: number): void {
+    const reading = this.readings[revision] ?? null;
+    if (reading === null) return;
+    const second = reading + clockSkewSecondsMax;
+    const result = revisionAt(store, second);
+    check(
+      result.outcome !== "found" || result.revision >= revision,
+      "I13",
+      () => `time ${second} selects revision ${result.revision}, but ${revision} was written by ${reading} (I13)`,
+    );
+  }
+}
+
+function revisionAt(store: Store, second: number): RevisionAt {
+  const query = { second, horizon: Number.MAX_SAFE_INTEGER };
+  return readRevisionAtResponse(read(store, (writer) => writeRevisionAtQuery(writer, query)));
 }
 
 function compactedRevisionOf(store: Store): number {

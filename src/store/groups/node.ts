@@ -34,6 +34,7 @@ import type { NodePorts } from "./ports.ts";
 import { type GuardedChange, type GuardedOutcome, NodeRemover } from "./removals.ts";
 import type { GroupView, NodeService, OpenImage } from "./service.ts";
 import { LeaderBalancer } from "./leader_balancer.ts";
+import { SetbackDetector } from "./time_recorder.ts";
 import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
@@ -76,6 +77,8 @@ export class Node implements NodeService {
     this.transport = transport;
     this.clock = clock;
     this.startedAt = clock.now();
+    const now = (): number => clock.now();
+    const setbacks = new SetbackDetector({ now, wallTime: ports.wallTime ?? ports.timeOfDay ?? now });
     this.turns = new Turns({
       ...{ self: options.id, storage, transport, clock },
       groupFor: (message, now) => this.groups.for(message, now),
@@ -85,6 +88,7 @@ export class Node implements NodeService {
         this.announceClusterState();
         if (!this.hasSpaces) return;
         for (const hosted of groups) this.wakeIfLeaderLost(hosted);
+        if (setbacks.poll()) for (const hosted of this.groups.all) this.turns.wake(hosted);
         this.balancer.afterTurn(groups);
         this.reconciler.afterTurn(groups);
         this.heartbeats.start();

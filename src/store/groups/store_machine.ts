@@ -97,7 +97,7 @@ export class StoreMachine implements Machine {
     const holds = new PageHolds(limits.pageHoldMs);
     this.age = new HistoryAge(store, context.wallTime);
     this.compactor = new AutoCompactor(store, { propose, holds });
-    this.timeRecorder = new TimeRecorder({
+    this.timeRecorder = new TimeRecorder(store, {
       ...context,
       isAgreed: () => Math.max(store.level, context.clusterLevel()) >= featureLevels.time,
     });
@@ -193,6 +193,7 @@ export class StoreMachine implements Machine {
 
   tick(now: Millis): void {
     this.leases.run(now);
+    this.timeRecorder.tick();
   }
 
   beforeWrite(stamp: number): void {
@@ -201,7 +202,7 @@ export class StoreMachine implements Machine {
 
   onLeadershipChange(isLeader: boolean, now: Millis): void {
     this.leases.onLeadershipChange(isLeader);
-    this.timeRecorder.reset();
+    this.timeRecorder.onLeadershipChange(isLeader);
     if (!isLeader) return;
     this.compactor.onLeadershipWon(now + this.limits.firstPageHoldMs);
     this.age.onLeadershipWon();
@@ -220,6 +221,7 @@ export class StoreMachine implements Machine {
     this.timeRecorder.onTurnEnd();
     if (this.revision === this.announcedRevision) return;
     this.announcedRevision = this.revision;
+    this.timeRecorder.onNewRevision();
     for (const listener of [...this.revisionListeners]) listener();
   }
 }
