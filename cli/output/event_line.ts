@@ -1,6 +1,7 @@
 /** Formats an event as a readable line: `12:05:35.493  node 2  votes for node 1 in term 5`. */
 import type { ReceivedEvent } from "../../src/events/mod.ts";
 import { escapeText } from "./escape.ts";
+import { localZone } from "./local_time.ts";
 import type { Output, Style } from "./output.ts";
 
 /** The colours of the most important events. */
@@ -22,8 +23,5 @@ export function eventLine({ json }: ReceivedEvent, time: number, output: Pick<Ou
 }
 
 function clockText(time: number): string {
-  const date = new Date(time);
-  const part = (value: number, digits = 2): string => String(value).padStart(digits, "0");
-  const clock = [date.getHours(), date.getMinutes(), date.getSeconds()].map((value) => part(value)).join(":");
-  return `${clock}.${part(date.getMilliseconds(), 3)}`;
+  return new Date(time + localZone()(time)).toISOString().slice(-13, -1);
 }

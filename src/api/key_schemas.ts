@@ -17,6 +17,7 @@ export const deleteResult = z.object({ revision: number, deleted: number });
 export const page = z.object({
   revision: number,
   at_revision: number.optional().describe("with at: the revision that was read; pass it as revision for the next page"),
+  at_time: z.string().optional().describe("with at: the second that was read, in RFC 3339"),
   applied: number,
   kvs: z.array(keyValue),
   more: z.boolean(),

@@ -360,7 +360,7 @@ export class Client {
   private revisionAt(at: Date | string, options: ReadOptions): Promise<number> {
     const { consistency = "linearizable" } = options;
     const moment = momentOf(at, this.httpOptions.platform.wallTime());
-    return this.overHttp(options, (http) => revisionAt(http, { moment, consistency }));
+    return this.overHttp(options, async (http) => (await revisionAt(http, { moment, consistency })).revision);
   }
 
   /** Runs a read over HTTP. Rejects as all calls do. */

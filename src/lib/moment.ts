@@ -1,15 +1,29 @@
 /** Parses and formats points in time as people type them. The caller supplies the current time. */
+import type { TimeZone } from "./time_zone.ts";
 
 /** A time in milliseconds since 1970, or a duration before the time at which it is evaluated. */
 export type Moment =
   | { readonly kind: "time"; readonly timeMs: number }
   | { readonly kind: "ago"; readonly agoMs: number };
 
+/** A timestamp that has a valid form, but does not identify one instant. */
+export interface InvalidMoment {
+  readonly kind: "invalid";
+  readonly reason: string;
+}
+
+export interface MomentOptions {
+  /** Called only for a timestamp that names no zone. */
+  readonly zone: () => TimeZone | InvalidMoment;
+  readonly nowMs: number;
+}
+
 /** The forms that {@link parseMoment} accepts, for error messages. */
 export const momentForms = "a duration such as 10m, or a timestamp such as 2026-03-01T14:30:00Z";
 
 /** The end of the year 9999, the limit of RFC 3339. */
 const timeMsMax = 253_402_300_799_000;
+const dayMs = 86_400_000;
 
 const units: readonly (readonly [RegExp, number])[] = [
   [/^ms$/, 1],
@@ -24,19 +38,15 @@ const timestamp =
   /^(?:(\d{4})-(\d\d?)-(\d\d?)(?:$|t| +))?(?:(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: *(z|utc|gmt|[+-]\d\d(?::?\d\d)?))?)?$/;
 
 /**
- * Parses `10m`, `1h30m`, `2 minutes ago`, `now`, or a date, a time of today, or both. A date alone means its midnight.
- * `zone` applies if the text names none. Returns null for anything else.
+ * Parses `10m`, `1h30m`, `2 minutes ago`, `now`, or a date, a time of today, or both. A date alone means the start of
+ * that day. Returns null for anything else.
  */
-export function parseMoment(
-  text: string,
-  options: { readonly zone: "local" | "utc"; readonly nowMs: number },
-): Moment | null {
+export function parseMoment(text: string, options: MomentOptions): Moment | InvalidMoment | null {
   const plain = text.trim().toLowerCase();
   if (plain === "" || plain.length > 64) return null;
   const agoMs = plain === "now" ? 0 : spanMs(text.trim().replace(/^-| +ago$/i, ""));
   if (agoMs !== null) return { kind: "ago", agoMs };
-  const timeMs = timestampMs(plain, options);
-  return timeMs === null ? null : { kind: "time", timeMs };
+  return parseTimestamp(plain, options);
 }
 
 /** The milliseconds of a duration with one or more units, such as `7d` or `1 hour 30 min`; null for anything else. */
@@ -56,34 +66,40 @@ export function ambiguityOf(text: string): string | null {
   return /\d *M(?![A-Za-z])/.test(text) ? "the unit M is ambiguous: write m for minutes, or 30d for a month" : null;
 }
 
-/** Whether `text` is a timestamp that names no zone. */
-export function isZoneless(text: string): boolean {
-  const match = timestamp.exec(text.trim().toLowerCase());
-  return match !== null && match.at(-1) === undefined;
-}
-
-function timestampMs(text: string, { zone, nowMs }: Parameters<typeof parseMoment>[1]): number | null {
+function parseTimestamp(text: string, options: MomentOptions): Moment | InvalidMoment | null {
   const match = timestamp.exec(text);
   if (match === null) return null;
-  const [, year, month, day, hours = "0", minutes = "0", seconds = "0", fraction = "0", named] = match;
-  const offsetMs = named !== undefined ? zoneOffsetMs(named) : zone === "utc" ? 0 : null;
+  const [, year, month, day, hours, minutes = "0", seconds = "0", fraction = "0", named] = match;
+  const offsetMs = named === undefined ? null : zoneOffsetMs(named);
   if (Number.isNaN(offsetMs) || Number(hours) > 23 || Number(minutes) > 59 || Number(seconds) > 60) return null;
-  const date =
-    year === undefined
-      ? new Date(nowMs + (offsetMs ?? localOffsetMs(nowMs)))
-      : new Date(Date.UTC(Number(year), Number(month) - 1, Number(day)));
+  const zone = offsetMs === null ? options.zone() : () => offsetMs;
+  if (typeof zone !== "function") return zone;
+  const { nowMs } = options;
+  const date = new Date(
+    year === undefined ? nowMs + zone(nowMs) : Date.UTC(Number(year), Number(month) - 1, Number(day)),
+  );
   if (year !== undefined && (date.getUTCFullYear() !== Number(year) || date.getUTCMonth() !== Number(month) - 1))
     return null;
-  const fields = [
-    date.getUTCFullYear(),
-    date.getUTCMonth(),
-    date.getUTCDate(),
-    Number(hours),
-    Number(minutes),
-    Number(seconds),
-    Number(fraction.slice(0, 3).padEnd(3, "0")),
-  ] as const;
-  return offsetMs === null ? new Date(...fields).getTime() : Date.UTC(...fields) - offsetMs;
+  const millis = Number(fraction.slice(0, 3).padEnd(3, "0"));
+  const clockMs = date.setUTCHours(Number(hours ?? 0), Number(minutes), Number(seconds), millis);
+  const [first, second] = occurrencesOf(clockMs, zone);
+  if (hours === undefined) return { kind: "time", timeMs: first ?? clockMs - zone(clockMs - dayMs) };
+  const shown = timeText(clockMs).slice(0, -1).replace("T", " ");
+  if (first === undefined)
+    return {
+      kind: "invalid",
+      reason: `${shown} does not exist in the local time zone, because the clocks went forward`,
+    };
+  // Until the clocks have gone back, only the first occurrence can be meant.
+  if (second === undefined || (nowMs < second && zone(nowMs) === zone(first))) return { kind: "time", timeMs: first };
+  const choices = `${zonedTimeText(first, zone)} for the first, or ${zonedTimeText(second, zone)} for the second`;
+  return { kind: "invalid", reason: `${shown} occurs twice in the local time zone: write ${choices}` };
+}
+
+/** The instants at which the clocks of `zone` show the UTC fields of `clockMs`, in order: none, one or two. */
+export function occurrencesOf(clockMs: number, zone: TimeZone): readonly number[] {
+  const candidates = new Set([-dayMs, 0, dayMs].map((shiftMs) => clockMs - zone(clockMs + shiftMs)));
+  return [...candidates].filter((timeMs) => timeMs + zone(timeMs) === clockMs);
 }
 
 /** NaN if the offset is out of range. */
@@ -93,8 +109,9 @@ function zoneOffsetMs(zone: string): number {
   return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 }
 
-function localOffsetMs(timeMs: number): number {
-  return -60_000 * new Date(timeMs).getTimezoneOffset();
+/** The milliseconds since 1970 that `moment` means at `nowMs`; 0 for an earlier time. */
+export function instantOf(moment: Moment, nowMs: number): number {
+  return Math.max(0, moment.kind === "ago" ? nowMs - moment.agoMs : moment.timeMs);
 }
 
 /** A form of `moment` that means the same in every time zone. */
@@ -107,9 +124,9 @@ export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** RFC 3339 in the local time zone, in whole seconds. */
-export function localTimeText(timeMs: number): string {
-  const offsetMs = localOffsetMs(timeMs);
+/** RFC 3339 with the offset of `zone`, in whole seconds. */
+export function zonedTimeText(timeMs: number, zone: TimeZone): string {
+  const offsetMs = 60_000 * Math.trunc(zone(timeMs) / 60_000); // an offset has no seconds
   if (offsetMs === 0) return timeText(timeMs);
   const offset = `${offsetMs < 0 ? "-" : "+"}${timeText(Math.abs(offsetMs)).slice(11, 16)}`;
   return timeText(timeMs + offsetMs).replace("Z", offset);

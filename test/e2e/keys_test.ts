@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, type Client } from "../../src/mod.ts";
 import { withCluster } from "../service/service_cluster.ts";
@@ -96,7 +97,9 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
     const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
     expect(await withTime("ls --values")).toBe("app/a\told\n");
     expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
-    expect(await withTime("kv revert --prefix app/")).toBe("restored 1 keys, deleted 1 rev=4\n");
+    expect(await withTime("kv revert --prefix app/")).toBe(
+      `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
+    );
     expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
     expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
   }));
@@ -115,6 +118,23 @@ test("a revert to a time before the first write is rejected, and errors about ti
     expect(await sh("TZ=Asia/Tokyo proa get a --at 2999-01-01")).toMatch(/at 2999-01-01T00:00:00\+09:00.*\+09:00\n/);
     expect(await sh("TZ=UTC0 proa get a --at 2999-01-01")).toContain("in the future");
     expect(await sh("TZ=UTC-3 proa get a --at 2999-01-01T00:00+03")).toContain("in the future");
+  }));
+
+test("a local time follows a zone file or a rule in TZ, and is rejected if it is ambiguous", () =>
+  onNode(async ({ sh, env }) => {
+    await sh("proa cluster upgrade");
+    const rule = "AAA3:30BBB,M10.1.0,M4.1.0/3";
+    // A zone file of version 2 with one type and no transitions.
+    const block = Buffer.alloc(44 + 6 + 1);
+    block.write("TZif2");
+    block[39] = block[43] = 1;
+    writeFileSync(`${env["HOME"]}/Japan`, Buffer.concat([block, block, Buffer.from(`\n${rule}\n`)]));
+    for (const zone of [`TZ=${rule}`, "TZ=:$PWD/Japan", "TZDIR=$PWD TZ=Japan"])
+      expect(await sh(`${zone} proa get a --at 2999-01-01`)).toContain("at 2999-01-01T00:00:00-02:30");
+    expect(await sh(`TZ=${rule} proa kv revert a --at '2024-04-07 02:30'`)).toMatch(/occurs twice.*exit 2$/s);
+    await sh("head -c 60 Japan >cut");
+    for (const zone of ["TZ=$PWD/cut", "TZDIR=$PWD TZ=Europe/Berlin"])
+      expect(await sh(`${zone} proa get a --at 12:00`)).toMatch(/not a supported time zone.*exit 2$/s);
   }));
 
 test("a mistyped time, duration or setting is rejected with the correction", () =>

@@ -1,6 +1,7 @@
 /** Times as people type them. */
 import { expect, test } from "bun:test";
-import { localTimeText, parseMoment } from "../../src/lib/moment.ts";
+import { parseMoment, zonedTimeText } from "../../src/lib/moment.ts";
+import { utcZone, zoneOfRule } from "../../src/lib/time_zone.ts";
 
 const nowMs = Date.parse("2026-03-01T23:30:00Z");
 
@@ -16,7 +17,7 @@ test("a duration may have several units, long unit names and the word ago", () =
     "1.5d": 129_600,
   };
   for (const [text, seconds] of Object.entries(cases))
-    expect(parseMoment(text, { zone: "utc", nowMs })).toEqual({ kind: "ago", agoMs: 1000 * seconds });
+    expect(parseMoment(text, { zone: () => utcZone, nowMs })).toEqual({ kind: "ago", agoMs: 1000 * seconds });
 });
 
 test("a timestamp may omit its zone, seconds, time or date", () => {
@@ -30,13 +31,39 @@ test("a timestamp may omit its zone, seconds, time or date", () => {
     "00:15+01:00": "2026-03-01T23:15:00Z",
   };
   for (const [text, utc] of Object.entries(cases))
-    expect(parseMoment(text, { zone: "utc", nowMs })).toEqual({ kind: "time", timeMs: Date.parse(utc) });
+    expect(parseMoment(text, { zone: () => utcZone, nowMs })).toEqual({ kind: "time", timeMs: Date.parse(utc) });
 });
 
-test("a timestamp without a zone can be local, and a printed local time parses to the same instant", () => {
-  const timeMs = new Date(2026, 6, 4, 14, 30).getTime();
-  for (const text of ["2026-07-04 14:30", localTimeText(timeMs)])
-    expect(parseMoment(text, { zone: "local", nowMs })).toEqual({ kind: "time", timeMs });
+/** The instant with its offset, or the reason for the rejection. */
+function resolve(text: string, rule: string, now = "2027-01-01T00:00Z"): string {
+  const zone = zoneOfRule(rule) ?? utcZone;
+  const moment = parseMoment(text, { zone: () => zone, nowMs: Date.parse(now) });
+  return moment?.kind === "time" ? zonedTimeText(moment.timeMs, zone) : moment?.kind === "invalid" ? moment.reason : "";
+}
+
+const berlin = "CET-1CEST,M3.5.0,M10.5.0/3";
+
+test("a timestamp without a zone is local, and a printed time parses to the same instant", () => {
+  expect(resolve("2026-10-25 01:59:59", berlin)).toBe("2026-10-25T01:59:59+02:00");
+  expect(resolve("2026-10-25 03:00", berlin)).toBe("2026-10-25T03:00:00+01:00");
+  expect(resolve("00:10", berlin, "2026-07-03T22:30Z")).toBe("2026-07-04T00:10:00+02:00");
+  for (const text of ["2026-10-25T02:30:00+02:00", "2026-10-25T02:30:00+01:00"])
+    expect(resolve(text, berlin)).toBe(text);
+});
+
+test("a local time that was skipped or repeated is rejected", () => {
+  expect(resolve("2026-03-29 02:00", berlin)).toContain("does not exist");
+  expect(resolve("2026-10-25 02:00", berlin)).toMatch(
+    /02:00:00\+02:00 for the first, .*02:00:00\+01:00 for the second/,
+  );
+  expect(resolve("02:30", berlin, "2026-10-25T01:40Z")).toContain("occurs twice");
+  expect(resolve("02:30", berlin, "2026-10-25T00:40Z")).toBe("2026-10-25T02:30:00+02:00");
+});
+
+test("a date means the start of its day, even if midnight was skipped or repeated", () => {
+  const havana = "CST5CDT,M3.2.0/0,M11.1.0/1";
+  expect(resolve("2026-03-08", havana)).toBe("2026-03-08T01:00:00-04:00");
+  expect(resolve("2026-11-01", havana)).toBe("2026-11-01T00:00:00-04:00");
 });
 
 test("a bare number, an unknown unit and an impossible date are rejected", () => {
@@ -53,5 +80,5 @@ test("a bare number, an unknown unit and an impossible date are rejected", () =>
     "12:00+25:00",
     "1/2/2026",
   ])
-    expect(parseMoment(text, { zone: "utc", nowMs })).toBe(null);
+    expect(parseMoment(text, { zone: () => utcZone, nowMs })).toBe(null);
 });

@@ -43,7 +43,7 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { key: text, consistency, keyEncoding } = request;
   const readAt = (options: readonly (string | number)[]): string => kvCommand("get", request, options);
-  const revision = await chosenRevision(request, { subcommand: "get", readAt }, context);
+  const { revision } = await chosenRevision(request, { subcommand: "get", readAt }, context);
   const { value, facts } = await getKey(clientOf(context), { key, consistency, revision: revision ?? null })
     .catch(defaultIfNotFound(request.default))
     .catch(async (error: unknown) => {

@@ -3,12 +3,12 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
+import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { localTimeText } from "../../../src/lib/moment.ts";
 
 export interface HistoryRequest {
   readonly key: string;

@@ -31,7 +31,7 @@ export async function ls(typed: LsRequest, context: Context): Promise<void> {
   if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
   const readAt = (options: readonly (string | number)[]): string =>
     kvCommand("ls", typed, typed.values ? ["--values", ...options] : options);
-  const request = { ...typed, rev: await chosenRevision(typed, { subcommand: "ls", readAt }, context) };
+  const request = { ...typed, rev: (await chosenRevision(typed, { subcommand: "ls", readAt }, context)).revision };
   if (request.count) return count(request, context);
   const { mode } = context.output;
   const keysOnly = mode === "table" ? !request.values : request.keysOnly;

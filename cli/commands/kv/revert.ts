@@ -3,19 +3,19 @@ import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
+import { localTimeText } from "../../output/local_time.ts";
 import { err } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { printChanges } from "./changes.ts";
 import { kvCommand } from "./hints.ts";
 import { rangeFromOptions, type RangeOptions } from "./range.ts";
-import { chosenRevision, localMomentText, type RevisionChoice } from "./revision_at.ts";
+import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 import type { TypedMoment } from "./time_options.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { localTimeText, type Moment } from "../../../src/lib/moment.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 interface SpanRequest extends RangeOptions, RevisionChoice {
@@ -55,8 +55,12 @@ export async function revertKeys(
   const { output } = context;
   using client = libraryClient(context);
   const { selection, ...span } = await spanOf(client, request, "revert", context);
-  if (request.at !== undefined && span.from === emptyRevision)
-    throw await beforeFirstWriteError(client, request.at, request);
+  if (span.from_time !== undefined && span.from === emptyRevision)
+    throw await beforeFirstWriteError(client, span.from_time, request);
+  if ((span.from_time ?? span.until_time) !== undefined) {
+    const end = request.until === undefined ? "" : `, for the changes up to ${pointText(span.until, span.until_time)}`;
+    output.note(`${request.dryRun ? "would revert" : "reverting"} to ${pointText(span.from, span.from_time)}${end}`);
+  }
   if (request.dryRun) {
     const reverseChanges = differences(client, selection, { from: span.until, until: span.from });
     await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
@@ -96,8 +100,12 @@ export async function revertKeys(
   });
 }
 
+function pointText(revision: number, time: string | undefined): string {
+  return time === undefined ? `revision ${revision}` : `${time} (revision ${revision})`;
+}
+
 /** A revert to such a time would delete every selected key, which a duration that is too long must not do. */
-async function beforeFirstWriteError(client: Client, at: Moment, request: SpanRequest): Promise<ProaError> {
+async function beforeFirstWriteError(client: Client, time: string, request: SpanRequest): Promise<ProaError> {
   const timeMs = await firstWriteTimeMs(client);
   const reason = timeMs === null ? "that is before the first write" : `the first write was at ${localTimeText(timeMs)}`;
   const { until, dryRun = false } = request;
@@ -106,7 +114,7 @@ async function beforeFirstWriteError(client: Client, at: Moment, request: SpanRe
     ...(until === undefined ? [] : ["--until", typeof until === "number" ? until : until.text]),
     ...(dryRun ? ["--dry-run"] : []),
   ];
-  return new ProaError("TIME_UNKNOWN", `Cannot revert to ${localMomentText(at)}: ${reason}`, {
+  return new ProaError("TIME_UNKNOWN", `Cannot revert to ${time}: ${reason}`, {
     hint: `give a later time; to revert to the empty state, which deletes the keys: ${kvCommand("revert", request, options)}`,
   });
 }
@@ -140,9 +148,9 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
     const hint = `to see the changes of the last ten minutes: ${readAt(["--at", "10m"])}`;
     throw usageError(`kv ${subcommand}`, "a range needs --at or --rev", hint);
   }
-  const older = await chosenRevision(request, { subcommand, readAt }, context);
+  const { revision: older, time: fromTime } = await chosenRevision(request, { subcommand, readAt }, context);
   const end = typeof request.until === "object" ? { rev: undefined, at: request.until } : { rev: request.until };
-  const newer = await chosenRevision(end, { subcommand, readAt }, context);
+  const { revision: newer, time: untilTime } = await chosenRevision(end, { subcommand, readAt }, context);
   if ((older ?? 0) > (newer ?? Infinity))
     throw usageError(`kv ${subcommand}`, `--until is older than ${request.at === undefined ? "--rev" : "--at"}`);
   const until = newer ?? (await client.revision());
@@ -161,7 +169,7 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
   const selection = { start: range.start, ...(range.end !== null && { end: range.end }) };
   // Reports a compacted or future revision before anything is printed or written.
   await Promise.all([from, until].map((revision) => client.range(selection, { revision, limit: 1, keysOnly: true })));
-  return { selection, from, until };
+  return { selection, from, until, from_time: fromTime, until_time: untilTime };
 }
 
 /** A forgotten --prefix would otherwise report that nothing has changed. */

@@ -1,17 +1,24 @@
 /** Turns the time of `--at` into a revision. */
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
+import { localTimeText } from "../../output/local_time.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { revisionAt } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { localTimeText, type Moment } from "../../../src/lib/moment.ts";
+import { instantOf, type Moment } from "../../../src/lib/moment.ts";
 import type { TypedMoment } from "./time_options.ts";
 
 export interface RevisionChoice {
   readonly rev: number | undefined;
   readonly at?: TypedMoment | undefined;
   readonly consistency?: Consistency;
+}
+
+interface ChosenRevision {
+  readonly revision: number | undefined;
+  /** The instant of `--at`, with the local offset. */
+  readonly time?: string;
 }
 
 /**
@@ -22,11 +29,12 @@ export async function chosenRevision(
   { rev, at, consistency = "linearizable" }: RevisionChoice,
   command: { readonly subcommand: string; readonly readAt: (options: readonly (string | number)[]) => string },
   context: Context,
-): Promise<number | undefined> {
-  if (at === undefined) return rev;
+): Promise<ChosenRevision> {
+  if (at === undefined) return { revision: rev };
   if (rev !== undefined) throw usageError(`kv ${command.subcommand}`, "--at and --rev are mutually exclusive");
   try {
-    return await revisionAt(clientOf(context), { moment: at, consistency });
+    const { revision, timeMs } = await revisionAt(clientOf(context), { moment: at, consistency });
+    return { revision, time: timeMs === null ? localMomentText(at) : localTimeText(timeMs) };
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "TIME_UNKNOWN") throw error;
     const { revision, reason } = error;
@@ -41,5 +49,5 @@ export async function chosenRevision(
 
 /** The local time of `at`, for a message. A duration counts from the local clock. */
 export function localMomentText(at: Moment): string {
-  return localTimeText(Math.max(0, at.kind === "ago" ? Date.now() - at.agoMs : at.timeMs));
+  return localTimeText(instantOf(at, Date.now()));
 }

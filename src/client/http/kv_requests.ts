@@ -161,16 +161,21 @@ export async function listKeys(
   return { revision, kvs, next: more === true && typeof next === "string" ? next : null };
 }
 
-/** The revision that the store had at `moment`. Throws TIME_UNKNOWN, or UPGRADE_NEEDED if the node is too old. */
+/**
+ * The revision that the store had at `moment`, and the instant that the node resolved, which 0.3.0 does not report.
+ * Throws TIME_UNKNOWN, or UPGRADE_NEEDED if the node is too old.
+ */
 export async function revisionAt(
   client: HttpClient,
   { moment, consistency }: { readonly moment: Moment; readonly consistency: Consistency },
-): Promise<number> {
+): Promise<{ readonly revision: number; readonly timeMs: number | null }> {
   // An empty range needs no permission.
   const path = `/v1/kv?start=%00&end=%00&consistency=${consistency}&at=${momentText(moment)}`;
   try {
     const response = await client.read({ method: "GET", path, operationName: "read at a time" });
-    return numberField(response, jsonBody(response), "at_revision");
+    const body = jsonBody(response);
+    const timeMs = typeof body["at_time"] === "string" ? Date.parse(body["at_time"]) : null;
+    return { revision: numberField(response, body, "at_revision"), timeMs };
   } catch (error) {
     if (!(error instanceof ProaError) || error.reason !== "times_unsupported") throw error;
     throw new ProaError("UPGRADE_NEEDED", "Cannot read at a time: the node runs proa 0.2.0 or older", {

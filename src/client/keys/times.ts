@@ -4,6 +4,7 @@ import { type Moment, momentForms, parseMoment } from "../../lib/moment.ts";
 import { typeName, wrongType } from "../arguments.ts";
 import type { HistoryPage as HistoryJson } from "../http/kv_requests.ts";
 import { invalidCall } from "../outcomes.ts";
+import { systemZone } from "../system_zone.ts";
 import { bytesOfJson } from "./key_text.ts";
 import { KeyValue } from "./key_value.ts";
 import type { HistoryPage, KeyVersion } from "./operations.ts";
@@ -11,9 +12,9 @@ import type { HistoryPage, KeyVersion } from "./operations.ts";
 /** Parses the option `at`. Throws INVALID_REQUEST. */
 export function momentOf(at: Date | string, nowMs: number): Moment {
   if (typeof at === "string") {
-    const moment = parseMoment(at, { zone: "local", nowMs });
-    if (moment !== null) return moment;
-    throw invalidCall(`Cannot read at ${JSON.stringify(at)}: expected ${momentForms}`);
+    const moment = parseMoment(at, { zone: systemZone, nowMs });
+    if (moment !== null && moment.kind !== "invalid") return moment;
+    throw invalidCall(`Cannot read at ${JSON.stringify(at)}: ${moment?.reason ?? `expected ${momentForms}`}`);
   }
   if (typeName(at) !== "Date") throw wrongType("at", "a Date or a string", at);
   if (Number.isNaN(at.getTime())) throw invalidCall("Cannot read: at is an invalid Date");

@@ -2,7 +2,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { durationText } from "../../lib/duration.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { type Moment, timeText } from "../../lib/moment.ts";
+import { timeText } from "../../lib/moment.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
   clockSkewSecondsMax,
@@ -19,13 +19,10 @@ import {
 import { authorize, awaitApplied, type Call, inDefaultSpace, query } from "../call.ts";
 import { groupZero } from "../group.ts";
 
-/**
- * The newest revision that was written in or before the second of `moment`. A duration counts from this node's clock.
- * Rejects with TIME_UNKNOWN.
- */
-export async function revisionAt(call: Call, moment: Moment, consistency: Consistency): Promise<number> {
+/** The newest revision that was written in or before the second of `timeMs`. Rejects with TIME_UNKNOWN. */
+export async function revisionAt(call: Call, timeMs: number, consistency: Consistency): Promise<number> {
   const nowMs = call.context.platform.wallTime();
-  const second = secondOf(moment.kind === "ago" ? nowMs - moment.agoMs : moment.timeMs);
+  const second = secondOf(timeMs);
   const horizon = secondOf(nowMs) + clockSkewSecondsMax;
   const unknown = (reason: string, hint: string, revision?: number): ProaError =>
     new ProaError("TIME_UNKNOWN", `Cannot read at ${timeText(1000 * second)}: ${reason}`, { hint, revision });
@@ -75,7 +72,7 @@ export async function revisionAt(call: Call, moment: Moment, consistency: Consis
     case "ahead":
       // The query may have waited, for example for an election, while newer revisions were written.
       if ((result.second ?? Infinity) <= secondOf(call.context.platform.wallTime()) + clockSkewSecondsMax)
-        return revisionAt(call, { kind: "time", timeMs: 1000 * second }, consistency);
+        return revisionAt(call, timeMs, consistency);
       throw unknown(
         `a revision after ${revision} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
         hint,

@@ -1,6 +1,7 @@
 /** The space, key and time that the page shows. They are in the URL, so that they survive a reload and can be linked to. */
 import { computed, signal } from "@preact/signals";
-import { parseMoment, timeText } from "../../lib/moment.ts";
+import { instantOf, type InvalidMoment, parseMoment, timeText } from "../../lib/moment.ts";
+import { runtimeZone } from "../../lib/time_zone.ts";
 import { defaultSpace, type Place, placeOf, queryOf } from "./place.ts";
 
 export { defaultSpace };
@@ -12,15 +13,26 @@ export const selectedKey = computed(() => place.value.key);
 
 const timeInUrl = computed(() => place.value.at);
 
-/** The time at which the keys are shown, in UTC; null for the present. The node rejects a text that is not a time. */
-export const pastTime = computed(() =>
-  timeInUrl.value === null ? null : (timestampOf(timeInUrl.value, Date.now()) ?? timeInUrl.value),
+const resolved = computed(() => (timeInUrl.value === null ? null : timestampOf(timeInUrl.value, Date.now())));
+
+/**
+ * The time at which the keys are shown, in UTC; null for the present. The node rejects a text that is not a time. It
+ * would read an ambiguous local time as UTC, so that text gets a suffix.
+ */
+export const pastTime = computed(() => {
+  const { value } = resolved;
+  return value === null ? timeInUrl.value : typeof value === "string" ? value : `${timeInUrl.value} local time`;
+});
+
+/** Why the local time in the URL identifies no instant, or null. */
+export const pastTimeError = computed(() =>
+  typeof resolved.value === "string" ? null : (resolved.value?.reason ?? null),
 );
 
 /** Converts a duration before `nowMs`, or a time in the browser's zone, to RFC 3339. Null for any other text. */
-export function timestampOf(text: string, nowMs: number): string | null {
-  const moment = parseMoment(text, { zone: "local", nowMs });
-  return moment && timeText(Math.max(0, moment.kind === "ago" ? nowMs - moment.agoMs : moment.timeMs));
+export function timestampOf(text: string, nowMs: number): string | InvalidMoment | null {
+  const moment = parseMoment(text, { zone: () => runtimeZone, nowMs });
+  return moment === null || moment.kind === "invalid" ? moment : timeText(instantOf(moment, nowMs));
 }
 
 /** The browser's Back button undoes the change. */

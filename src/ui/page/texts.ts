@@ -1,4 +1,6 @@
 /** Formats numbers, times and lists for the dashboard. */
+import { occurrencesOf, timeText, zonedTimeText } from "../../lib/moment.ts";
+import { runtimeZone } from "../../lib/time_zone.ts";
 
 const integerFormat = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const compactFormat = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
@@ -69,10 +71,12 @@ export function bytes(size: number): string {
   return `${value.toFixed(value < 10 ? 1 : 0)} ${unit}`;
 }
 
-/** `2026-12-27 14:03:04`, in the time zone of the browser. */
+/** `2026-12-27 14:03:04`, in the time zone of the browser. A time that occurs twice in that zone has its offset. */
 export function dateTime(at: number): string {
-  const local = new Date(at - new Date(at).getTimezoneOffset() * 60_000);
-  return Number.isNaN(local.getTime()) ? "–" : local.toISOString().slice(0, -5).replace("T", " ");
+  const clockMs = at + runtimeZone(at);
+  if (Number.isNaN(new Date(clockMs).getTime())) return "–";
+  const isRepeated = occurrencesOf(clockMs, runtimeZone).length > 1;
+  return (isRepeated ? zonedTimeText(at, runtimeZone) : timeText(clockMs).slice(0, -1)).replace("T", " ");
 }
 
 /** As {@link dateTime}, without the date if that is today. */

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { momentForms } from "../../lib/moment.ts";
 import { featureLevels } from "../../wire/level.ts";
 import { diagnosis } from "./diagnosis.ts";
-import { navigate, pastTime, timestampOf } from "./location.ts";
+import { navigate, pastTime, pastTimeError, timestampOf } from "./location.ts";
 import { latest } from "./state.ts";
 import { dateTime } from "./texts.ts";
 
@@ -14,10 +14,10 @@ export function TimeField(): JSX.Element {
     const input = event.currentTarget instanceof HTMLFormElement ? event.currentTarget.querySelector("input") : null;
     if (input === null) return;
     const text = input.value.trim();
-    const isPresent = text === "" || text.toLowerCase() === "now";
-    const at = isPresent ? null : timestampOf(text, Date.now() + clockAheadMs());
-    if (isPresent || at !== null) return navigate({ at });
-    input.setCustomValidity(`Enter ${momentForms}`);
+    if (text === "" || text.toLowerCase() === "now") return navigate({ at: null });
+    const at = timestampOf(text, Date.now() + clockAheadMs());
+    if (typeof at === "string") return navigate({ at });
+    input.setCustomValidity(at?.reason ?? `Enter ${momentForms}`);
     input.reportValidity();
   };
   return (
@@ -48,7 +48,7 @@ export function PastNotice(): JSX.Element | null {
       <span>
         {isTooOld
           ? `Node ${sample?.asked} runs version ${status?.version}, which cannot read by time.`
-          : `Read-only: the keys as they were at ${shownTime()}.`}
+          : (pastTimeError.value ?? `Read-only: the keys as they were at ${shownTime()}.`)}
       </span>
       <button type="button" class="chip" onClick={() => navigate({ at: null })}>
         Show the current keys
@@ -60,7 +60,7 @@ export function PastNotice(): JSX.Element | null {
 /** In the browser's time zone. */
 function shownTime(): string {
   const at = Date.parse(pastTime.value ?? "");
-  return Number.isNaN(at) ? (pastTime.value ?? "") : dateTime(at);
+  return Number.isNaN(at) || pastTimeError.value !== null ? (pastTime.value ?? "") : dateTime(at);
 }
 
 /** The cluster's clock dates the revisions, and the browser's clock may differ. */

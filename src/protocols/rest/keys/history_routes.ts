@@ -22,7 +22,7 @@ export const getHistory: Handler = async (exchange) => {
   const limit = integerParameter(query, "limit", limitMax);
   const consistency = choiceParameter(query, "consistency", ["linearizable", "lease", "stale"]) ?? "linearizable";
   const below = query.has("at")
-    ? (await revisionAtParameter(exchange, query, { replaces: "below", consistency })) + 1
+    ? (await revisionAtParameter(exchange, query, { replaces: "below", consistency })).revision + 1
     : revisionParameter(query, "below");
   const page = await listVersions(exchange, { key, below, limit, consistency });
   const revisions = page.versions.map(({ modRevision }) => modRevision);

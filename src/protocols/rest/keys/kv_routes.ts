@@ -1,5 +1,6 @@
 /** The routes under /v1/kv, for one key or a range of keys (docs/reference/http.md). */
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import type { Consistency } from "../../../store/groups/mod.ts";
@@ -76,7 +77,7 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
 
   const consistency = consistencyOf(query);
   const revision = query.has("at")
-    ? await revisionAtParameter(exchange, query, { replaces: "revision", consistency })
+    ? (await revisionAtParameter(exchange, query, { replaces: "revision", consistency })).revision
     : revisionParameter(query, "revision");
   const state = await readKey(exchange, { key, revision, consistency });
   if (state === null) {
@@ -144,10 +145,13 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
   const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
   const consistency = consistencyOf(query);
   const at = query.has("at") ? await revisionAtParameter(exchange, query, { replaces: "revision", consistency }) : null;
-  const revision = at ?? revisionParameter(query, "revision");
+  const revision = at?.revision ?? revisionParameter(query, "revision");
   const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
   const json = await rangePage(page, { applied: page.applied, keysOnly });
-  return largeJsonResponse(exchange, at === null ? json : { at_revision: at, ...json });
+  return largeJsonResponse(
+    exchange,
+    at === null ? json : { at_revision: at.revision, at_time: timeText(at.timeMs), ...json },
+  );
 }
 
 async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResponse> {

@@ -1,0 +1,59 @@
+/**
+ * Finds the time zone that `date` uses on this machine. The runtimes derive their zone from a name, so they silently
+ * use another zone if /etc/localtime is a copy or a mount, or if TZ holds a path or a rule.
+ */
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import process from "node:process";
+import { isRecord } from "../lib/json.ts";
+import type { InvalidMoment } from "../lib/moment.ts";
+import { runtimeZone, type TimeZone, utcZone, zoneOfFile, zoneOfRule } from "../lib/time_zone.ts";
+
+const defaultFile = "/etc/localtime";
+const directories = ["/usr/share/zoneinfo", "/usr/lib/zoneinfo", "/etc/zoneinfo"];
+/** Zone files have a few kilobytes. */
+const fileBytesMax = 1024 * 1024;
+
+/** The zone, or why a local time cannot be read. */
+export function systemZone(): TimeZone | InvalidMoment {
+  try {
+    const setting = process.env["TZ"];
+    const source = setting === undefined ? defaultFile : `TZ=${setting}`;
+    return zoneOf(setting?.replace(/^:/, "") ?? defaultFile) ?? unknownZone(`${source} is not a supported time zone`);
+  } catch (error) {
+    // In the sandbox of Deno or Node.js, only the runtime has access to the zone.
+    if (isRecord(error) && (error["name"] === "NotCapable" || error["code"] === "ERR_ACCESS_DENIED"))
+      return runtimeZone;
+    return unknownZone(`the time zone is unreadable (${String(error)})`);
+  }
+}
+
+function zoneOf(name: string): TimeZone | null {
+  if (/^(|utc|gmt)$/i.test(name)) return utcZone;
+  if (/^(utc|gmt)[+-][0:]*[1-9]/i.test(name)) return null; // UTC-3 is east of Greenwich, the opposite of what it suggests
+  const directory = process.env["TZDIR"] || directories.find((path) => existsSync(path));
+  const path = resolve(directory ?? "/usr/share/zoneinfo", name);
+  const status = statSync(path, { throwIfNoEntry: false });
+  if (status !== undefined)
+    return status.isFile() && status.size <= fileBytesMax ? zoneOfFile(readFileSync(path)) : null;
+  if (name === defaultFile) return process.platform === "win32" ? runtimeZone : utcZone;
+  // Without a zone database, as in a minimal container, a name can only be meant for the runtime's own database.
+  return zoneOfRule(name) ?? (directory === undefined && isRuntimeZone(name) ? runtimeZone : null);
+}
+
+function isRuntimeZone(timeZone: string): boolean {
+  try {
+    const seasons = [0, 6].map((month) => new Date(Date.UTC(2026, month)));
+    return seasons.every((date) => date.toLocaleString("en", { timeZone }) === date.toLocaleString("en"));
+  } catch (error) {
+    if (error instanceof RangeError) return false;
+    throw error;
+  }
+}
+
+function unknownZone(cause: string): InvalidMoment {
+  return {
+    kind: "invalid",
+    reason: `${cause}: add an offset such as +03:00 to the time, or set TZ to a name such as Europe/Berlin`,
+  };
+}
