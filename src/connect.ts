@@ -22,6 +22,7 @@ export type {
   HistoryOptions,
   RangeOptions,
   ReadOptions,
+  SizeOptions,
   TlsFiles,
   WatchOptions,
   WatchSelection,

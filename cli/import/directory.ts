@@ -4,9 +4,9 @@ import { existsSync, lstatSync, readdirSync, realpathSync, statSync } from "node
 import { join, sep } from "node:path";
 import { fileBytes } from "../input/file_bytes.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { defaultCommandLimits } from "../../src/wire/limits.ts";
+import { commandHardLimits } from "../../src/wire/limits.ts";
 
-const { valueBytesMax } = defaultCommandLimits;
+const { valueBytesMax } = commandHardLimits;
 const batchFiles = 64;
 
 /** Metadata of git, macOS, ext4 and Kubernetes volumes (`..data`), which is not configuration. */

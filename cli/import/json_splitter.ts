@@ -6,8 +6,8 @@
 import { badLine } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
-/** The maximum size of one value. It applies to objects with many keys, since records are smaller. Bytes. */
-const valueBytesMax = 32 * 1024 * 1024;
+/** The maximum size of one JSON value: a record of 7.5 MiB with each byte escaped as `\u00NN`. Bytes. */
+const valueBytesMax = 48 * 1024 * 1024;
 
 export interface JsonPiece {
   /** The line on which it begins, from 1. */

@@ -25,10 +25,10 @@ const ifNoneMatch: Parameter = {
 };
 const conditions = { "If-Match": ifMatch, "If-None-Match": ifNoneMatch };
 
-/** The lease that a put attaches its key to. */
-const leaseParameters = {
+const putParameters = {
   lease: { description: "an existing lease: the key is deleted when it ends", schema: positive },
   ttl: { description: "grants a lease for the key alone, such as 30s", schema: text },
+  large: { description: "raises the limit on the value from 1 MiB to 7.5 MiB", schema: flag },
 };
 
 export const keyRoutes = {
@@ -45,7 +45,7 @@ export const keyRoutes = {
     summary: "Write one key",
     needs: "keys",
     takesId: true,
-    query: leaseParameters,
+    query: putParameters,
     headers: conditions,
     body: "bytes",
     response: "writeResult",
@@ -80,7 +80,7 @@ export const keyRoutes = {
     summary: "Write the key in the query",
     needs: "keys",
     takesId: true,
-    query: { key, ...leaseParameters },
+    query: { key, ...putParameters },
     headers: conditions,
     body: "bytes",
     response: "writeResult",

@@ -32,7 +32,7 @@ export const shapes = {
     repeatUnknown: "boolean",
   },
   tls: { ca: "checked", cert: "checked", key: "checked", mode: "checked", clientCertificates: "checked" },
-  put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number" },
+  put: { ...call, ifAbsent: "boolean", ifRevision: "number", lease: "number", ttlMs: "number", large: "boolean" },
   delete: { ...call, ifRevision: "number" },
   get: { ...read, revision: "number", at: "checked" },
   range: { ...read, revision: "number", at: "checked", limit: "number", keysOnly: "boolean" },

@@ -76,6 +76,11 @@ export interface LeaseOptions {
   readonly ttlMs?: number | undefined;
 }
 
+export interface SizeOptions {
+  /** Raises the limit on the value from 1 MiB to 7.5 MiB, to write back a value that came through the etcd API. */
+  readonly large?: boolean | undefined;
+}
+
 /** A write that took effect. */
 export interface WriteResult {
   readonly ok: true;

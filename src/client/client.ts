@@ -15,6 +15,7 @@ import type {
   HistoryOptions,
   RangeOptions,
   ReadOptions,
+  SizeOptions,
   TlsFiles,
   WatchOptions,
   WatchSelection,
@@ -125,23 +126,23 @@ export class Client {
   }
 
   /** Writes a value. Resolves once a majority has it on disk and it is applied. */
-  put(key: Bytes, value: Bytes, options?: CallOptions & LeaseOptions): Promise<WriteResult>;
+  put(key: Bytes, value: Bytes, options?: CallOptions & LeaseOptions & SizeOptions): Promise<WriteResult>;
   put(
     key: Bytes,
     value: Bytes,
-    options: CallOptions & LeaseOptions & Condition,
+    options: CallOptions & LeaseOptions & SizeOptions & Condition,
   ): Promise<WriteResult | ConditionFailed>;
   async put(
     key: Bytes,
     value: Bytes,
-    options: CallOptions & LeaseOptions & Partial<Condition> = {},
+    options: CallOptions & LeaseOptions & SizeOptions & Partial<Condition> = {},
   ): Promise<WriteResult | ConditionFailed> {
     checkFields(options, shapes.put, "put options", isCondition);
     const ifRevision = revisionOf(options);
     const plain = { key: bytesOf(key), value: bytesOf(value, "value"), ifRevision };
     const hasLease = options.lease !== undefined || options.ttlMs !== undefined;
     const command = hasLease ? { ...plain, ...leaseFieldsOf(options) } : plain;
-    const result = await this.run(putOperation(command), options);
+    const result = await this.run(putOperation(command, options), options);
     const missing = leaseError("put", result);
     if (missing !== null) throw outcomeError(missing);
     const failed = conditionFailureOf(result);

@@ -16,6 +16,8 @@ export interface Operation<T> {
   readonly operationName: string;
   /** The approximate size of the request or its response in a frame. */
   readonly bytes: number;
+  /** Set for a put above the default limit on values. Such a put fills a frame of its own. */
+  readonly hasLargeValue?: boolean;
   /** Appends exactly one command or query, again for each retry. Throws a {@link ProaError} if it is invalid. */
   encode(writer: ByteWriter): void;
   /** Decodes exactly one result, and keeps no view of the reader's buffer. Throws a `CorruptError`. */

@@ -28,6 +28,8 @@ export interface Call {
   readonly check?: Check | undefined;
   /** Makes the write of this call safe to retry. */
   readonly idempotency?: { readonly id: RequestId; readonly fingerprint: Uint8Array | null } | undefined;
+  /** Allows a value as large as the etcd API can store. */
+  readonly hasLargeValue?: boolean;
   /** Set if another node forwarded the call: the role in which it addressed this node. */
   readonly forwardedTo?: ForwardTarget | undefined;
 }
@@ -183,6 +185,7 @@ function send<T>(
     label,
     isFromLeader,
     isLocal,
+    hasLargeValue: call.hasLargeValue,
   };
   return new Promise((resolve, reject) => {
     context.pipeline.submit(request, (outcome) => {

@@ -17,12 +17,13 @@ import { groupZero } from "./group.ts";
 import type { ServiceLimits } from "./limits.ts";
 import type { ServiceRequest } from "./request.ts";
 
-type Sizes = "native" | "ceilings";
+type Sizes = "native" | "largeValues" | "ceilings";
 
 export class Validator {
   /** Indexed by feature level. Only the space `default` accepts commands that change the cluster. */
   private readonly byLevel: Record<Sizes, { readonly cluster: CommandLimits; readonly spaces: CommandLimits }[]> = {
     native: [],
+    largeValues: [],
     ceilings: [],
   };
 
@@ -32,14 +33,13 @@ export class Validator {
   ) {}
 
   /** Why `request` is invalid at feature level `level`, which defaults to the agreed level; null if it is valid. */
-  check(
-    { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller }: ServiceRequest,
-    level?: number,
-  ): ValidationFailure | null {
+  check(request: ServiceRequest, level?: number): ValidationFailure | null {
+    const { kind, body, count, group, isFromLeader, hops, hasOwnLimits, caller = anonymousCaller } = request;
     if (isFromLeader === true) return null; // checked when it is proposed
     // A forwarded request was checked against the limits of its protocol by the first node.
     const isForwarded = hops > 0 && (caller.user === null || caller.isForwarded);
-    const sizes = hasOwnLimits === true || isForwarded ? "ceilings" : "native";
+    const sizes =
+      hasOwnLimits === true || isForwarded ? "ceilings" : request.hasLargeValue === true ? "largeValues" : "native";
     const check =
       kind === "write" ? validateCommands(body, this.commandLimits(group, sizes, level)) : validateQueries(body);
     if (!check.ok) return check;
@@ -68,7 +68,7 @@ export class Validator {
     if (known === undefined) {
       const spaces = {
         ...(sizes === "ceilings" ? commandHardLimits : { valueBytesMax: this.limits.valueBytesMax }),
-
+        ...(sizes === "largeValues" && { valueBytesMax: commandHardLimits.valueBytesMax }),
         comparesRanges: level >= featureLevels.ranges,
         etcdCommands: level >= featureLevels.etcd,
         origins: level >= featureLevels.origins,

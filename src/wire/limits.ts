@@ -37,6 +37,11 @@ export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 
  */
 export const commandHardLimits = { valueBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 0xffff } as const;
 
+/** Whether only the etcd API, or a put that is marked as large, can write `value`. */
+export function isLargeValue(value: Uint8Array): boolean {
+  return value.length > defaultCommandLimits.valueBytesMax;
+}
+
 /** Why a batch was rejected before it had any effect, with the error code to report. */
 export interface ValidationFailure {
   readonly ok: false;

@@ -2,8 +2,8 @@
  * The frames on the WebSocket `/rpc`: one request or response each, matched by a client-chosen id. The body directly
  * follows its header and is returned as a view, never copied.
  *
- *     request    u8 version, u8 kind (0x80: a proof follows), u8 consistency, u8 hops, u32 requestId, u32 group,
- *                u32 timeoutMs, u32 count, [u16 length, proof] commands or queries
+ *     request    u8 version, u8 kind (0x80: a proof follows, 0x40: large), u8 consistency, u8 hops, u32 requestId,
+ *                u32 group, u32 timeoutMs, u32 count, [u16 length, proof] commands or queries
  *     response   u8 version, u8 status, u16 0, u32 requestId, u32 leader, u53 term, u53 revision, u53 appliedIndex,
  *                results or answers; unless the status is ok, the error as JSON
  *
@@ -37,6 +37,8 @@ export interface RpcRequestHeader {
   readonly count: number;
   /** A delegation token that identifies the user of a forwarded request, if the cluster has users. */
   readonly proof?: string;
+  /** Allows values as large as the etcd API can store. Nodes up to 0.3.0 reject such a frame. */
+  readonly hasLargeValue?: boolean | undefined;
 }
 
 export interface RpcRequest extends RpcRequestHeader {
@@ -70,6 +72,7 @@ export interface RpcResponse extends RpcResponseHeader {
 }
 
 const flagDelegationToken = 0x80;
+const flagLargeValue = 0x40;
 const utf8 = new TextEncoder();
 /** The kinds of requests, by their number on the wire. */
 export const requestKinds = ["", "write", "read", "watch", "status"] as const;
@@ -87,7 +90,9 @@ export function writeRequestHeader(
   assert(header.hops >= 0 && header.hops <= 0xff, "hops out of range");
   writer.u8(rpcVersion);
   const { proof } = header;
-  writer.u8(requestKinds.indexOf(header.kind) | (proof === undefined ? 0 : flagDelegationToken));
+  // A forwarded request has the higher limit without the flag, also on an older leader.
+  const large = header.hasLargeValue === true && header.hops === 0 ? flagLargeValue : 0;
+  writer.u8(requestKinds.indexOf(header.kind) | large | (proof === undefined ? 0 : flagDelegationToken));
   writer.u8(consistencies.indexOf(header.consistency));
   writer.u8(header.hops);
   writer.u32(requestId);
@@ -105,7 +110,7 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const reader = new ByteReader(frame);
   readVersion(reader);
   const first = reader.u8();
-  const kind = requestKinds[first & ~flagDelegationToken];
+  const kind = requestKinds[first & ~(flagDelegationToken | flagLargeValue)];
   if (kind === undefined || kind === "") throw new CorruptError("a kind of request that is not known");
   const consistency = consistencies[reader.u8()];
   if (consistency === undefined) throw new CorruptError("a consistency that is not known");
@@ -117,7 +122,8 @@ export function decodeRequest(frame: Uint8Array): RpcRequest {
   const count = reader.u32();
   const proof = (first & flagDelegationToken) === 0 ? null : new TextDecoder().decode(reader.bytes(reader.u16()));
   const body = reader.bytes(reader.remaining);
-  const request = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
+  const plain = { kind, consistency, hops, requestId, group, timeoutMs, count, body, inFrame: true };
+  const request = (first & flagLargeValue) === 0 ? plain : { ...plain, hasLargeValue: true };
   return proof === null ? request : { ...request, proof };
 }
 

@@ -137,6 +137,37 @@ test("a local time follows a zone file or a rule in TZ, and is rejected if it is
       expect(await sh(`${zone} proa get a --at 12:00`)).toMatch(/not a supported time zone.*exit 2$/s);
   }));
 
+test("revert, edit, export and import handle the largest keys and values that the etcd API can store", () =>
+  onNode(async ({ client, sh }) => {
+    const { id: lease } = await client.lease.grant({ ttlMs: 600_000 });
+    await client.put("app/empty", "");
+    await client.put(Buffer.concat([Buffer.from("app/"), Buffer.alloc(8188, 0xff)]), Buffer.alloc(1_300_000, 0xfe), {
+      large: true,
+      lease,
+    });
+    const { revision } = await client.put("app/zeros", new Uint8Array(7.5 * 1024 * 1024), { large: true });
+    await sh("proa kv export --prefix app/ >dump; proa del --prefix app/; proa put app/zeros 0");
+    const diff = `proa kv diff --prefix app/ --rev ${revision} --keys-only -q`;
+    expect(await sh(`proa kv revert --prefix app/ --rev ${revision}; ${diff}`)).toMatch(/^restored 3 keys.*\n$/);
+    expect((await client.range({ prefix: "app/" }, { keysOnly: true })).items.map((item) => item.lease)).toEqual([
+      0,
+      0,
+      lease,
+    ]);
+    expect(await sh(`proa del --prefix app/ -q; proa kv import dump -q; ${diff}`)).toBe("");
+    expect(await sh("EDITOR='truncate -s 2000000' proa kv edit app/zeros")).toMatch(/^ok/);
+    expect(await sh("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/exit 2$/);
+  }));
+
+test("revert detaches a key from a lease that it got without a change of its value", () =>
+  onNode(async ({ client, sh }) => {
+    await client.put("a", "1");
+    await client.put("a", "1", { ttlMs: 600_000 });
+    expect(await sh("proa kv revert a --dry-run")).toContain("+(lease: none)");
+    await sh("proa kv revert a");
+    expect(await client.get("a")).toMatchObject({ text: "1", lease: 0 });
+  }));
+
 test("a mistyped time, duration or setting is rejected with the correction", () =>
   onNode(async ({ sh }) => {
     for (const [line, correction] of [

@@ -21,20 +21,26 @@ test.skipIf(reason !== null)(
       async (cluster) => {
         const url = `http://${cluster.endpoint(1)}`;
         using client = connect({ endpoints: [url], timeoutMs: 30_000 });
-        await withNginx({ front, locations: `location /tools/proa/ { proxy_pass ${url}/; }` }, () =>
-          withPage(`http://${front}/tools/proa`, async (page) => {
-            await listsEarlierElections(page, client);
-            await keepsBytes(page, client);
-            await undoesDeletes(page, client);
-            await followsHiddenKey(page, client);
-            await linksToKeys(page, client);
-            await showsThePast(page, client, url);
-            await client.put("secret", "x");
-            await limitsUser(page, url);
-            await cluster.kill(1);
-            await page.getByText("Keys and values may be stale: no node responds").waitFor();
-            await page.getByRole("region", { name: "Puts: –" }).waitFor();
-          }),
+        await withNginx(
+          {
+            front,
+            locations: `location /tools/proa/ { proxy_pass ${url}/; client_max_body_size 8m; client_body_buffer_size 8m; }`,
+          },
+          () =>
+            withPage(`http://${front}/tools/proa`, async (page) => {
+              await listsEarlierElections(page, client);
+              await keepsBytes(page, client);
+              await undoesDeletes(page, client);
+              await followsHiddenKey(page, client);
+              await linksToKeys(page, client);
+              await showsThePast(page, client, url);
+              await rejectsRepeatedTime(page);
+              await client.put("secret", "x");
+              await limitsUser(page, url);
+              await cluster.kill(1);
+              await page.getByText("Keys and values may be stale: no node responds").waitFor();
+              await page.getByRole("region", { name: "Puts: –" }).waitFor();
+            }),
         );
       },
       1,
@@ -79,8 +85,13 @@ async function keepsBytes(page: Page, client: Client): Promise<void> {
   }
 }
 
-/** The key is the only one in the store, and the second time it has a TTL. */
+/** The key is the only one in the store, first with a large value, and last with a TTL. */
 async function undoesDeletes(page: Page, client: Client): Promise<void> {
+  const large = await client.put("app/file", "x".repeat(1_100_000), { large: true });
+  await page.getByText(`only if still at revision ${large.revision}`).waitFor();
+  await click(page, "Delete");
+  await click(page, "Undo delete");
+  await page.getByText(`only if still at revision ${large.revision + 2}`).waitFor();
   for (const options of [{}, { ttlMs: 600_000 }]) {
     const { revision } = await client.put("app/file", Uint8Array.of(255, 13), options);
     await page.getByText(`only if still at revision ${revision}`).waitFor();
@@ -151,6 +162,17 @@ async function showsThePast(page: Page, client: Client, url: string): Promise<vo
   await click(page, "Show the current keys");
   await page.locator("pre", { hasText: "newest" }).waitFor();
   await client.put("app/file", "newer");
+}
+
+async function rejectsRepeatedTime(page: Page): Promise<void> {
+  const browser = await page.context().newCDPSession(page);
+  await browser.send("Emulation.setTimezoneOverride", { timezoneId: "Europe/Berlin" });
+  const present = page.url();
+  await page.goto(`${present}&at=2024-10-27T02:30`);
+  await page.getByText("occurs twice").waitFor();
+  await page.goto(`${present}&at=2024-10-27T01:30Z`);
+  await page.getByText("as they were at 2024-10-27 02:30:00+01:00").waitFor();
+  await click(page, "Show the current keys");
 }
 
 async function limitsUser(page: Page, url: string): Promise<void> {

@@ -103,7 +103,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     to: /^src\/(client\/(space_path|leases\/lock_entries)|net\/tls\/instant)\.ts$/,
     because: "pure helpers that the commands use too",
   },
-  { from: /^src\/(doctor|ui\/page)\//, to: /^src\/wire\/level\.ts$/, because: "mod.ts does not load in a browser" },
+  {
+    from: /^src\/(doctor|ui\/page)\//,
+    to: /^src\/wire\/(level|limits)\.ts$/,
+    because: "mod.ts does not load in a browser",
+  },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },

@@ -7,8 +7,13 @@ import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
 /** `before` is null for an added key, `after` for a deleted key. */
 export interface Change {
   readonly key: Uint8Array;
-  readonly before: { readonly value: Uint8Array } | null;
-  readonly after: { readonly value: Uint8Array } | null;
+  readonly before: Version | null;
+  readonly after: Version | null;
+}
+
+interface Version {
+  readonly value: Uint8Array;
+  readonly lease?: number | undefined;
 }
 
 const signs = { added: "+", changed: "~", deleted: "-" } as const;
@@ -48,6 +53,8 @@ export async function printChanges(
 }
 
 function valueLines({ before, after }: Change): readonly string[] {
+  if (before?.lease !== undefined && after?.lease !== undefined && Buffer.compare(before.value, after.value) === 0)
+    return [`-(lease: ${before.lease || "none"})`, `+(lease: ${after.lease || "none"})`];
   const [older, newer] = [before && utf8Text(before.value), after && utf8Text(after.value)];
   if (older !== null && newer !== null && (older + newer).includes("\n")) {
     const patch = structuredPatch("", "", older, newer, "", "", { context: 2, maxEditLength: editsMax });

@@ -259,7 +259,7 @@ function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["comman
 
 function itemOf(pair: Pair, request: ImportRequest): Item {
   try {
-    return { operation: putOperation(commandOf(pair, request)) };
+    return { operation: putOperation(commandOf(pair, request), { large: true }) };
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     const location = pair.line === 0 ? `the key "${displayKey(pair.command.key)}"` : `line ${pair.line}`;

@@ -126,5 +126,7 @@ async function retryUntilApplied(
 }
 
 function operationOf({ key, value }: EtcdChange): ReturnType<typeof putOperation> {
-  return value === null ? deleteOperation({ key, ifRevision: null }) : putOperation({ key, value, ifRevision: null });
+  return value === null
+    ? deleteOperation({ key, ifRevision: null })
+    : putOperation({ key, value, ifRevision: null }, { large: true });
 }

@@ -30,6 +30,7 @@ const emptyRevision = 1;
 const skipReasons = {
   conflict: "it has been changed since",
   lease_expired: "its lease has ended",
+  too_large: "its old value exceeds 7.5 MiB, or 1 MiB on a node of version 0.3.0 or older",
   lock: "it belongs to a lock",
 } as const;
 
@@ -62,7 +63,7 @@ export async function revertKeys(
     output.note(`${request.dryRun ? "would revert" : "reverting"} to ${pointText(span.from, span.from_time)}${end}`);
   }
   if (request.dryRun) {
-    const reverseChanges = differences(client, selection, { from: span.until, until: span.from });
+    const reverseChanges = differences(client, selection, { from: span.until, until: span.from }, { leases: true });
     await printChanges(reverseChanges, { output, fields: { dry_run: true, ...span } });
     return;
   }
@@ -73,7 +74,7 @@ export async function revertKeys(
   const counts = { restored: 0, deleted: 0, unchanged: 0 };
   const skipped: object[] = [];
   try {
-    for await (const { key, outcome } of revert(client, differences(client, selection, span))) {
+    for await (const { key, outcome } of revert(client, differences(client, selection, span, { leases: true }))) {
       if (outcome === "restored" || outcome === "deleted" || outcome === "unchanged") counts[outcome]++;
       else {
         skipped.push({ ...jsonBytes("key", key), reason: outcome });

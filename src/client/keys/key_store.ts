@@ -7,6 +7,7 @@ import type {
   LeaseOptions,
   RangeOptions,
   ReadOptions,
+  SizeOptions,
   WatchOptions,
   WatchSelection,
   WriteResult,
@@ -15,7 +16,7 @@ import type { WatchedRevision } from "../watch/watch.ts";
 import type { Bytes, KeyValue } from "./key_value.ts";
 import type { Selection } from "./selection.ts";
 
-export type PutOptions = CallOptions & LeaseOptions & Partial<Condition>;
+export type PutOptions = CallOptions & LeaseOptions & SizeOptions & Partial<Condition>;
 export type DeleteOptions = CallOptions & { readonly ifRevision?: number };
 
 export interface KeyStore {

@@ -3,7 +3,9 @@ import type { ByteReader } from "../../lib/byte_reader.ts";
 import { successor } from "../../lib/key_order.ts";
 import {
   validateBoundLength,
+  commandHardLimits,
   defaultCommandLimits,
+  isLargeValue,
   validateKeyLength,
   readGetResponse,
   readHistoryResponse,
@@ -37,9 +39,13 @@ const overheadBytes = 32;
 const getBytes = 256;
 const rangeBytes = 64 * 1024;
 
-export function putOperation(command: PutCommand): Operation<CommandResult> {
+export function putOperation(
+  command: PutCommand,
+  options?: { readonly large?: boolean | undefined },
+): Operation<CommandResult> {
   const { key, value } = command;
-  check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, defaultCommandLimits));
+  const limits = options?.large === true ? commandHardLimits : defaultCommandLimits;
+  check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, limits));
   if (command.ttlMs !== undefined) check(validateTtl("put", command.ttlMs));
   return new Put(command);
 }
@@ -52,6 +58,10 @@ class Put implements Operation<CommandResult> {
 
   constructor(private readonly command: PutCommand) {
     this.bytes = overheadBytes + command.key.length + command.value.length;
+  }
+
+  get hasLargeValue(): boolean {
+    return isLargeValue(this.command.value);
   }
 
   get operationName(): string {

@@ -1,20 +1,23 @@
 /** Compares a range at two revisions, and undoes the differences with conditional writes. */
-import { txnOperationsMax } from "../../wire/mod.ts";
+import { isLargeValue, txnOperationsMax } from "../../wire/mod.ts";
 import type { Client } from "../client.ts";
 import { isLockKey } from "../leases/lock.ts";
 import { NotAppliedError } from "../outcomes.ts";
+import type { KeyStore } from "./key_store.ts";
 import type { KeyValue } from "./key_value.ts";
 import type { Selection } from "./selection.ts";
 
-/** A key whose value differs between two revisions; null where it did not exist. */
+/** A key that differs between two revisions; null where it did not exist. */
 export interface Difference {
   readonly key: Uint8Array;
   readonly before: KeyValue | null;
   readonly after: KeyValue | null;
 }
 
-/** `unchanged`: the key has its old value already. The last three are the reasons why a key was not reverted. */
-export type RevertOutcome = "restored" | "deleted" | "unchanged" | "conflict" | "lease_expired" | "lock";
+type WriteFailure = "conflict" | "lease_expired" | "too_large";
+
+/** `unchanged`: the key has its old value already. The outcomes after it are the reasons why a key was not reverted. */
+export type RevertOutcome = "restored" | "deleted" | "unchanged" | WriteFailure | "lock";
 
 export interface RevertResult {
   readonly key: Uint8Array;
@@ -24,11 +27,15 @@ export interface RevertResult {
 const batchBytesMax = 512 * 1024;
 const batchesInFlightMax = 16;
 
-/** The differences in key order, in bounded memory. Rejects with COMPACTED or FUTURE_REVISION. */
+/**
+ * The keys whose values differ, or with `leases` also their leases, in key order and in bounded memory. Rejects with
+ * COMPACTED or FUTURE_REVISION.
+ */
 export async function* differences(
   client: Client,
   selection: Selection,
   { from, until }: { readonly from: number; readonly until: number },
+  { leases = false } = {},
 ): AsyncGenerator<Difference, void, void> {
   const [older, newer] = [client.scan(selection, { revision: from }), client.scan(selection, { revision: until })];
   const next = async (items: typeof older): Promise<KeyValue | null> => (await items.next()).value ?? null;
@@ -38,7 +45,7 @@ export async function* differences(
     const [before, after] = [order <= 0 ? left : null, order >= 0 ? right : null];
     const key = (before ?? after)?.key;
     if (key === undefined) return;
-    if (!haveSameValue(before, after)) yield { key, before, after };
+    if (!haveSameValue(before, after) || (leases && before?.lease !== after?.lease)) yield { key, before, after };
     if (before !== null) left = await next(older);
     if (after !== null) right = await next(newer);
   }
@@ -59,6 +66,10 @@ export async function* revert(
   for await (const change of changes) {
     if (isLockKey(change.key)) {
       yield { key: change.key, outcome: "lock" }; // deleting the holder's key would give the lock a second holder
+      continue;
+    }
+    if (change.before !== null && isLargeValue(change.before.value)) {
+      yield* await revertBatch(client, [change]);
       continue;
     }
     const size = 2 * change.key.length + (change.before?.value.length ?? 0);
@@ -85,15 +96,19 @@ async function revertBatch(client: Client, batch: readonly Difference[]): Promis
     return batch.map(({ key, before }) => ({ key, outcome: before === null ? "deleted" : "restored" }));
   const [only] = batch;
   if (only !== undefined && batch.length === 1) {
-    const isDone = haveSameValue(only.before, await client.get(only.key));
+    const current = await client.get(only.key);
+    // A key that is registered again under a new lease needs no revert, but a permanent key must not expire.
+    const isDone = haveSameValue(only.before, current) && (only.before?.lease !== 0 || current?.lease === 0);
     return [{ key: only.key, outcome: isDone ? "unchanged" : failure }];
   }
   const halves = [batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1)];
   return (await Promise.all(halves.map((half) => revertBatch(client, half)))).flat();
 }
 
-async function tryBatch(client: Client, batch: readonly Difference[]): Promise<"conflict" | "lease_expired" | null> {
+async function tryBatch(client: Client, batch: readonly Difference[]): Promise<WriteFailure | null> {
+  const [first] = batch;
   try {
+    if (first?.before && isLargeValue(first.before.value)) return await tryLarge(client, first.before, first.after);
     const { succeeded } = await client.txn({
       if: batch.map(({ key, after }) => ({ key, modRevision: after?.modRevision ?? 0 })),
       then: batch.map(({ key, before }) =>
@@ -103,6 +118,19 @@ async function tryBatch(client: Client, batch: readonly Difference[]): Promise<"
     return succeeded ? null : "conflict";
   } catch (error) {
     if (error instanceof NotAppliedError && error.code === "LEASE_NOT_FOUND") return "lease_expired";
+    throw error;
+  }
+}
+
+/** A transaction cannot hold a large value. */
+async function tryLarge(store: KeyStore, before: KeyValue, after: KeyValue | null): Promise<WriteFailure | null> {
+  const condition = after === null ? { ifAbsent: true as const } : { ifRevision: after.modRevision };
+  try {
+    const options = { ...condition, lease: before.lease || undefined, large: true };
+    return (await store.put(before.key, before.value, options)).ok ? null : "conflict";
+  } catch (error) {
+    // An older node finds the request invalid, and a snapshot of etcd can hold a value above every limit.
+    if (error instanceof NotAppliedError && ["TOO_LARGE", "INVALID_REQUEST"].includes(error.code)) return "too_large";
     throw error;
   }
 }

@@ -1,5 +1,6 @@
 /** Read-modify-write by compare-and-set, and the arithmetic of counters. */
 import { assert } from "../../lib/assert.ts";
+import { isLargeValue } from "../../wire/mod.ts";
 import { checkFields, isCondition, shapes } from "../arguments.ts";
 import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
@@ -113,8 +114,9 @@ export async function replace(
 ): Promise<number | null> {
   const condition =
     found === null ? { ifAbsent: true as const } : { ifRevision: found.modRevision, lease: found.lease || undefined };
+  const large = found !== null && isLargeValue(found.value);
   try {
-    const { ok, revision } = await store.put(key, value, { ...options, ...condition });
+    const { ok, revision } = await store.put(key, value, { ...options, ...condition, large });
     return ok ? revision : null;
   } catch (error) {
     if (error instanceof NotAppliedError && error.code === "LEASE_NOT_FOUND") return null; // the key expired meanwhile

@@ -171,14 +171,14 @@ export class Pipeline {
       if (call.pin?.allows(history) === false) this.fail(call, otherHistoryError(call.operation.operationName));
     if (!frame.isWaiting) return;
     frame.removeEnded();
-    const { kind, consistency } = frame.first;
+    const { kind, consistency, hasLargeValue } = frame.first;
     if (kind === "write") frame.id ??= this.ids?.next(router.appliedIndex) ?? null;
     writer.reset();
     const count = frame.encode(writer);
     for (const call of frame.calls) if (call.phase === "waiting") call.phase = "sent";
     const request = { kind, consistency, hops: 0, group: 0, timeoutMs: this.responseTimeoutMs(frame), count };
     const sentAt = this.options.clock.now();
-    connection.request({ ...request, body: writer.peek() }, (outcome) => {
+    connection.request({ ...request, hasLargeValue, body: writer.peek() }, (outcome) => {
       if (outcome.kind === "done") {
         router.discovery.measure(this.options.clock.now() - sentAt);
         for (const { pin } of frame.calls) if (pin !== null) pin.history ??= history;

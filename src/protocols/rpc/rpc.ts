@@ -131,7 +131,9 @@ class RpcSession implements WebSocketReceiver {
   message(frame: Uint8Array): void {
     if (this.closed || this.isTooSlow()) return;
     const request = this.decode(frame);
-    if (frame.length > this.options.context.limits.messageBytesMax && (request?.hops ?? 0) === 0)
+    const mayBeLarge =
+      request !== null && (request.hops > 0 || (request.kind === "write" && request.hasLargeValue === true));
+    if (frame.length > this.options.context.limits.messageBytesMax && !mayBeLarge)
       return this.drop(1009, "the message is too large");
     if (request === null) return;
     const { context, caller } = this.options;

@@ -334,7 +334,11 @@ export type LeaseChoice = { readonly ttl: string } | { readonly lease: number } 
 export function putKey(
   key: Bytes,
   value: Uint8Array<ArrayBuffer>,
-  { expected, leaseChoice }: { readonly expected: ExpectedRevision; readonly leaseChoice: LeaseChoice },
+  {
+    expected,
+    leaseChoice,
+    isLarge,
+  }: { readonly expected: ExpectedRevision; readonly leaseChoice: LeaseChoice; readonly isLarge: boolean },
 ): Promise<ApiResponse<{ readonly revision: number }>> {
   const leaseQuery =
     leaseChoice === null
@@ -342,7 +346,7 @@ export function putKey(
       : "ttl" in leaseChoice
         ? `&ttl=${encodeURIComponent(leaseChoice.ttl)}`
         : `&lease=${leaseChoice.lease}`;
-  return request(pathInSpace(`kv?key=${percentEncoded(key)}${leaseQuery}`), {
+  return request(pathInSpace(`kv?key=${percentEncoded(key)}${leaseQuery}${isLarge ? "&large=true" : ""}`), {
     method: "PUT",
     headers: condition(expected),
     body: value,

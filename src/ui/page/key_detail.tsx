@@ -1,4 +1,5 @@
 /** One key: its value, its lease and its history. A delete is a compare-and-set unless that is switched off. */
+import { isLargeValue } from "../../wire/limits.ts";
 import * as api from "./api.ts";
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -143,6 +144,7 @@ function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly rev
     const lease = isOrphaned ? 0 : (version.lease ?? 0);
     const response = await api.putKey(name, valueOf(version), {
       expected: null,
+      isLarge: isLargeValue(valueOf(version)),
       leaseChoice: lease === 0 ? null : { lease },
     });
     if (!response.ok && response.code === "LEASE_NOT_FOUND") orphaned.value = version;

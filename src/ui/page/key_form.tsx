@@ -1,6 +1,7 @@
 /** The form that puts a new key or edits an existing one. An edit is a compare-and-set unless that is switched off. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { isLargeValue } from "../../wire/limits.ts";
 import * as api from "./api.ts";
 import { type Bytes, bytesOfText, fromUint8Array, textOf, toUint8Array, valueOf } from "./bytes.ts";
 import { Editor } from "./editor.tsx";
@@ -139,7 +140,8 @@ async function put(
       : isConditional.value
         ? edited.version.mod_revision
         : undefined;
-  const response = await api.putKey(key, value, { expected, leaseChoice });
+  const isLarge = edited !== undefined && isLargeValue(valueOf(edited.version)) && isLargeValue(value);
+  const response = await api.putKey(key, value, { expected, leaseChoice, isLarge });
   if (!response.ok)
     return edited === undefined && response.code === "PRECONDITION_FAILED"
       ? "Nothing was changed: the key already exists"

@@ -6,7 +6,14 @@ import type { ServerResponse } from "../../../net/http/response.ts";
 import type { Consistency } from "../../../store/groups/mod.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
 import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
-import { type CommandResult, type KeyRange, leaseError, readGrantedLease, validateTtl } from "../../../wire/mod.ts";
+import {
+  type CommandResult,
+  type KeyRange,
+  commandHardLimits,
+  leaseError,
+  readGrantedLease,
+  validateTtl,
+} from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
 import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
 import {
@@ -31,7 +38,7 @@ const keyPathPrefix = "/v1/kv/";
 
 const consistencies = ["linearizable", "lease", "stale"] as const;
 const booleans = ["true", "false"] as const;
-const leaseParameters = ["lease", "ttl"];
+const putParameters = ["lease", "ttl", "large"];
 const rangeParameters = ["prefix", "start", "end"];
 const limitMax = 0xffff_ffff;
 
@@ -39,7 +46,7 @@ const limitMax = 0xffff_ffff;
 export const getKeyInPath: Handler = (exchange) =>
   getKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, ["consistency", "revision", "at"]));
 export const putKeyInPath: Handler = (exchange) =>
-  putKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, leaseParameters));
+  putKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, putParameters));
 export const deleteKeyInPath: Handler = (exchange) => deleteKey(exchange, keyInPath(exchange, []));
 
 /** `GET /v1/kv`: one key with `?key=`, else a range. */
@@ -59,7 +66,7 @@ export const getInQuery: Handler = (exchange) => {
 
 /** `PUT /v1/kv?key=`. */
 export const putInQuery: Handler = (exchange) => {
-  const query = parseQuery(exchange.target.query, ["key", ...leaseParameters]);
+  const query = parseQuery(exchange.target.query, ["key", ...putParameters]);
   const key = bytesParameter(query, "key");
   if (key === null) throw invalidRequest("put", "no key is given", "PUT /v1/kv/{key}, or ?key= in the query");
   return putKey(exchange, key, query);
@@ -106,11 +113,16 @@ async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
   const { context, request, deadline } = exchange;
   const leaseOptions = leaseOptionsOf(query);
   const condition = conditionOf(exchange, "put");
-  const bytesMax = context.limits.valueBytesMax;
+  const hasLargeValue = choiceParameter(query, "large", booleans) === "true";
+  const bytesMax = (hasLargeValue ? commandHardLimits : context.limits).valueBytesMax;
   const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
   const result = requireApplied(
     "put",
-    await writeKey(idempotent(exchange), { kind: "put", key, value, ...leaseOptions }, condition),
+    await writeKey(
+      idempotent(hasLargeValue ? { ...exchange, hasLargeValue } : exchange),
+      { kind: "put", key, value, ...leaseOptions },
+      condition,
+    ),
   );
   const revisions = { revision: result.revision, mod_revision: result.modRevision };
   const lease = "ttlMs" in leaseOptions ? { lease: readGrantedLease(result).id } : {};
