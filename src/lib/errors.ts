@@ -101,6 +101,7 @@ export const errorReasons = [
   "unknown_route",
   "unreadable_file",
   "other_history",
+  "unreliable_time",
 ] as const;
 
 export type ErrorReason = (typeof errorReasons)[number];

@@ -43,7 +43,11 @@ export async function chosenRevision(
     if (reason === "future_time")
       throw error.with({ message, hint: `give a time in the past, such as: ${command.readAt(["--at", "1m"])}` });
     if (revision === undefined) throw error.with({ message });
-    throw error.with({ message, hint: `use the nearest readable revision: ${command.readAt(["--rev", revision])}` });
+    const advice =
+      reason === "unreliable_time"
+        ? "the recorded times suggest this revision, which may be too old"
+        : "use the nearest readable revision";
+    throw error.with({ message, hint: `${advice}: ${command.readAt(["--rev", revision])}` });
   }
 }
 

@@ -49,6 +49,10 @@ export async function revisionAt(call: Call, timeMs: number, consistency: Consis
   const { outcome, revision } = result;
   const recorded = result.second === null ? null : timeText(1000 * result.second);
   const hint = `read at revision ${revision} instead`;
+  const unreliable = (reason: string): ProaError =>
+    unknown(reason, `the recorded times suggest revision ${revision}, which may be too old`, revision).with({
+      reason: "unreliable_time",
+    });
   switch (outcome) {
     case "found":
       return revision;
@@ -62,21 +66,17 @@ export async function revisionAt(call: Call, timeMs: number, consistency: Consis
       throw unknown(`${start}; ${cause}`, hint, revision);
     }
     case "unrecorded":
-      throw unknown(
+      throw unreliable(
         recorded === null
           ? `the revisions after ${revision} have no time, as happens if the leader's clock was set back`
           : `the times up to ${recorded} are unreliable, because the leader's clock was set back afterwards`,
-        hint,
-        revision,
       );
     case "ahead":
       // The query may have waited, for example for an election, while newer revisions were written.
       if ((result.second ?? Infinity) <= secondOf(call.context.platform.wallTime()) + clockSkewSecondsMax)
         return revisionAt(call, timeMs, consistency);
-      throw unknown(
+      throw unreliable(
         `a revision after ${revision} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
-        hint,
-        revision,
       );
     default:
       return unreachable(outcome);
