@@ -178,3 +178,22 @@ test("an idle space notices that its leader's clock was set back", () =>
     await wait(cluster, 10_000);
     expect(await failure(team.get("a", { at: "8s" }))).toMatch(/^TIME_UNKNOWN .* set back/);
   }));
+
+test("restarts and elections during writes leave the earlier times readable", () =>
+  withTimes(async ({ cluster, client, newSession }) => {
+    await client.admin.createSpace({ name: "team" });
+    const clients = [client, newSession({ space: "team" }).library];
+    for (const each of clients) await each.put("a", "old");
+    const at = new Date(wallEpochMs + cluster.timeline.now);
+    await wait(cluster, 2000);
+    for (let round = 0; round < 4; round++) {
+      const writes = clients.map(async (each) => {
+        for (let count = 0; count < 5; count++) await each.put(`k${count}`, "1", { ttlMs: 1000 });
+      });
+      await wait(cluster, 3 * round);
+      for (const host of cluster.hosts)
+        if (host.node !== null && (round % 2 === 0 || host === cluster.leader)) cluster.kill(host);
+      await Promise.all(writes);
+    }
+    for (const each of clients) expect(await each.revision({ at })).toBe(2);
+  }));
