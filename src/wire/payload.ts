@@ -87,18 +87,10 @@ const upgradeNeeded = validationFailure(
 function validateCommand(cursor: CommandCursor, limits: CommandLimits): ValidationFailure | null {
   switch (cursor.kind) {
     case "put":
-      return (
-        validateKeyLength("put", cursor.keyLength) ??
-        validateValueLength("put", cursor.restLength, limits) ??
-        (cursor.ttlMs === 0 ? null : validateTtl("put", cursor.ttlMs))
-      );
     case "delete":
-      return validateKeyLength("delete", cursor.keyLength);
     case "deleteRange":
-      return (
-        validateBoundLength("delete", "start", cursor.keyLength) ??
-        validateBoundLength("delete", "end", cursor.restLength)
-      );
+    case "query":
+      return validateOperation(cursor, limits);
     case "set":
       return validateSet(cursor.body(), limits);
     case "txn":
@@ -107,8 +99,6 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
       const { origin, commands } = decodeOnce(cursor.body());
       return origin !== undefined && limits.origins !== true ? upgradeNeeded : validateOnceBatch(commands, limits);
     }
-    case "query":
-      return validateQuery(decodeQuery(cursor.body()));
     case "lease": {
       const command = decodeLease(cursor.body());
       const needsLevel = command.kind === "grant" && command.etcd !== undefined && limits.etcdCommands !== true;
@@ -152,6 +142,27 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
   }
 }
 
+/** Validates one of the commands that a transaction can hold. */
+export function validateOperation(cursor: CommandCursor, limits: CommandLimits): ValidationFailure | null {
+  switch (cursor.kind) {
+    case "put":
+      return (
+        validateKeyLength("put", cursor.keyLength) ??
+        validateValueLength("put", cursor.restLength, limits) ??
+        (cursor.ttlMs === 0 ? null : validateTtl("put", cursor.ttlMs))
+      );
+    case "delete":
+      return validateKeyLength("delete", cursor.keyLength);
+    case "deleteRange":
+      return (
+        validateBoundLength("delete", "start", cursor.keyLength) ??
+        validateBoundLength("delete", "end", cursor.restLength)
+      );
+    default:
+      return validateQuery(decodeQuery(cursor.body()));
+  }
+}
+
 function validateSet(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
   const settings = decodeSettings(body);
   const failure = validateSettings(settings);
@@ -172,7 +183,7 @@ function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFai
       "UPGRADE_NEEDED",
       "Cannot compare ranges: the cluster has not agreed on the required feature level",
     );
-  const failure = validateTxn(txn, (operation) => validateCommand(operation, limits), limits.txnOperationsMax);
+  const failure = validateTxn(txn, (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
   if (failure !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return failure;
   return validateTxn(txn, () => null) === null ? null : upgradeNeeded; // Older builds know only the default limit.
 }

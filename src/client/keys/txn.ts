@@ -8,7 +8,8 @@ import {
   leaseError,
   readResult,
   readTxnResult,
-  validateCommands,
+  validateOperation,
+  validateTxn,
   writeTxn,
   writeTxnQuery,
 } from "../../wire/mod.ts";
@@ -79,10 +80,11 @@ export function txnOperation(txn: Txn): Operation<TxnOutcome> {
   const branches = { then: (txn.then ?? []).map(stepOf), else: (txn.else ?? []).map(stepOf) };
   const encoded = new ByteWriter();
   const compare = (txn.if ?? []).map(comparisonOf);
-  writeTxn(encoded, { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) });
+  const parts = { compare, then: bytesOfSteps(branches.then), else: bytesOfSteps(branches.else) };
+  writeTxn(encoded, parts);
   const command = encoded.take();
-  const check = validateCommands(command, { ...defaultCommandLimits, comparesRanges: true });
-  if (!check.ok) throw new NotAppliedError(check.code, check.message);
+  const failure = validateTxn(parts, (operation) => validateOperation(operation, defaultCommandLimits));
+  if (failure !== null) throw new NotAppliedError(failure.code, failure.message);
   return {
     kind: "write",
     consistency: "linearizable",
