@@ -36,6 +36,9 @@ export function askDuringAlarm(api: DescribedApi): Promise<void> {
     await api.ask(url, "PATCH /v1/settings", json(schedule));
     await api.ask(url, "GET /v1/settings");
     await askUntil(api, url, "GET /v1/backup", '"last":{');
+    for (const target of ["other", "backups"])
+      await api.ask(url, "PATCH /v1/settings", json({ backup_to: `${directory}/${target}`, backup_interval: "1s" }));
+    await askUntil(api, url, "GET /v1/backup", '"unpruned"');
     const alarm = { method: "POST", ...json({ action: "ACTIVATE", memberID: 1, alarm: "NOSPACE" }) };
     await (await fetch(`http://127.0.0.1:${etcdPort}/v3/maintenance/alarm`, alarm)).text();
     for (const call of ["GET /api/status", "GET /v1/nodes"]) await askUntil(api, url, call, "NOSPACE");
