@@ -1,6 +1,6 @@
 /** Backup, restore, recovery and comparison of replicas, as calls and through the commands of the store. */
 import { expect, test } from "bun:test";
-import { readdirSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { recoverReplica, type Replica, restoreReplica } from "../../src/raft_library.ts";
@@ -104,6 +104,14 @@ test("the sample of a replica's backup is restored", () =>
   withReplicas(1, async (start, [servers], directory) => {
     await restoreReplica({ file: fileOf("replica_backup.snapshot"), id: 1, servers, data: join(directory, "1") });
     await expectWhole(await start(1));
+  }));
+
+test("the sample of codec.json selects the conversions of version 0.2.0", () =>
+  withReplicas(1, async (start, _servers, directory) => {
+    await (await start(1)).stop();
+    writeFileSync(join(directory, "1", "codec.json"), '{"format":1,"exact_values":false}\n');
+    const { service } = await start(1);
+    expect((await (await fetch(`http://${service}/v1/status`)).json()).exact_values).toBe(false);
   }));
 
 test("doctor names the replica whose code has diverged, also under writes", () =>
