@@ -43,9 +43,16 @@ export function keyIdOf(pem: string): string {
 }
 
 export function certificateDetails(certificate: X509Certificate): CertificateDetails {
-  // An empty name is valid (RFC 5280 §4.1.2.6), and the runtimes report it as undefined despite their types.
-  const names: Partial<X509Certificate> = certificate;
-  const { subject = "", issuer = "" } = names;
+  const textOf = (field: "subject" | "issuer"): string => {
+    // An empty name is valid (RFC 5280 §4.1.2.6), and the runtimes report it as undefined despite their types.
+    const names: Partial<X509Certificate> = certificate;
+    try {
+      return names[field] ?? "";
+    } catch {
+      return `CN=${namesIn(certificate.raw)[field].commonName ?? ""}`; // Deno cannot print every string type
+    }
+  };
+  const [subject, issuer] = [textOf("subject"), textOf("issuer")];
   const { subjectAltName, serialNumber, fingerprint256, ca } = certificate;
   const alternativeNames = alternativeNamesOf(subjectAltName ?? "");
   const decoded = namesIn(certificate.raw);
