@@ -99,7 +99,10 @@ class ClientsOfSpace {
     const credentials = credentialsOfCall(call);
     const { authorization, certificate, lacksCertificate, commonName } = credentials;
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
-    if (authorization !== null && (authorization.length > cachedTokenLengthMax || /^\s*basic\s/i.test(authorization)))
+    if (
+      authorization !== null &&
+      (authorization.length > "Bearer ".length + cachedTokenLengthMax || /^\s*basic\s/i.test(authorization))
+    )
       return this.contextFor(new Caller(client.address, credentials));
     const name = [client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join("\n");
     const known = this.known.get(name);
