@@ -10,8 +10,8 @@ export const wholeNodeMutants: readonly Mutant[] = [
     "a node that is behind authorizes under an old policy",
     {
       file: "src/protocols/rest/routes.ts",
-      find: "if (access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;",
-      replace: "if (access !== null) return null;",
+      find: "access.freshness.hasCaughtUp(groupOf() ?? groupZero)) return null;",
+      replace: "access !== null) return null;",
     },
     {
       file: "src/service/call.ts",

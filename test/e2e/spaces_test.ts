@@ -50,7 +50,7 @@ test(
     for (const id of cluster.ids) cluster.start(id);
     await cluster.leader();
     expect(await out("kv", "history", "--space", "a", "k")).toBe("4\tput\ta3\n3\tput\ta2\n2\tput\ta1\n");
-    expect(await out("kv", "put", "--space", "b", "k", "b3")).toBe("ok rev=4\n");
+    expect(await out("kv", "put", "--space", "b", "k", "b3")).toBe("ok rev=1000000004\n");
     expect((await fetch(`http://${cluster.endpoint(1)}/v1/kv/k`)).status).toBe(404);
 
     // And what is on one disk makes a cluster of that node alone.

@@ -248,7 +248,9 @@ async function faultsOf(sent: readonly Sent[], { serves }: NodeState, { isBehind
     const outcome = await attempt.outcome;
     const mayServe = (isAllowed && !isBehind) || (serves !== undefined && sample[serves] === true);
     if (outcome === "served" && !mayServe) faults.push(`${title}: served`);
-    if (isBehind && /"revision"|x-proa-revision|key_count/.test(attempt.received)) faults.push(`${title}: revision`);
+    // A node that is behind reports zeros, so that the fields keep their types.
+    if (isBehind && /"revision"(?!:0[,}])|x-proa-revision|key_count(?!":0[,}])/.test(attempt.received))
+      faults.push(`${title}: revision`);
     // On a current node the table itself is tested: each sample reaches the permission check, and fails only there.
     const isAbsent = /\/v1\/demo|frame write .*team/.test(title) && outcome !== "denied";
     if (serves === undefined && !isAbsent && outcome !== "cut off" && (outcome === "denied") === isAllowed)

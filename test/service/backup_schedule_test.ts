@@ -222,7 +222,7 @@ for (const [cause, leave] of [
       const earlier = files();
       await admin.changeSettings({ backup_to: "/backups", backup_interval: "1s" });
       await scene.cluster.sleep(5000);
-      expect(files()).toEqual(expect.arrayContaining(earlier));
+      expect(earlier.filter((name) => !files().includes(name))).toEqual([]);
       expect((await status()).unpruned).toContain("backup_keep");
       await admin.changeSettings({ backup_keep: 2 });
       await scene.cluster.sleep(5000);

@@ -277,5 +277,5 @@ test("a new space has numbers as its counters before its replicas have caught up
     await cluster.leader([1, 2]);
     const created = await send(cluster.at(1).url, "POST /v1/spaces", { body: { name: "a", voters: [1, 3] } });
     for (const { answer } of [created, await send(cluster.at(1).url, "GET /v1/spaces/a")])
-      expect(answer).toMatchObject({ term: expect.any(Number), revision: 1, keys: 0, bytes: 0 });
+      expect({ ...answer, term: typeof answer.term }).toMatchObject({ term: "number", revision: 1, keys: 0, bytes: 0 });
   }));
