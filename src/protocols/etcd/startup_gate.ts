@@ -11,6 +11,7 @@ import { errorResponse } from "./json_gateway.ts";
 import { rejectedStream, type Rpc } from "./rpc.ts";
 import { requestTimeoutMs } from "./store_access.ts";
 import { credentialsOfCall } from "./clients.ts";
+import { Caller } from "../../service/access/caller.ts";
 
 export class StartupGate {
   constructor(
@@ -94,6 +95,8 @@ export class StartupGate {
 
   private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
     const { service } = this;
+    // A call that waits is a use of its token. This grants nothing: the call is authorized after the wait.
+    service.access.rightsOf(new Caller(call.client.address, credentialsOfCall(call)));
     const failsFast = call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
     const held = {
       kind: "other",
