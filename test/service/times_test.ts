@@ -197,3 +197,34 @@ test("restarts and elections during writes leave the earlier times readable", ()
     }
     for (const each of clients) expect(await each.revision({ at })).toBe(2);
   }));
+
+test("a follower with a wrong clock uses the leader's, and a leader with a wrong clock rejects reads by time", () =>
+  withTimes(async ({ cluster, client, leader, follower, other, newSession }) => {
+    const session = newSession();
+    const get = async (host, query: string): Promise<string> =>
+      new TextDecoder().decode((await session.http(host, { method: "GET", path: `/v1/kv/a?${query}` })).body);
+    const writeBoth = async (): Promise<string> => {
+      await client.put("a", "good");
+      await wait(cluster, 15_000);
+      await client.put("a", "bad");
+      return new Date(wallEpochMs + cluster.timeline.now - 7000).toISOString();
+    };
+    for (const offsetMs of [-20_000, 3_600_000]) {
+      const undo = shiftWallClock(cluster, follower, offsetMs);
+      for (const at of [await writeBoth(), "7s"])
+        for (const host of cluster.hosts) expect(await get(host, `at=${at}`)).toBe("good");
+      undo();
+    }
+    other.sleep();
+    expect(await get(leader, `at=${await writeBoth()}`)).toBe("good");
+    other.wakeUp();
+
+    shiftWallClock(cluster, leader, -20_000);
+    await writeBoth();
+    await writeBoth();
+    const at = await writeBoth();
+    for (const host of cluster.hosts)
+      expect(await failure(get(host, `at=${at}`))).toMatch(
+        `the clock of the leader, node ${leader.id}, is 20 s behind`,
+      );
+  }));

@@ -28,7 +28,7 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
     const skewMs = (group[0]?.aheadMs ?? 0) - medianMs;
     const subject = nodes.length === 0 ? "this machine" : nodesText(nodes);
     const seconds = Math.round(Math.abs(skewMs) / 100) / 10;
-    const message = `the clock of ${subject} is ${seconds} s ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates and tokens may be rejected`;
+    const message = `the clock of ${subject} is ${seconds} s ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates, tokens and reads by time may be rejected`;
     const isLocal = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
     return { severity: "warning", check: "clocks", nodes, here: isLocal, message, command: "timedatectl set-ntp true" };
   });

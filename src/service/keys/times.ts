@@ -2,7 +2,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import { durationText } from "../../lib/duration.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { timeText } from "../../lib/moment.ts";
+import { instantOf, type Moment, timeText } from "../../lib/moment.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
   clockSkewSecondsMax,
@@ -18,10 +18,26 @@ import {
 } from "../../wire/mod.ts";
 import { authorize, awaitApplied, type Call, inDefaultSpace, query } from "../call.ts";
 import { groupZero } from "../group.ts";
+import { leaderClockAheadMs } from "./leader_clock.ts";
 
-/** The newest revision that was written in or before the second of `timeMs`. Rejects with TIME_UNKNOWN. */
-export async function revisionAt(call: Call, timeMs: number, consistency: Consistency): Promise<number> {
-  const nowMs = call.context.platform.wallTime();
+/**
+ * The instant of `moment`, and the newest revision that was written in or before its second. A duration counts from the
+ * arrival of the call. Rejects with TIME_UNKNOWN.
+ */
+export async function resolveMoment(
+  call: Call,
+  moment: Moment,
+  consistency: Consistency,
+): Promise<{ readonly revision: number; readonly timeMs: number }> {
+  const { platform } = call.context;
+  const arrivalMs = platform.wallTime();
+  const aheadMs = await leaderClockAheadMs(call, consistency);
+  const timeMs = instantOf(moment, arrivalMs + aheadMs);
+  return { revision: await revisionAt(call, timeMs, consistency, () => platform.wallTime() + aheadMs), timeMs };
+}
+
+async function revisionAt(call: Call, timeMs: number, consistency: Consistency, now: () => number): Promise<number> {
+  const nowMs = now();
   const second = secondOf(timeMs);
   const horizon = secondOf(nowMs) + clockSkewSecondsMax;
   const unknown = (reason: string, hint: string, revision?: number): ProaError =>
@@ -73,8 +89,8 @@ export async function revisionAt(call: Call, timeMs: number, consistency: Consis
       );
     case "ahead":
       // The query may have waited, for example for an election, while newer revisions were written.
-      if ((result.second ?? Infinity) <= secondOf(call.context.platform.wallTime()) + clockSkewSecondsMax)
-        return revisionAt(call, timeMs, consistency);
+      if ((result.second ?? Infinity) <= secondOf(now()) + clockSkewSecondsMax)
+        return revisionAt(call, timeMs, consistency, now);
       throw unreliable(
         `a revision after ${revision} was recorded at ${recorded}, but the node's clock shows ${timeText(nowMs)}`,
       );

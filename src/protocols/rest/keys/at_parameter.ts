@@ -1,16 +1,13 @@
 /** The query parameter `at`, which selects a revision by its time. */
 import { invalidRequest } from "../../../lib/errors.ts";
-import { instantOf, momentForms, parseMoment } from "../../../lib/moment.ts";
+import { momentForms, parseMoment } from "../../../lib/moment.ts";
 import { utcZone } from "../../../lib/time_zone.ts";
-import { revisionAt } from "../../../service/keys/times.ts";
+import { resolveMoment } from "../../../service/keys/times.ts";
 import type { Consistency } from "../../../store/groups/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
 import { decodedBytes, type Query } from "../request/target.ts";
 
-/**
- * The revision and the instant for a query that has `at`. A duration counts from this node's clock. `replaces` names the
- * parameter that must then be absent.
- */
+/** The revision and the instant for a query that has `at`. `replaces` names the parameter that must then be absent. */
 export async function revisionAtParameter(
   exchange: Exchange,
   query: Query,
@@ -24,6 +21,5 @@ export async function revisionAtParameter(
   const moment = parseMoment(spaced, options);
   if (moment === null || moment.kind === "invalid")
     throw invalidRequest("read the request", `the query parameter at is ${JSON.stringify(text)}, not ${momentForms}`);
-  const timeMs = instantOf(moment, options.nowMs);
-  return { revision: await revisionAt(exchange, timeMs, consistency), timeMs };
+  return await resolveMoment(exchange, moment, consistency);
 }
