@@ -30,14 +30,21 @@ test("every protocol rejects an expensive transaction, and no other call of its 
     const body = JSON.stringify({ then: times(127, { op: "range", prefix: "k", keys_only: true }) });
     expect(await outcomeOf(session.http(follower, { method: "POST", path: "/v1/txn", body }))).toBe(tooLarge);
 
-    const range = { request_range: { key: Buffer.from("k"), range_end: Buffer.from("l"), count_only: true } };
-    const etcd = (count) =>
-      session.etcd(follower, ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse], {
-        success: [...times(count, range), { request_put: { key: Buffer.from(`x${count}`) } }],
-      });
-    const [large, small] = await Promise.all([etcd(127).catch((error) => error.message), etcd(1)]);
-    expect([large, small.responses[0].response_range.count]).toEqual(["etcdserver: request is too large", 4000]);
-    expect(await library.get("x127")).toBeNull();
+    const all = { key: Buffer.from("k"), range_end: Buffer.from("l") };
+    const etcd = (request) => session.etcd(follower, ["/etcdserverpb.KV/Txn", TxnRequest, TxnResponse], request);
+    const put = (key) => ({ request_put: { key: Buffer.from(key) } });
+    const compare = times(2, { ...all, target: 3, result: 3, value: Buffer.alloc(6400) });
+    const firstKeys = times(125, { request_range: { ...all, limit: 1 } });
+    const [large, ranges] = await Promise.all([
+      etcd({ compare, success: [put("x")] }).catch((error) => error.message),
+      etcd({ success: [put("y"), ...firstKeys, put("k"), firstKeys[0]] }),
+    ]);
+    expect([large, await library.get("x")]).toEqual(["etcdserver: request is too large", null]);
+    // The node reads wide etcd ranges outside the log. Each sees the writes before it.
+    const found = ranges.responses.flatMap(({ response_range: range }) =>
+      range === null ? [] : `${range.kvs.map(({ key }) => Buffer.from(key))} of ${range.count}, ${range.more}`,
+    );
+    expect(found).toEqual([...times(125, "k0 of 4000, true"), "k of 4001, true"]);
   }));
 
 test("the verdict waits for earlier puts that are not applied yet", () =>

@@ -246,12 +246,15 @@ export class RangeReader {
 export class ResponseBudget {
   private bytes = 0;
 
-  constructor(private readonly store: StoreAccess) {}
+  constructor(
+    private readonly store: StoreAccess,
+    private readonly errorFor = tooLarge,
+  ) {}
 
   spend(kvs: readonly KeyValue[]): void {
     for (const { key, value } of kvs) this.bytes += keyOverheadBytes + key.length + value.length;
     const { responseBytesMax } = this.store;
-    if (this.bytes > responseBytesMax) throw tooLarge(responseBytesMax);
+    if (this.bytes > responseBytesMax) throw this.errorFor(responseBytesMax);
   }
 }
 

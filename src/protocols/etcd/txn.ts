@@ -3,6 +3,7 @@
  * value or lease, is evaluated against the current keys, and then runs on the condition that those keys are unchanged.
  */
 import { ProaError } from "../../lib/errors.ts";
+import { grpcCodes } from "../../net/http2/mod.ts";
 import { spend } from "../../service/slices.ts";
 import {
   type CommandResult,
@@ -18,7 +19,7 @@ import {
 import { done, newestRevision } from "./commands.ts";
 import { runSwap, swapOf, type TxnResult } from "./compare_and_swap.ts";
 import type { EtcdContext } from "./context.ts";
-import { etcdError } from "./errors.ts";
+import { EtcdError, etcdError } from "./errors.ts";
 import { ensurePermitted, permissionsOfTxn } from "./key_permissions.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./proto/kv_messages.ts";
@@ -224,10 +225,15 @@ async function readObservedState(
   }
   const revision = first ?? (await newestRevision(store, consistency));
   const found = new Map<Compare, KeyValue | null>();
-  const budget = new ResponseBudget(store);
+  const budget = new ResponseBudget(store, tooMuchToCompare);
   for (const compare of ranges)
     found.set(compare, await decidingKey(new RangeReader(store, consistency, revision), compare, budget));
   return { revision, keys: observed, ranges: found };
+}
+
+function tooMuchToCompare(bytesMax: number): EtcdError {
+  const reason = `the compared ranges exceed ${Math.round(bytesMax / 1024 / 1024)} MiB: compare fewer or smaller ranges`;
+  return new EtcdError(grpcCodes.resourceExhausted, `etcdserver: ${reason}`);
 }
 
 /** The first key that fails a range comparison, or else the last key of the range. Null if the range is empty. */

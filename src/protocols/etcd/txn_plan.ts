@@ -3,6 +3,7 @@ import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import { RangeIndex } from "../../service/watch/range_index.ts";
+import { scanCostMax } from "../../store/mod.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
 import {
   readRangeResponse,
@@ -33,12 +34,18 @@ export class TxnPlan {
   private readonly branch = new ByteWriter();
   /** The results of ranges at older revisions, which no transaction can change. */
   private readonly historical = new Map<RangeRequest, FoundRange>();
+  /** The most keys that one range reads in the log. Together, the ranges leave half of the limit to the comparisons. */
+  private readonly rangeKeysMax: number;
 
   /** `observed` has the keys whose value or lease a put keeps. */
   constructor(
     private readonly operations: readonly RequestOp[],
     private readonly observed: ReadonlyMap<string, ObservedKey>,
   ) {
+    const wide = operations.filter(
+      (one) => ((one.request_range ?? one.request_delete_range)?.range_end.length ?? 0) > 0,
+    );
+    this.rangeKeysMax = Math.floor(scanCostMax / 2 / Math.max(1, wide.length));
     for (const operation of operations) this.add(operation);
   }
 
@@ -71,12 +78,19 @@ export class TxnPlan {
     for (const [position, operation] of this.operations.entries()) {
       const { request_range: range, request_put: put, request_delete_range: remove } = operation;
       const queried = this.queriedRange(operation);
-      const keys =
-        queried === null ? [] : await this.keysOf(results.next().value, queried, { store, result, position });
+      const logged = queried === null ? [] : await completeKeys(results.next().value);
+      let [keys, past] = [logged ?? [], range && this.historical.get(range)];
+      if (logged === null && queried !== null) {
+        // The range was too large for the log, so it is read now.
+        const written = this.operations.slice(0, position).flatMap(writtenRange);
+        const earlier = written.filter((one) => startsBeforeEnd(one, queried) && startsBeforeEnd(queried, one));
+        await spend(position);
+        if (range === null || earlier.length > 0) keys = await readAfter(earlier, queried, { store, result });
+        else past = await readRange(store, { ...range, revision: revisionBefore(result), serializable: false });
+      }
       budget.spend(keys);
       await spend(1);
       if (range !== null) {
-        const past = this.historical.get(range);
         const { kvs, more } = past ?? (await filterAndSort(keys, range));
         budget.spend(past?.kvs ?? []);
         const count = past?.count ?? keys.length;
@@ -111,7 +125,7 @@ export class TxnPlan {
       const keysOnly = operation.request_range?.count_only === true;
       writeTxnQuery(
         branch,
-        written((writer) => writeRange(writer, { ...range, limit: null, keysOnly })),
+        written((writer) => writeRange(writer, { ...range, limit: this.rangeKeysMax, keysOnly })),
       );
       this.count++;
     }
@@ -144,43 +158,43 @@ export class TxnPlan {
       ifRevision: null,
     });
   }
+}
 
-  /**
-   * The keys that a query of the branch found. If its response was too large, they are read now, at the query's
-   * revision.
-   */
-  private async keysOf(
-    item: TxnOperationResult | undefined,
-    range: KeyRange,
-    {
-      store,
-      result,
-      position,
-    }: { readonly store: StoreAccess; readonly result: BranchResult; readonly position: number },
-  ): Promise<readonly KeyValue[]> {
-    if (item?.kind === "query") {
-      const { items, more } = readRangeResponse(new ByteReader(item.answer));
-      if (!more) return mapInSlices(items, ({ key, state }) => keyValueOf(key, state));
-    }
-    const read = async (revision: number): Promise<readonly KeyValue[]> =>
-      (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
-    const before = await read(result.changed > 0 ? result.revision - 1 : result.revision);
-    const earlier = this.operations.slice(0, position).flatMap(writtenRange);
-    await spend(position);
-    if (earlier.length === 0) return before;
-    const written = new RangeIndex<null>();
-    for (const one of earlier) written.add(one, null);
-    const after = await read(result.revision);
-    const isWritten = ({ key }: KeyValue): boolean => {
-      let isFound = false;
-      written.match(key, () => (isFound = true));
-      return isFound;
-    };
-    const unchanged = await filterInSlices(before, (kv) => !isWritten(kv));
-    return sortInSlices(unchanged.concat(await filterInSlices(after, isWritten)), (a, b) =>
-      Buffer.compare(a.key, b.key),
-    );
-  }
+/** The keys that a query of the branch found; null if its response is incomplete. */
+async function completeKeys(item: TxnOperationResult | undefined): Promise<readonly KeyValue[] | null> {
+  if (item?.kind !== "query") return null;
+  const { items, more } = readRangeResponse(new ByteReader(item.answer));
+  return more ? null : await mapInSlices(items, ({ key, state }) => keyValueOf(key, state));
+}
+
+/** The keys of `range` at the point of a transaction where it has written only the `earlier` ranges. */
+async function readAfter(
+  earlier: readonly KeyRange[],
+  range: KeyRange,
+  { store, result }: { readonly store: StoreAccess; readonly result: BranchResult },
+): Promise<readonly KeyValue[]> {
+  const read = async (revision: number): Promise<readonly KeyValue[]> =>
+    (await new RangeReader(store, "linearizable", revision).items(range, { limit: null, keysOnly: false })).kvs;
+  const before = await read(revisionBefore(result));
+  if (earlier.length === 0) return before;
+  const written = new RangeIndex<null>();
+  for (const one of earlier) written.add(one, null);
+  const after = await read(result.revision);
+  const isWritten = ({ key }: KeyValue): boolean => {
+    let isFound = false;
+    written.match(key, () => (isFound = true));
+    return isFound;
+  };
+  const unchanged = await filterInSlices(before, (kv) => !isWritten(kv));
+  return sortInSlices(unchanged.concat(await filterInSlices(after, isWritten)), (a, b) => Buffer.compare(a.key, b.key));
+}
+
+function revisionBefore({ revision, changed }: BranchResult): number {
+  return changed > 0 ? revision - 1 : revision;
+}
+
+function startsBeforeEnd({ start }: KeyRange, { end }: KeyRange): boolean {
+  return end === null || Buffer.compare(start, end) < 0;
 }
 
 function writtenRange({ request_put: put, request_delete_range: remove }: RequestOp): readonly KeyRange[] {
