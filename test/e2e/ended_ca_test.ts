@@ -1,7 +1,7 @@
 /** A CA that has ended has no access through a node that missed the end. */
 import { expect, test } from "bun:test";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { request } from "node:https";
 import { dirname, join } from "node:path";
 import { createServer } from "node:tls";
@@ -113,6 +113,23 @@ for (const hasUsers of [true, false]) {
     120_000,
   );
 }
+
+test(
+  "an etcd call that waits for a leader during an overlap extends its token",
+  withHosts(async (a, b) => {
+    const etcdPort = await freePort();
+    await startPair(a, b, `--allow-faults faults --etcd-port ${etcdPort} --etcd-token-ttl 30s`);
+    await a.ok("echo secret | proa -q user add ada --role root && proa cert rotate --overlap 1h");
+    const signIn = await send({}, `127.0.0.1:${etcdPort}/v3/auth/authenticate`, { name: "ada", password: "secret" });
+    const headers = { authorization: JSON.parse(signIn.text).token, "grpc-metadata-hasleader": "true" };
+    await setCutOff(b, true);
+    await until("the extension is saved", async () => {
+      expect((await send({ headers }, `127.0.0.1:${etcdPort}/v3/kv/range`, { key: "aw==" })).status).toBe(503);
+      return existsSync(join(b.home, pki, "../token_expiries.json"));
+    });
+  }),
+  120_000,
+);
 
 test(
   "a node that was down grants nothing to the requests that await its return",
