@@ -37,7 +37,7 @@ const choices = new WeakMap<Context["output"], ClusterChoice>();
 export function clusterChoiceOf(context: Context): ClusterChoice {
   const { output } = context;
   const warn = (endpoint: string): void =>
-    output.note(`proa: warning: ${endpoint} belongs to another cluster, and is not used`);
+    output.note(`proa: warning: ${endpoint} belongs to another cluster, and is not used unless most endpoints do`);
   const choice = choices.get(output) ?? new ClusterChoice(endpointsOf(context), warn);
   choices.set(output, choice);
   return choice;

@@ -3,9 +3,8 @@
  * the saved state. Clients may still hold those.
  */
 import type { Store } from "../store/mod.ts";
+import { defaultRevisionBump } from "../wire/mod.ts";
 
-/** Enough for 10,000 writes per second during the day after a backup. */
-export const defaultRevisionBump = 1_000_000_000;
 /** The term is the fencing token of `proa/raft`. */
 export const replicaTermBump = 1_000_000;
 /** Renewals use up lease ids too. */
@@ -28,10 +27,12 @@ export function fencingNotes(stores: readonly Store[], revisionBump: number): re
       ? []
       : [
           `skipped ${revisionBump} revisions, so that fencing tokens keep rising; they do not if the old cluster ` +
-            "has written more since this state, or if this is a second restore",
+            "has written more since this state, or if this is a second restore, unless you restore with a higher --bump-revision",
         ]),
     ...(hasLeases
-      ? ["leases are kept, but not the keys that were attached later; restart etcd and HTTP clients that hold locks"]
+      ? [
+          "leases are kept, but not the keys that were attached later; restart lock holders that use etcd, HTTP or proa up to 0.3.0",
+        ]
       : []),
   ];
 }

@@ -22,7 +22,8 @@ import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
 import { checkStartupFiles, resetStartupFiles } from "../server/startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
-import { defaultRevisionBump, fenceStore, fencingNotes } from "./fencing.ts";
+import { fenceStore, fencingNotes } from "./fencing.ts";
+import { defaultRevisionBump } from "../wire/mod.ts";
 
 /** The node's settings and certificates, which the old store needs too if it is started again. */
 const copiedFiles = [securityFile, codecFile, "pki"];

@@ -13,14 +13,14 @@ import {
   type SavedSnapshot,
 } from "../storage/mod.ts";
 import { Store } from "../store/mod.ts";
-import { type Space, defaultSpace } from "../wire/mod.ts";
+import { defaultRevisionBump, type Space, defaultSpace } from "../wire/mod.ts";
 import { missingSpaces, storeOf, withBackup, imageSlices, replicaOf } from "./backup_reader.ts";
 import { readEtcdSnapshot } from "./etcd_snapshot.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import type { BackupSource } from "./plain_file.ts";
 import type { ReplicaData } from "../raft_app/mod.ts";
 import { ProaError } from "../lib/errors.ts";
-import { defaultRevisionBump, fenceStore, fencingNotes, replicaTermBump } from "./fencing.ts";
+import { fenceStore, fencingNotes, replicaTermBump } from "./fencing.ts";
 
 export interface RestoreRequest extends BackupAccess {
   /** A backup of proa, a snapshot of etcd, a directory of backups, or an S3 address. */

@@ -75,6 +75,20 @@ test("a restore issues no lease id or revision again, in any space", () =>
     expect(await codeOf(main.lease.renew(first.lease))).toBe("LEASE_NOT_FOUND");
   }, 1));
 
+test("after a restore, the holder and the waiter of a lock remove their saved entries", () =>
+  withCluster(async (cluster) => {
+    using client = clientOf(cluster);
+    const held = await client.lock("job", { ttlMs });
+    const queued = Promise.withResolvers();
+    const waiting = client.lock("job", { ttlMs, value: "second", timeoutMs: 40_000, onWaiting: queued.resolve });
+    await queued.promise;
+    await succeed(cluster, "backup", "save", join(cluster.directory, "backup"));
+    await restore(cluster);
+    await held.release();
+    expect((await waiting).token).toBeGreaterThan(1e9);
+    expect((await client.lease.list()).count).toBe(1);
+  }, 1));
+
 test("a recovery from a node that missed writes issues none of their numbers again, also after a restart", () =>
   withCluster(async (cluster) => {
     using client = clientOf(cluster);
@@ -110,7 +124,7 @@ for (const [event, replace] of Object.entries({
       const fill = async (client, value) => {
         for (const key of ["a", "b"]) await client.put(key, value);
         await client.lease.grant({ id: 7, ttlMs });
-        return client.lock("job", { ttlMs });
+        return client.lock("job", { ttlMs, value: "the same on all hosts" });
       };
       using old = clientOf(cluster, { space: "team" });
       const lock = await fill(old, "old");

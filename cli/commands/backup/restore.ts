@@ -17,7 +17,8 @@ import { type RestoreRequest, restoreBackup } from "../../../src/recovery/restor
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
-import { defaultRevisionBump, reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
+import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
+import { defaultRevisionBump } from "../../../src/wire/mod.ts";
 
 export interface RestoreFlags
   extends

@@ -3,6 +3,7 @@
  * first keys hold the lock. Every other owner watches for the deletion of an earlier key.
  */
 import { ProaError } from "../../lib/errors.ts";
+import { defaultRevisionBump } from "../../wire/mod.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { OperationRunner, RangeOptions, WatchOptions, WatchSelection } from "../calls.ts";
 import { bytesOf, type Bytes, type KeyValue } from "../keys/key_value.ts";
@@ -53,7 +54,9 @@ export class LockWaiter {
   readonly key: string;
   readonly validity: LeaseValidity;
   onRenewed: () => void = () => undefined;
+  /** Bound to the history in which the entry was created. */
   private readonly client: LockClient;
+  private readonly unpinned: LockClient;
   private readonly clock: ClientClock;
   private readonly lease: number;
   private readonly loss = new AbortController();
@@ -64,14 +67,21 @@ export class LockWaiter {
   private leaving: Promise<void> | null = null;
 
   private constructor(
-    { key, lease, validity, name }: { key: string; lease: number; validity: LeaseValidity; name: string },
-    { client, clock, closing, timeoutMs }: LockDependencies,
+    {
+      client,
+      key,
+      lease,
+      validity,
+      name,
+    }: { client: LockClient; key: string; lease: number; validity: LeaseValidity; name: string },
+    { client: unpinned, clock, closing, timeoutMs }: LockDependencies,
   ) {
     this.key = key;
     this.timeoutMs = timeoutMs;
     this.lease = lease;
     this.validity = validity;
     this.client = client;
+    this.unpinned = unpinned;
     this.clock = clock;
     this.keepAlive = new KeepAlive({
       validity,
@@ -97,7 +107,7 @@ export class LockWaiter {
       const sentAt = clock.now();
       const { id: lease } = await client.run(grantOperation(ttlMs), limit.call);
       const validity = new LeaseValidity({ ttlMs, sentAt });
-      waiter = new LockWaiter({ key: `${prefix}${lease}`, lease, validity, name }, { ...dependencies, client });
+      waiter = new LockWaiter({ client, key: `${prefix}${lease}`, lease, validity, name }, dependencies);
       const command = { key: bytesOf(waiter.key), value: bytesOf(value, "value"), ifRevision: 0, lease };
       const { status, modRevision } = await client.run(putOperation(command), limit.call);
       waiter.created = modRevision;
@@ -188,13 +198,24 @@ export class LockWaiter {
     const timeoutMs = this.lost.aborted
       ? releaseMsMin
       : Math.max(releaseMsMin, Math.min(this.validity.ttlMs / 3, this.timeoutMs));
-    this.leaving ??= this.client.run(revokeOperation(this.lease), { timeoutMs }).then(
-      () => undefined,
-      (error: unknown) => {
-        if (!hasLeaseEnded(error)) throw error;
-      },
-    );
+    this.leaving ??= this.revoke(timeoutMs).catch((error: unknown) => {
+      if (!hasLeaseEnded(error)) throw error;
+    });
     return this.leaving;
+  }
+
+  private async revoke(timeoutMs: number): Promise<void> {
+    try {
+      await this.client.run(revokeOperation(this.lease), { timeoutMs });
+    } catch (error) {
+      if (!isOtherHistory(error)) throw error;
+      // A restored copy of the entry would block the queue. Unless revisions were skipped, it may be another client's.
+      const client = inOneHistory(this.unpinned);
+      const { items, revision } = await client.range({ prefix: this.key }, { limit: 1, keysOnly: true, timeoutMs });
+      const isCopy = items.some(({ lease, createRevision }) => lease === this.lease && createRevision === this.token);
+      if (isCopy && revision >= this.token + defaultRevisionBump)
+        await client.run(revokeOperation(this.lease), { timeoutMs });
+    }
   }
 
   /** Like {@link leave}, but ignores failure: the entry then expires with its lease. */
