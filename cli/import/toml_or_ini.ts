@@ -4,7 +4,6 @@ import { readIni, type IniDocument, type IniEntry } from "./ini_pairs.ts";
 import { shortList } from "./pair.ts";
 import { readToml } from "./toml_pairs.ts";
 import type { FlatDocument } from "./tree.ts";
-import { windowsPath } from "../input/escaped_field.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
@@ -25,27 +24,19 @@ export function readTomlOrIni(text: string, file: string): FlatDocument & { read
     const note = "the input is not valid TOML, so it was read as INI; --from toml shows the error";
     return { ...document, form: "ini", notes: mayBeToml ? [...notes, note] : notes };
   }
-  const rewritten = ini === null ? [] : rewrittenEntries(ini, toml);
-  // The author of "C:\temp" does not mean a tab.
-  if (
-    ini !== null &&
-    rewritten.some(({ isQuoted }) => isQuoted) &&
-    !ini.entries.some(({ value }) => tomlValue.test(value))
-  )
-    return { ...ini, form: "ini" };
-  const lines = rewritten.map(({ line }) => line);
+  const lines = ini === null ? [] : rewrittenEntries(ini, toml).map(({ line }) => line);
   if (lines.length === 0) return { ...toml, form: "toml" };
-  const note = `the input was read as TOML, which rewrites the value of line ${shortList(lines)}; --from ini keeps it`;
+  const note = `the input was read as TOML, which rewrites the value of line ${shortList(lines)}; --from ini keeps it, and --from toml omits this note`;
   return { ...toml, form: "toml", notes: [note] };
 }
 
-/** The numbers, dates, lists and Windows paths that TOML does not store as written. */
+/** The numbers, dates, lists and backslashes that TOML does not store as written. */
 function rewrittenEntries(ini: IniDocument, toml: FlatDocument): readonly IniEntry[] {
   const pathOf = (key: string): string => key.replace(/["'\s]/g, "").replaceAll(".", "/");
   const values = new Map(toml.pairs.map(({ command }) => [pathOf(utf8Text(command.key) ?? ""), command.value]));
   return ini.entries.filter(({ key, value, isQuoted }) => {
     const stored = utf8Text(values.get(pathOf(key)) ?? new Uint8Array());
-    if (isQuoted) return windowsPath.test(value) && stored !== value;
+    if (isQuoted) return value.includes("\\") && stored !== value;
     if (/^\[[-+\d]/.test(value)) return stored !== value.replace(/\s+|,(?=\s*\])/g, "");
     return /^[-+\d]/.test(value) && stored !== value;
   });

@@ -5,7 +5,7 @@ import { chunksOf, importedFrom } from "./imported.ts";
 
 test("INI values are stored as written, with or without a file name", async () => {
   for (const [content, ...expected] of [
-    ['[a]\ndir = "C:\\temp\\new"', "a/dir=C:\\temp\\new"],
+    ['[a]\ndir = "C:\\data\\new"', "a/dir=C:\\data\\new"],
     ["; key\nmode = 0755\nmax.size = 8M ; c", "mode=0755", "max.size=8M"],
     ["root = true\nempty =\n[*.{c,h}] ; c\nsize = 4", "root=true", "empty=", "*.{c,h}/size=4"],
     [
@@ -64,6 +64,7 @@ test("other formats are not mistaken for INI", async () => {
   for (const [file, content, ...expected] of [
     ["-", '[a]\nb.c = "x\\ty"\nn = 1.5', "toml", "a/b/c=x\ty", "a/n=1.5"],
     ["-", '[a]\nn = 1_000\nl = ["x"]', "toml", "a/n=1000", 'a/l=["x"]'],
+    ["-", '[a]\npath = "A:\\tb"', "toml", "a/path=A:\tb"],
     ["-", "[a]\nn = 1_000", "toml", "a/n=1000"],
     ["-", '{"revision":3,"count":2}', "json", "revision=3", "count=2"],
     ["-", "[[a]]\nn = 0x10", "toml", 'a=[{"n":16}]'],
@@ -106,7 +107,7 @@ test("notes name the lines that another dialect would read differently", async (
   for (const lines of ["b =\n  c = 1", "b = x=y\n  c=1", "b = x\n  skip-c", "b: x\n  c: 1", "b = x, \\\nc = 1"])
     expect(await notesOf(`[a]\n${lines}`)).toEqual(["the following lines were read as part of the value: line 2"]);
   expect(await notesOf('[a]\nl = ["x"]\nv = 1.10')).toEqual([
-    "the input was read as TOML, which rewrites the value of line 3; --from ini keeps it",
+    "the input was read as TOML, which rewrites the value of line 3; --from ini keeps it, and --from toml omits this note",
   ]);
 });
 
@@ -114,6 +115,8 @@ test("valid TOML is INI only if its file name says so, and otherwise gets a note
   for (const [content = "", ...expected] of [
     ["[app]\nversion = 1.10\nphone = +4930123", "app/version=1.10", "app/phone=+4930123"],
     ['[a]\nname = "x"\nmask = 0x1F\nn = 1_000 # c', "a/name=x", "a/mask=0x1F", "a/n=1_000"],
+    ['[a]\ndir = "C:\\temp\\new"', "a/dir=C:\\temp\\new"],
+    ['[a]\ndir = "logs\\temp\\new"', "a/dir=logs\\temp\\new"],
     ["[a]\nat = 2024-01-02 03:04:05", "a/at=2024-01-02 03:04:05"],
   ]) {
     expect(await importedFrom(content, null, { file: "a.ini" })).toEqual(["ini", ...expected]);
