@@ -23,7 +23,7 @@ const noteTexts = {
   marker: "a ; or # was kept as part of the value",
   repeated: "the values of a repeated name were stored as a JSON list",
   backslash: "backslashes inside quotes were kept as written",
-  joined: "the following lines were read as part of the value",
+  joined: "a line was joined to the value above it",
 } as const;
 
 type Note = keyof typeof noteTexts;
@@ -90,7 +90,6 @@ class IniReader {
       }
       const [name, rest] = splitEntry(text, line);
       const value = rest === null ? { value: "", isQuoted: false } : this.readValue(rest, indentOf(raw));
-      if (this.next > line) this.noted.joined.push(line);
       yield { key: prefix + name, line, ...value };
     }
   }
@@ -116,6 +115,7 @@ class IniReader {
     const parts = [text.slice(1)];
     while (this.next < this.lines.length) {
       const part = this.lines[this.next++] ?? "";
+      this.noted.joined.push(this.next);
       const end = closingQuote(part, 0);
       parts.push(end === -1 ? part : part.slice(0, end));
       if (end === -1) continue;
@@ -133,6 +133,7 @@ class IniReader {
       parts.push(part.slice(0, -1));
       if (this.next === this.lines.length) throw badLine(line, "the value is incomplete");
       part = (this.lines[this.next++] ?? "").trimEnd();
+      this.noted.joined.push(this.next);
     }
     return parts.join("") + part;
   }
@@ -152,6 +153,7 @@ class IniReader {
       if (isComplete && parts.length === 0 && (/^\w[\w .-]*=(?!=)/.test(text) || sectionHeader.test(text))) break;
       parts.push("\n".repeat(emptyLines) + text);
       [emptyLines, this.next] = [0, at + 1];
+      this.noted.joined.push(this.next);
     }
     return parts;
   }

@@ -105,7 +105,9 @@ test("notes name the lines that another dialect would read differently", async (
   ]);
   expect(await notesOf("[a,b]")).toEqual([expect.stringContaining("only section headers")]);
   for (const lines of ["b =\n  c = 1", "b = x=y\n  c=1", "b = x\n  skip-c", "b: x\n  c: 1", "b = x, \\\nc = 1"])
-    expect(await notesOf(`[a]\n${lines}`)).toEqual(["the following lines were read as part of the value: line 2"]);
+    expect(await notesOf(`[a]\n${lines}`)).toEqual(["a line was joined to the value above it: line 3"]);
+  expect(await notesOf("[a]\nb = x\n\n  # c\n  y\n  z")).toEqual([expect.stringMatching(/: line 5, 6$/)]);
+  expect(await notesOf('[a]\nb = "x\n# y"')).toContain("a line was joined to the value above it: line 3");
   expect(await notesOf('[a]\nl = ["x"]\nv = 1.10')).toEqual([
     "the input was read as TOML, which rewrites the value of line 3; --from ini keeps it, and --from toml omits this note",
   ]);
