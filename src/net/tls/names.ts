@@ -5,7 +5,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { childrenOf, type DerValue } from "./der.ts";
 
 export interface DistinguishedName {
-  /** Null if there is none, or if there are several that differ: programs disagree on which of them counts. */
+  /** The first common name, or null. etcd takes the last, but a change would sign in existing clients as other users. */
   readonly commonName: string | null;
   readonly organizations: readonly string[];
 }
@@ -26,9 +26,9 @@ export function distinguishedNameOf(name: DerValue | undefined): DistinguishedNa
   const attributes = childrenOf(name).flatMap(childrenOf).map(childrenOf);
   const valuesOf = (oid: string): readonly string[] =>
     attributes.flatMap(([id, value]) => (value && id?.content.toString("hex") === oid ? textOf(value) : []));
-  const [commonName = "", ...others] = new Set(valuesOf(oids.commonName));
+  const [commonName = ""] = valuesOf(oids.commonName);
   return {
-    commonName: commonName === "" || others.length > 0 ? null : commonName,
+    commonName: commonName === "" ? null : commonName,
     organizations: valuesOf(oids.organization),
   };
 }

@@ -54,7 +54,7 @@ test("a host that is not ASCII never becomes another host", async () => {
   expect(await hostsOf("a.example/š").catch(String)).toContain("not a host name");
 });
 
-test.skipIf(lacksOpenssl !== null)("a common name from OpenSSL is read exactly, and two of them name no user", () =>
+test.skipIf(lacksOpenssl !== null)("a common name from OpenSSL is read exactly, and the first of two counts", () =>
   inTempDirectory((cwd) => {
     const nameOf = (subject: string, mask = "utf8only"): string => {
       writeFileSync(join(cwd, "conf"), `[req]\nstring_mask=${mask}\n`);
@@ -64,6 +64,6 @@ test.skipIf(lacksOpenssl !== null)("a common name from OpenSSL is read exactly, 
     };
     expect([nameOf("/CN=ro\\\\ot"), nameOf("/O=x+CN=ada")]).toEqual(["ro\\ot", "ada"]);
     expect([nameOf("/CN=ü", "default"), nameOf("/CN=Ųoot", "default")]).toEqual(["ü", "Ųoot"]);
-    expect(nameOf("/CN=root/CN=ada")).toBe("CN=root, CN=ada");
+    expect(nameOf("/CN=ada/CN=Users/DC=example")).toBe("ada");
   }),
 );
