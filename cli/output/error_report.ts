@@ -1,5 +1,5 @@
 /** The text that reports a failure, and its exit status. Every failure of every command ends here. */
-import { errorCode } from "../../src/lib/system_errors.ts";
+import { errorCode, fileErrors } from "../../src/lib/system_errors.ts";
 import { jsonLine } from "./output.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
@@ -21,23 +21,6 @@ export function errorReport(thrown: unknown, json: boolean): ErrorReport {
   const stack = thrown !== error && error.code === "INTERNAL" ? stackOf(thrown) : "";
   return { text: `proa: error: ${oneLine(error.message)}${tried}\n${hint}${stack}`, exit: error.exit };
 }
-
-/** File system errors, with the reason and a hint. */
-const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
-  EACCES: ["permission denied", "give this user write permission, or use another path"],
-  EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
-  EROFS: ["the file system is read-only", "use a writable path"],
-  ENOSPC: ["the disk is full", "free disk space, or use a path on another disk"],
-  EDQUOT: ["the disk quota is exceeded", "free disk space, or use a path on another disk"],
-  ENOENT: ["no such file or directory", "create the directory, or use another path"],
-  ENOTDIR: ["a part of the path is not a directory", "use another path"],
-  EISDIR: ["it is a directory", "specify a file"],
-  ELOOP: ["it is a broken symbolic link", "use another path"],
-  ENAMETOOLONG: ["the path is too long", "use another path"],
-  EMFILE: ["this process has too many open files", "raise the limit, for example: ulimit -n 4096"],
-  ENFILE: ["this machine has too many files open", "stop processes that hold many files open"],
-  EIO: ["disk I/O error", "check the system log"],
-};
 
 /** Codes that never indicate a bug. A write that fails with one of them does not report its path. */
 const resourceErrorCodes = new Set(["ENOSPC", "EDQUOT", "EIO", "EMFILE", "ENFILE"]);

@@ -16,3 +16,35 @@ export function errorCode(error: unknown): string | null {
 export function hasCode(error: unknown, code: string): boolean {
   return errorCode(error) === code;
 }
+
+/** File system errors, with the reason and a hint. */
+export const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
+  EACCES: ["permission denied", "give this user write permission, or use another path"],
+  EPERM: ["operation not permitted", "check this user's permissions, or use another path"],
+  EROFS: ["the file system is read-only", "use a writable path"],
+  ENOSPC: ["the disk is full", "free disk space, or use a path on another disk"],
+  EDQUOT: ["the disk quota is exceeded", "free disk space, or use a path on another disk"],
+  ENOENT: ["no such file or directory", "create the directory, or use another path"],
+  ENOTDIR: ["a part of the path is not a directory", "use another path"],
+  EISDIR: ["it is a directory", "specify a file"],
+  ELOOP: ["it is a broken symbolic link", "use another path"],
+  ENAMETOOLONG: ["the path is too long", "use another path"],
+  EMFILE: ["this process has too many open files", "raise the limit, for example: ulimit -n 4096"],
+  ENFILE: ["this machine has too many files open", "stop processes that hold many files open"],
+  EIO: ["disk I/O error", "check the system log"],
+};
+
+/** Runs `work`, which writes in the system's temporary `directory`. Converts system errors to LOCAL_RESOURCE. */
+export function wrapTemporaryFileErrors<T>(directory: string, work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    const code = errorCode(cause);
+    if (code === null) throw cause;
+    const reason = fileErrors[code]?.[0] ?? code;
+    throw new ProaError("LOCAL_RESOURCE", `Cannot write a temporary file in ${directory}: ${reason}`, {
+      hint: "set TMPDIR to a writable directory with enough room",
+      cause,
+    });
+  }
+}

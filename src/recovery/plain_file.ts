@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import zlib from "node:zlib";
 import { PassThrough, Readable, type Transform } from "node:stream";
-import { errorCode } from "../lib/system_errors.ts";
+import { errorCode, fileErrors, wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";
 import { binaryFormatOf, unsupportedFormatReason } from "../lib/text_encoding.ts";
 import { decrypt } from "../service/backup/encryption.ts";
@@ -68,7 +68,7 @@ export async function withPlainFile<T>(
 async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassThrough()): Promise<RandomAccessFile> {
   let copy: UnnamedFile | null = null;
   try {
-    copy = new UnnamedFile(tmpdir());
+    copy = wrapTemporaryFileErrors(tmpdir(), () => new UnnamedFile(tmpdir()));
     pipeline(chunks, stage).catch(() => undefined); // the loop receives the same error
     for await (const chunk of stage as Chunks) {
       copy.append(chunk);
@@ -99,7 +99,7 @@ function toProaError(error: unknown, path: string, directory: string): unknown {
       cause: error,
     });
   }
-  return new ProaError("LOCAL_RESOURCE", `Cannot copy ${path} to ${directory}: ${code}`, {
+  return new ProaError("LOCAL_RESOURCE", `Cannot copy ${path} to ${directory}: ${fileErrors[code]?.[0] ?? code}`, {
     hint: "set TMPDIR to a writable directory with enough room",
     cause: error,
   });

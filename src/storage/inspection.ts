@@ -27,6 +27,7 @@ import {
 } from "./rows.ts";
 import { databaseFile, upgradeTables } from "./sqlite_database.ts";
 import { committedWalPages, findCorruptWalFrame } from "./wal_scan.ts";
+import { wrapTemporaryFileErrors } from "../lib/system_errors.ts";
 
 /** One index of the log: the entry, or the reason why there is no valid entry. */
 export type InspectedEntry =
@@ -56,7 +57,7 @@ export function inspectDirectory<T>(location: InspectionOptions, callback: (log:
   }
   const path = join(scratch, `proa-log-${randomUUID()}`);
   const action = `copy the log in ${directory} to ${scratch}`;
-  const copy = wrapFileErrors(action, () => openSync(path, "wx", 0o600));
+  const copy = wrapTemporaryFileErrors(scratch, () => openSync(path, "wx", 0o600));
   try {
     const database = runtime.openSqlite(path);
     try {

@@ -237,6 +237,15 @@ test.skipIf(noTerminal !== null)(`a delete that exceeds history_bytes warns abou
   }),
 );
 
+test("commands that need a temporary file name TMPDIR if it is missing", () =>
+  onNode(async ({ sh }) => {
+    await sh("touch raft.db");
+    for (const command of ["backup info -", "log verify .", "kv edit k", "kv watch k --exec true", "bench --local 1"])
+      expect(await sh(`echo | TMPDIR=$PWD/none proa ${command}`)).toMatch(
+        /temporary file in \S+none: no such file or directory\nhint: set TMPDIR .*\nexit 9$/,
+      );
+  }));
+
 test("an edit is saved by compare-and-set, and a conflict keeps the text", () =>
   onNode(async ({ client, sh }) => {
     const { lease } = await client.put("k", "1", { ttlMs: 600_000 });

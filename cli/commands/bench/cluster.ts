@@ -1,7 +1,5 @@
 /** A temporary cluster for one run of `proa bench`. Its nodes and their directory are removed however the run ends. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
@@ -10,6 +8,7 @@ import type { ClusterFile, TransportKind } from "../../../src/demo/cluster_file.
 import { LossyRelays } from "../../../src/demo/lossy_relays.ts";
 import { freePorts } from "../../../src/demo/ports.ts";
 import { formatHostPort, type ServerAddress } from "../../../src/api/server_list.ts";
+import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 export interface BenchClusterPlan {
   readonly nodes: number;
@@ -34,7 +33,7 @@ export class BenchCluster {
   private removed = false;
 
   constructor(private readonly context: Pick<Context, "runtime">) {
-    this.cluster = new LocalCluster(mkdtempSync(join(tmpdir(), "proa-bench-")), context.runtime);
+    this.cluster = new LocalCluster(createTemporaryDirectory("proa-bench-"), context.runtime);
   }
 
   private get directory(): string {

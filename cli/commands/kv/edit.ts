@@ -1,7 +1,6 @@
 /** Implements `proa kv edit`. The edited text is deleted only after it has been saved in the store. */
 import { spawn } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connectionFlags } from "../../client/connection_options.ts";
 import { libraryClient } from "../../client/library.ts";
@@ -12,6 +11,7 @@ import { exitStatusOf, shellLine, startedPid } from "../../process/process_group
 import { replace } from "../../../src/client/keys/update.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 export async function edit(
   request: { readonly key: string; readonly keyEncoding: KeyEncoding },
@@ -21,7 +21,7 @@ export async function edit(
   using client = libraryClient(context);
   const found = await client.get(key);
   const original = found?.value ?? new Uint8Array();
-  const directory = mkdtempSync(join(tmpdir(), "proa-edit-"));
+  const directory = createTemporaryDirectory("proa-edit-");
   const path = join(directory, `value${/\.\w{1,16}$/.exec(request.key)?.[0] ?? ""}`); // the extension selects highlighting
   writeFileSync(path, original, { mode: 0o600 });
   const failure = await runEditor(path, context);

@@ -2,16 +2,17 @@
  * Implements `proa kv watch --exec`. Passes each event to a command as JSON on stdin, as files and, if they fit, as
  * variables. Retries up to --retries times, and stops the command when the watch ends.
  */
-import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
-import { errorCode } from "../../../src/lib/system_errors.ts";
+import { wrapTemporaryFileErrors } from "../../../src/lib/system_errors.ts";
 import { HandlerProcesses, variableBytesMax } from "../../process/handler_processes.ts";
 import { displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
+import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 export interface ExecRequest {
   readonly command: string;
@@ -67,7 +68,7 @@ export class EventHandler {
 
   /** `timeout` also stops a running command. */
   static async start(request: ExecRequest, context: Context, timeout: AbortSignal | undefined): Promise<EventHandler> {
-    const directory = withFileErrors(() => mkdtempSync(join(tmpdir(), "proa-watch-")));
+    const directory = createTemporaryDirectory("proa-watch-");
     process.once("exit", () => rmSync(directory, { recursive: true, force: true }));
     const processes = await HandlerProcesses.start(directory);
     return new EventHandler(request, { context, timeout, directory, processes });
@@ -117,7 +118,7 @@ export class EventHandler {
     readonly env: NodeJS.ProcessEnv;
     readonly event: string;
   }): Promise<number> {
-    const stdin = withFileErrors(() => openSync(start.event, "r"));
+    const stdin = wrapTemporaryFileErrors(tmpdir(), () => openSync(start.event, "r"));
     try {
       return await this.dependencies.processes.run({ ...start, stdin });
     } finally {
@@ -133,7 +134,7 @@ export class EventHandler {
   } {
     const path = join(this.dependencies.directory, String(++this.handled));
     const file = (name: string, content: string | Uint8Array): string => {
-      withFileErrors(() => writeFileSync(`${path}.${name}`, content, { mode: 0o600 }));
+      wrapTemporaryFileErrors(tmpdir(), () => writeFileSync(`${path}.${name}`, content, { mode: 0o600 }));
       return `${path}.${name}`;
     };
     const files = { event: file("json", json), key: file("key", event.key) };
@@ -200,17 +201,4 @@ function variableUnfitError(part: {
     `Cannot run the command on revision ${revision}: the ${what} of ${displayKey(event.key)} ${reason}, and ${name} cannot hold it`,
     { hint: `read it from the file "$${name}_FILE", or from the JSON on stdin` },
   );
-}
-
-function withFileErrors<T>(work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot write an event to ${tmpdir()}: ${code}`, {
-      hint: "free disk space, or set TMPDIR to another directory",
-      cause: error,
-    });
-  }
 }

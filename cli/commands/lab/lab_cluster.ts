@@ -1,7 +1,5 @@
 /** The cluster of `proa lab`: three real processes on ports of their own, in a directory that is removed with them. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { rmSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import type { EventServer } from "../../client/cluster_events.ts";
 import { changeFaults } from "../demo/fault_updates.ts";
@@ -18,6 +16,7 @@ import { freePorts } from "../../../src/demo/ports.ts";
 import { formatHostPort, type ServerAddress } from "../../../src/api/server_list.ts";
 import { waitFor } from "../../../src/host/wait.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
+import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 /** How many milliseconds nodes may take to start, stop or agree on a busy machine. */
 const clusterTimeoutMs = 30_000;
@@ -38,7 +37,7 @@ export class LabCluster {
     private readonly file: ClusterFile,
     private readonly context: Context,
   ) {
-    const directory = mkdtempSync(join(tmpdir(), "proa-lab-"));
+    const directory = createTemporaryDirectory("proa-lab-");
     this.cluster = new LocalCluster(directory, context.runtime, { allowsFaults: true });
     writeClusterFile(this.cluster.layout, file);
   }

@@ -1,6 +1,5 @@
 /** Runs the gateway of `proa ui` until a signal stops it. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Context } from "../../context.ts";
@@ -11,6 +10,7 @@ import { spaceQuery } from "./address.ts";
 import { hasBrowser, openInBrowser } from "./browser.ts";
 import { type Connection, Forwarder } from "./forwarder.ts";
 import { Gateway } from "./gateway.ts";
+import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 export interface ServeOptions {
   readonly connection: Connection;
@@ -64,7 +64,7 @@ interface Redirect {
 
 /** A private file that leads the browser to `url`. Other users could read the ticket in the browser's arguments. */
 function writeRedirect(url: string): Redirect {
-  const directory = mkdtempSync(join(tmpdir(), "proa-ui-"));
+  const directory = createTemporaryDirectory("proa-ui-");
   const file = join(directory, "dashboard.html");
   writeFileSync(file, `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">\n`, { mode: 0o600 });
   return { url: pathToFileURL(file).href, remove: () => rmSync(directory, { recursive: true, force: true }) };
