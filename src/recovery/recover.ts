@@ -71,7 +71,7 @@ export async function recoverDirectory(
     rejectIncompleteRecovery(directory, "repair"); // each store of an interrupted repair is intact
     const { survivor, spaces } = readSurvivors(runtime, directory, { isLocked: lock !== null });
     rejectEmptyLog(survivor, data);
-    checkStartupFiles(directory);
+    checkStartupFiles(directory, "recovery");
     const self = addressOf(survivor, directory, request);
     await request.confirm(survivor, spaces);
 

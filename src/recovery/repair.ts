@@ -54,10 +54,10 @@ interface RepairSource {
 export async function repairDirectory(request: RepairRequest): Promise<Repaired> {
   const { directory } = request;
   rejectIncompleteRecovery(directory, "repair");
-  const identity = readIdentityOrExplain(request);
+  const identity = readIdentityOrExplain(request, "repeat the repair");
   if (identity === null) throw new ProaError("NOT_FOUND", `Cannot repair ${directory}: it is not a data directory`);
   const job = { ...request, identity };
-  checkStartupFiles(directory);
+  checkStartupFiles(directory, "repair");
   const { servers } = await checkCluster(job);
   await request.stopNode();
   const lock = lockDirectory(request);
@@ -80,7 +80,9 @@ async function checkCluster(job: RepairJob): Promise<NodeReport> {
   if (authority === null) throw repairError("no other node of its cluster responds", "specify one with --endpoints");
   if (authority.cluster !== job.identity.cluster) {
     const reason = `identity.json names the cluster "${job.identity.cluster}" instead of "${authority.cluster}"`;
-    throw new ProaError("DATA_CORRUPT", `Cannot repair ${job.directory}: ${reason}`, { hint: "correct the file" });
+    throw new ProaError("DATA_CORRUPT", `Cannot repair ${job.directory}: ${reason}`, {
+      hint: "correct the file, and repeat the repair",
+    });
   }
   if (alarms.some(({ kind }) => kind === "CLONE"))
     throw repairError("a cloned node is running", "stop the clone, and wait until the alarm clears");

@@ -11,12 +11,20 @@ import { isSameAddress, joiningPath } from "./addresses.ts";
 import { managedMember, PkiDirectory, readmeText } from "./managed/pki_directory.ts";
 import { checkRecordedSecurity } from "./recorded_security.ts";
 import { readCodecRecord } from "./replica/value_encoding.ts";
+import { ProaError } from "../lib/errors.ts";
 
 /** Throws the error of the next start if it concerns a file that only the operator can replace. Changes nothing. */
-export function checkStartupFiles(data: string): void {
+export function checkStartupFiles(data: string, operation: "repair" | "recovery"): void {
   rejectEtcdData(data);
-  checkRecordedSecurity(data);
-  readCodecRecord(data);
+  try {
+    checkRecordedSecurity(data);
+    readCodecRecord(data);
+  } catch (error) {
+    if (!(error instanceof ProaError) || error.code !== "DATA_CORRUPT") throw error;
+    throw error.with({
+      hint: `restore the file or delete it, and repeat the ${operation}; without the file, the node's next start needs all of its original flags`,
+    });
+  }
 }
 
 /**

@@ -70,17 +70,23 @@ export function openDataDirectory(
   });
 }
 
-/** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds. */
-export function readIdentityOrExplain(location: DirectoryLocation): Identity | null {
+/** Like `readIdentity`, but the error for a corrupt file includes the copy that `raft.db` holds, and `nextStep`. */
+export function readIdentityOrExplain(location: DirectoryLocation, nextStep?: string): Identity | null {
   try {
     return readIdentity(location.directory);
   } catch (error) {
-    throw error instanceof ProaError && error.code === "DATA_CORRUPT" ? addIdentityCopyHint(location, error) : error;
+    throw error instanceof ProaError && error.code === "DATA_CORRUPT"
+      ? addIdentityCopyHint(location, error, nextStep)
+      : error;
   }
 }
 
 /** Adds the copy in `raft.db`, if it is readable, to the error for a corrupt `identity.json`. */
-function addIdentityCopyHint(location: DirectoryLocation, original: ProaError): ProaError {
+function addIdentityCopyHint(
+  location: DirectoryLocation,
+  original: ProaError,
+  nextStep = "start the node again",
+): ProaError {
   const { directory } = location;
   if (!existsSync(join(directory, databaseFile))) return original;
   try {
@@ -88,7 +94,7 @@ function addIdentityCopyHint(location: DirectoryLocation, original: ProaError): 
     const { owner } = storage;
     storage.close();
     if (owner === null) return original;
-    const hint = `${databaseFile} has a copy: put this line into ${join(directory, identityFile)}, and start the node again: ${owner}`;
+    const hint = `${databaseFile} has a copy: put this line into ${join(directory, identityFile)}, and ${nextStep}: ${owner}`;
     return new ProaError(original.code, original.message, { hint, cause: original });
   } catch (error) {
     if (error instanceof ProaError) return original; // report the first of the two errors

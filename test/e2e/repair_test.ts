@@ -23,7 +23,8 @@ test(
     for (const [corrupt, message] of [
       [() => c.ok("rm data/raft.db"), "raft.db is missing"],
       [() => c.ok(": > data/raft.db"), "lost the node's state"],
-      [() => c.ok(": > data/security.json"), "security.json is corrupt"],
+      [() => c.ok(": > data/security.json"), "or delete it, and repeat the repair"],
+      [() => c.ok(": > data/identity.json"), "identity.json, and repeat the repair: {"],
       [() => c.ok(": > data/codec.json"), "codec.json is corrupt"],
       [() => flipAfter("raft.db", "only-"), "of group 1"],
       [() => flipAfter("identity.json", '"cluster":"'), "names the cluster"],
