@@ -156,7 +156,10 @@ test("revert, edit, export and import handle the largest keys and values that th
     ]);
     expect(await sh(`proa del --prefix app/ -q; proa kv import dump -q; ${diff}`)).toBe("");
     expect(await sh("EDITOR='truncate -s 2000000' proa kv edit app/zeros")).toMatch(/^ok/);
-    expect(await sh("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/exit 2$/);
+    expect(await sh("EDITOR='truncate -s 2000000' proa kv edit app/empty")).toMatch(/shorten it to 1 MiB.*\nexit 2$/);
+    const conflict = await sh("EDITOR='proa put app/zeros 0 -q; truncate -s 1500000' proa kv edit app/zeros");
+    await sh(/proa kv .*/.exec(conflict)?.[0] ?? "");
+    expect((await client.get("app/zeros"))?.value.length).toBe(1_500_000);
   }));
 
 test("revert detaches a key from a lease that it got without a change of its value", () =>

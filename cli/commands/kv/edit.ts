@@ -12,6 +12,9 @@ import { replace } from "../../../src/client/keys/update.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
+import { jsonLine } from "../../output/output.ts";
+import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { commandHardLimits, isLargeValue } from "../../../src/wire/limits.ts";
 
 export async function edit(
   request: { readonly key: string; readonly keyEncoding: KeyEncoding },
@@ -46,7 +49,15 @@ export async function edit(
     writeFileSync(path, value);
     const encoding = request.keyEncoding === "text" ? [] : ["--key-encoding", request.keyEncoding];
     const put = quoteLine([...connectionFlags(context), ...encoding, "--", request.key, `@${path}`]);
-    const hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
+    let hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
+    if (isLargeValue(value) && (error.code === "TOO_LARGE" || value.length > commandHardLimits.valueBytesMax)) {
+      hint = `your text is kept in ${path}; shorten it to 1 MiB, and overwrite the key: proa kv put ${put}`;
+    } else if (isLargeValue(value)) {
+      const record = join(directory, "record.jsonl"); // an import accepts larger values than a put
+      writeFileSync(record, jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value) }), { mode: 0o600 });
+      const command = `proa kv import ${quoteLine([...connectionFlags(context), record])}`;
+      hint = `your text is kept in ${path}, and a copy of it can overwrite the key: ${command}`;
+    }
     throw error.with({
       hint: error.code === "FORBIDDEN" ? `${hint}; before that, ${error.hint}` : hint,
       reason: undefined,
