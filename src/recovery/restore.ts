@@ -46,6 +46,8 @@ export interface RestoreRequest extends BackupAccess {
 }
 
 export interface Restored extends RestoreOptions {
+  /** The backup that was read. For a target of scheduled backups, it is the chosen file. */
+  readonly file: string;
   /** The store of `default`. Empty for a replica. */
   readonly store: Store;
   readonly isReplica: boolean;
@@ -82,14 +84,13 @@ interface LoadedBackup {
 /** Completes, or leaves a directory on which no node starts and which can be restored again. Throws a `ProaError`. */
 export function restoreBackup(location: DirectoryLocation, request: RestoreRequest): Promise<Restored> {
   for (const path of [request.file, location.directory]) rejectEtcdDirectory(path);
-  return restoreDirectory(location, async () => {
-    const backup = await withLocalBackup(request.file, { ...request, ambiguity: "reject" }, (source) =>
-      statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true
-        ? loadDirectory(source)
-        : loadFile(source, request),
-    );
-    return newCluster(backup, request);
-  });
+  return restoreDirectory(location, () =>
+    withLocalBackup(request.file, { ...request, ambiguity: "reject" }, async (source) => {
+      const isDirectory = statSync(source.path, { throwIfNoEntry: false })?.isDirectory() === true;
+      const backup = await (isDirectory ? loadDirectory(source) : loadFile(source, request));
+      return newCluster(backup, { ...request, file: source.name });
+    }),
+  );
 }
 
 function newCluster(
@@ -149,6 +150,7 @@ function newCluster(
     ...{ isEtcdMember, store, spaces, missing },
     losses: losses ?? [],
     security: request.security,
+    file: request.file,
   };
 }
 

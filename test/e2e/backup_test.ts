@@ -1,7 +1,7 @@
 /** Backups of the executable: to a real S3 server, with etcdctl, with a space that is down, and on a mount point. */
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { jsonObject, proa } from "../cli/proa.ts";
@@ -52,6 +52,10 @@ test(
         `snapshot restore ${file} --id 1 --servers 1,127.0.0.1:4001 --data ${file}.d --json`,
       );
       expect(jsonObject(restored)).toMatchObject({ spaces: ["near"], missing: partial.missing });
+      const scheduled = join(`${file}.target`, "proa-20260101T000000.000Z-7ad33fdd.partial.snapshot");
+      cpSync(file, scheduled);
+      const newest = await cluster.proa(["backup", "restore", `${file}.target`, "--data", `${file}.f`]);
+      expect(newest.stderr).toContain(`the space far is not in ${scheduled} `);
 
       // The file that an earlier run wrote must not pass for a part of this backup.
       const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "4s"]);

@@ -33,7 +33,7 @@ export interface RestoreFlags
 
 export async function restoreSnapshot(flags: RestoreFlags, context: Context): Promise<void> {
   const { runtime, output, env } = context;
-  const { file, config, isEtcdMember } = flags;
+  const { config, isEtcdMember } = flags;
   const sources = { typed: flags, env, file: configFileOf(flags, env) };
   const values = resolveNode(sources);
   const { id } = values;
@@ -52,6 +52,7 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
         : securityRecordOf({ ...values, tlsMode: values.tls, listenService: values.listenClient }),
   };
   const {
+    file,
     store,
     isReplica,
     revision,
