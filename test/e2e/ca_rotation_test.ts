@@ -42,7 +42,7 @@ test(
       for (; isWriting; written++) await client.incr("counter");
     })();
     try {
-      await b.ok("proa cert rotate --overlap 1h");
+      expect(await b.ok("proa cert rotate --overlap 1h 2>&1")).toContain("access tokens end with the old CA");
       expect((await b.run("proa doctor")).stdout).toContain("the old CA stays trusted until");
       await a.kill();
       await a.start(commandOf(a));
@@ -59,7 +59,9 @@ test(
           .on("close", resolve),
       );
 
-      expect(await b.ok("proa cert rotate")).toContain("the old CA has ended");
+      expect(await b.ok("proa cert rotate 2>&1")).toMatch(
+        /the old CA has ended.*access tokens have ended.*sign in again/s,
+      );
       await closed;
       cpSync(filesOf(a, "root").ca, join(c.home, "new.crt"));
       await c.fails(asThief, 8, "but stolen/ca.crt contains proa");
@@ -88,7 +90,9 @@ test(
       "is a voter",
     );
     await c.ok("proa cert rotate --overlap 1h && proa get counter");
-    await b.fails("proa cluster remove 4 && proa cert rotate", 7, "node 4 left during the rotation");
+    const exposed = await b.run("proa cluster remove 4 && proa cert rotate");
+    expect(exposed.stderr).toMatch(/access tokens have ended.*node 4 left during the rotation/s);
+    expect(exposed.status).toBe(7);
     await b.ok("proa cert rotate");
   }),
   180_000,

@@ -18,6 +18,11 @@ interface RotateOptions {
   readonly yes: boolean;
 }
 
+interface ClusterFeatures {
+  readonly hasUsers: boolean;
+  readonly hasClusterKey: boolean;
+}
+
 const timeoutMsDefault = 60_000;
 const attemptMs = 5000;
 const pollMs = 200;
@@ -34,6 +39,7 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
       });
     });
   const { transport } = await adminOf(context).status();
+  const features = { hasUsers: (await adminOf(context).auth()).enabled, hasClusterKey: transport.key !== null };
   const replace = (before.previous ?? before).fingerprint;
   const question =
     overlap === 0
@@ -47,8 +53,10 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
   const isDone = ({ previous, waiting_for: waiting }: CaStatus): boolean =>
     (previous === null || overlap > 0) && waiting.length === 0;
   for (; status === null || !isDone(status); await sleep(pollMs)) {
-    if (performance.now() > deadline)
+    if (performance.now() > deadline) {
+      if (status !== null) noteEffects(status, features, context);
       throw status === null && failure !== null ? failure : unfinishedError(status, force);
+    }
     try {
       // A new client reads the certificate files again.
       const admin = new Admin(() => clientOf(context, { deadline: performance.now() + attemptMs }));
@@ -59,7 +67,11 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
         output.note(
           "the old CA has ended, and with it the credentials of this command; check each node with proa doctor",
         );
-        return report({ ...status, ca: splitPem(status.ca)[0] ?? "", previous: null, waiting_for: [] }, context);
+        return report(
+          { ...status, ca: splitPem(status.ca)[0] ?? "", previous: null, waiting_for: [] },
+          features,
+          context,
+        );
       }
       if (status === null && (error.code === "UPGRADE_NEEDED" || ![3, 4].includes(error.exit))) throw error;
       failure = error;
@@ -67,36 +79,60 @@ export async function rotate({ overlap = 0, force, yes }: RotateOptions, context
     }
     failure = null;
   }
-  report(status, context);
-  if (transport.key !== null)
-    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/security.md");
+  report(status, features, context);
 }
 
-function report(status: CaStatus, { output }: Context): void {
-  const { fingerprint, previous, missed_by: missing } = status;
+function report(status: CaStatus, features: ClusterFeatures, context: Context): void {
+  const { fingerprint, previous } = status;
   const old = previous === null ? "the old CA has ended" : `the old CA is trusted until ${previous.ends_at}`;
-  if (status.exposed_to.length > 0) {
-    const message = `${nodesText(status.exposed_to)} left during the rotation, and may have the key of the new CA`;
-    const hint = `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: proa cert rotate`;
-    throw new ProaError("CHECK_FAILED", `The CA is still exposed: ${message}`, { applied: "yes", hint });
-  }
-  output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
+  const isExposed = status.exposed_to.length > 0;
+  if (!isExposed) context.output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
+  noteEffects(status, features, context);
+  if (!isExposed) return;
+  const hint = `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: proa cert rotate`;
+  throw new ProaError("CHECK_FAILED", `The CA is still exposed: ${exposureText(status)}`, { applied: "yes", hint });
+}
+
+/** A rotation that has begun has these effects even if the command fails. */
+function noteEffects({ previous, missed_by: missing }: CaStatus, features: ClusterFeatures, { output }: Context): void {
   output.note("all earlier join tokens have ended");
+  if (features.hasUsers)
+    output.note(
+      previous === null
+        ? "all earlier access tokens have ended; etcd clients that use a password must sign in again"
+        : "all access tokens end with the old CA; etcd clients that use a password must then sign in again",
+    );
   output.note(
     "clients on other machines need the new CA and new certificates; on a host, run: proa context export --for USER",
   );
   output.note("without --for, the file holds the credentials of root");
   if (missing.length > 0) output.note(`${nodesText(missing)} missed the rotation: ${wayBack}`);
+  if (features.hasClusterKey)
+    output.note("proa: warning: the cluster key stays valid; replace it too: see docs/operating/security.md");
 }
 
-function unfinishedError(status: CaStatus | null, force: boolean): ProaError {
+function exposureText(status: CaStatus): string {
+  return `${nodesText(status.exposed_to)} left during the rotation, and may have the key of the new CA`;
+}
+
+/** The error at the timeout. `status` is the latest that the cluster reported. */
+export function unfinishedError(status: CaStatus | null, force: boolean): ProaError {
   const waiting = status?.waiting_for ?? [];
   const subject = waiting.length === 0 ? "the cluster" : nodesText(waiting);
-  if (status?.previous === null)
-    return new ProaError("WAIT_TIMEOUT", `The old CA has ended, but ${subject} did not confirm that`, {
-      applied: "yes",
-      hint: "a node that is down drops the old CA when it returns",
-    });
+  if (status?.previous === null) {
+    const next =
+      status.exposed_to.length > 0
+        ? `${exposureText(status)}, so rotate once more`
+        : "repeating this command would start another rotation";
+    return new ProaError(
+      "WAIT_TIMEOUT",
+      `The old CA has ended, but ${subject} did not confirm that before the timeout`,
+      {
+        applied: "yes",
+        hint: `a node that is down or cut off drops the old CA when it reaches the leader; ${next}`,
+      },
+    );
+  }
   return new ProaError("WAIT_TIMEOUT", `The rotation waits for ${subject}, and both CAs are still trusted`, {
     applied: "yes",
     hint: force

@@ -1,0 +1,11 @@
+/** The error of `proa cert rotate` at its timeout. In a real cluster, the state at that moment depends on the load. */
+import { expect, test } from "bun:test";
+import { unfinishedError } from "../../cli/commands/cert/rotate.ts";
+
+test("a timeout after the old CA has ended asks for another rotation only if the new CA is exposed", () => {
+  const ended = { ca: "", fingerprint: "", previous: null, waiting_for: [3], missed_by: [], exposed_to: [] };
+  const { exit, message, hint } = unfinishedError(ended, false);
+  expect([exit, message]).toEqual([124, "The old CA has ended, but node 3 did not confirm that before the timeout"]);
+  expect(hint).toContain("would start another rotation");
+  expect(unfinishedError({ ...ended, exposed_to: [4] }, false).hint).toContain("node 4 left during the rotation");
+});
