@@ -2,7 +2,6 @@
 import { badLine } from "./pair.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { bytesOfJson } from "../../src/client/keys/key_text.ts";
-import { counted } from "../../src/lib/plural.ts";
 
 /** The format identifier in the first line of an export. */
 export const exportFormat = { format: "proa-export", version: 1 } as const;
@@ -46,7 +45,7 @@ export class ExportFrame {
     const reason =
       this.declaredKeys === null
         ? "the export is truncated: its last line is missing"
-        : `the export declares ${counted(this.declaredKeys, "key")} but holds a different number`;
+        : `the export declares ${this.declaredKeys} keys but holds a different number`;
     throw new ProaError("USAGE", `Cannot finish the import: ${reason}`);
   }
 }

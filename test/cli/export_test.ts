@@ -59,10 +59,10 @@ test("export and import round-trip arbitrary bytes at a single revision", () =>
       expect(await contents(otherClient)).toEqual(before);
       const skipped = await other(["import", "--if-absent", "--json"], part.stdout);
       expect(jsonObject(skipped.stdout)).toEqual({ imported: 0, skipped: 1, revision: 5 });
-      expect((await other(["import"], '{"key":"p","value":"q"}\n')).stdout).toBe("imported 1 key rev=6\n");
+      expect((await other(["import"], '{"key":"p","value":"q"}\n')).stdout).toBe("imported 1 keys rev=6\n");
       const leased = await other(["import"], '{"key":"p","value":"q","lease":7}\n');
-      const note = "1 key had a lease, and was imported without it\n";
-      expect(leased).toEqual({ status: 0, stdout: "imported 1 key rev=7\n", stderr: note });
+      const note = "1 keys had a lease, and were imported without it\n";
+      expect(leased).toEqual({ status: 0, stdout: "imported 1 keys rev=7\n", stderr: note });
     });
   }));
 
@@ -100,11 +100,11 @@ test("import honors the fields of kv batch in any format, and a dry run writes n
     const table = "a title\n\nkey;value;ttl;if_absent\na;new;;true\nsession;here;1h;\n";
     const imported = await kv(["import"], table);
     const note = "the header is line 3: nothing above it is imported\n";
-    expect(imported).toEqual({ status: 0, stdout: "imported 1 key, skipped 1 rev=3\n", stderr: note });
+    expect(imported).toEqual({ status: 0, stdout: "imported 1 keys, skipped 1 rev=3\n", stderr: note });
     expect((await client.get("a"))?.text).toBe("old");
     expect((await client.get("session"))?.lease).toBeGreaterThan(0);
     const flagged = await kv(["import"], '[{"key":"c","flags":7,"value":"MQ=="}]');
-    expect(flagged.stderr).toBe("1 key had flags, which proa does not keep\n");
+    expect(flagged.stderr).toBe("1 keys had flags, which proa does not keep\n");
   }));
 
 test("a partial dump is imported with a warning, but cannot be used with --delete", () =>

@@ -37,7 +37,7 @@ test.skipIf(noAge !== null)(
     await b.ok(`proa node stop && proa backup save --data .local/state/proa/node ${a.home}/offline`);
     for (const file of ["scheduled", "cli", "piped", "all/far.snapshot", "http", "space", "etcdctl", "offline"]) {
       const info = await a.ok(`proa backup info ${file} --identity one.txt --identity other.txt`);
-      expect(info).toContain("far: revision 2, 1 key");
+      expect(info).toContain("far: revision 2, 1 keys");
       expect(await a.ok(`age -d -i two.txt ${file} | proa backup info -`)).toBe(info);
     }
 

@@ -98,7 +98,7 @@ test("get, ls, diff and revert take a time once history_age has raised the featu
     expect(await withTime("ls --values")).toBe("app/a\told\n");
     expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
     expect(await withTime("kv revert --prefix app/")).toBe(
-      `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 key, deleted 1 rev=4\n`,
+      `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
     );
     expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
     expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");

@@ -1,6 +1,5 @@
 /** The metadata of a saved snapshot, with the field names of the JSON output. */
 import type { SavedSnapshot } from "../../../src/storage/mod.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface SnapshotInfo {
   readonly cluster: string;
@@ -36,5 +35,5 @@ export function snapshotInfo({ facts, bytes }: SavedSnapshot): SnapshotInfo {
 }
 
 export function sizeText({ revision, keys, bytes, replica }: SnapshotInfo): string {
-  return `${replica ? counted(revision, "command") : `revision ${revision}, ${counted(keys, "key")}`}, ${bytes} bytes`;
+  return `${replica ? `${revision} commands` : `revision ${revision}, ${keys} keys`}, ${bytes} bytes`;
 }

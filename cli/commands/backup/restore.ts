@@ -19,7 +19,6 @@ import { serversOf } from "../../../src/server/addresses.ts";
 import { securityRecordOf } from "../../../src/server/recorded_security.ts";
 import { reusedRevisionsWarning } from "../../../src/recovery/fencing.ts";
 import { defaultRevisionBump } from "../../../src/wire/mod.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface RestoreFlags
   extends
@@ -79,8 +78,8 @@ export async function restoreSnapshot(flags: RestoreFlags, context: Context): Pr
     output.note(`proa: warning: ${reusedRevisionsWarning}; --bump-revision ${defaultRevisionBump} prevents that`);
   for (const note of notes) output.note(note);
   const summary = isReplica
-    ? counted(revision, "command")
-    : `revision ${revision}, ${counted(keys, "key")}${spaces.length === 0 ? "" : `, and the ${spaces.length === 1 ? "space" : "spaces"} ${spaces.join(", ")}`}`;
+    ? `${revision} commands`
+    : `revision ${revision}, ${keys} keys${spaces.length === 0 ? "" : `, and the spaces ${spaces.join(", ")}`}`;
   output.confirmation(
     {
       ...{ directory, node_id: id, cluster, cluster_id: clusterId, revision, index, keys, spaces },

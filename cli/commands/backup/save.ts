@@ -20,7 +20,6 @@ import {
 } from "../../../src/recovery/backup.ts";
 import { spaceFileName } from "../../../src/recovery/backup_location.ts";
 import { parseRecipients } from "../../../src/service/backup/encryption.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface SaveRequest {
   readonly file: string;
@@ -92,7 +91,7 @@ async function saveOne(
   const text = [
     savedText(main, isStdout ? "" : ` to ${file}`),
     ...others.map((entry) => savedText(entry, ` of the space ${entry.space}`)),
-    ...(users === undefined || users === 0 ? [] : [`saved ${counted(users, "user")}, the roles, and the settings`]),
+    ...(users === undefined || users === 0 ? [] : [`saved ${users} users, their roles, and the settings`]),
     ...backup.previous.map(
       (path) => `kept the previous file as ${path}: it may have a space that is missing from the new file`,
     ),

@@ -15,7 +15,6 @@ import { type BenchPlan, type BenchRequest, planOf } from "./plan.ts";
 import { benchJson, benchText, progressText } from "./report.ts";
 import { Route } from "./route.ts";
 import { Counters } from "./tally.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 /** The default timeout for finding a leader and for the first success, in milliseconds. */
 const leaderTimeoutMs = 5000;
@@ -37,7 +36,7 @@ export async function runBench(request: BenchRequest, outerContext: Context): Pr
   const cluster = request.local === undefined ? null : new BenchCluster(context);
   try {
     if (cluster !== null && request.local !== undefined) {
-      context.output.note(`starting ${counted(request.local, "node")} for this run`);
+      context.output.note(`starting ${request.local} nodes for this run`);
       const [transport = "tcp"] = request.transport ?? [];
       await end.before(cluster.start({ nodes: request.local, transport, lossRate: null }));
     }

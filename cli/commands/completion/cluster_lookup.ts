@@ -13,7 +13,6 @@ import type { PartialLine } from "./partial_line.ts";
 import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
 import { configureTls } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 /** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
 const responseTimeoutMs = 150;
@@ -78,10 +77,7 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
   },
   spaces: async (client) => {
     const { spaces } = await client.call("GET /v1/spaces", {}, "list spaces");
-    const words = spaces.map(({ name, keys }) => ({
-      text: name,
-      description: keys === null ? "" : counted(keys, "key"),
-    }));
+    const words = spaces.map(({ name, keys }) => ({ text: name, description: keys === null ? "" : `${keys} keys` }));
     return { ...noCompletions, words };
   },
 };

@@ -13,7 +13,6 @@ import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { successor } from "../../../src/lib/key_order.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface DelRequest {
   readonly key: string | undefined;
@@ -69,10 +68,7 @@ async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: C
       if (ifRev === undefined || kv["mod_revision"] === ifRev) keys.push(bytesOfJson("key", kv) ?? new Uint8Array());
   }
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
-  context.output.result(
-    result,
-    () => `${[`would delete ${counted(keys.length, "key")}`, ...keys.map(escapeBytes)].join("\n")}\n`,
-  );
+  context.output.result(result, () => `${[`would delete ${keys.length} keys`, ...keys.map(escapeBytes)].join("\n")}\n`);
 }
 
 type DeletionTarget =

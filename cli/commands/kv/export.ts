@@ -13,7 +13,6 @@ import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 /** The size of one write. Characters. */
 const chunkLength = 64 * 1024;
@@ -41,10 +40,7 @@ export async function exportKeys(request: ExportRequest, context: Context): Prom
   const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
   file?.commit();
   if (path !== "-")
-    context.output.confirmation(
-      { exported: keys, format, revision },
-      `exported ${counted(keys, "key")} rev=${revision}`,
-    );
+    context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");
 }
 

@@ -26,7 +26,6 @@ import { revert } from "../../../src/client/keys/revert.ts";
 import type { Change } from "./changes.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { isLockKey } from "../../../src/client/leases/lock.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface ImportRequest {
   readonly file: string;
@@ -166,7 +165,7 @@ async function showDryRun(
   const { output } = context;
   const first = pairs.slice(0, shownMax).map(({ command }) => command.key);
   const fields = { dry_run: true, from: form, keys: pairs.length, first: first.map((key) => jsonBytes("key", key)) };
-  const title = `would import ${counted(pairs.length, "key")} from ${form}`;
+  const title = `would import ${pairs.length} keys from ${form}`;
   using client = libraryClient(context);
   const plan = await planImport(client, pairs, deletePrefix).catch((error: unknown) => {
     if (error instanceof ProaError && deletePrefix === null) return error; // a file can be checked without a cluster
@@ -242,7 +241,7 @@ function report(
   context: Context,
 ): void {
   const text =
-    `imported ${counted(imported, "key")}` +
+    `imported ${imported} keys` +
     (skipped === 0 ? "" : `, skipped ${skipped}`) +
     (deleted === undefined ? "" : `, deleted ${deleted}`);
   const at = revision === null ? {} : { revision };
@@ -250,11 +249,8 @@ function report(
     { imported, skipped, deleted, ...(dropped.lease > 0 && { unleased: dropped.lease }), ...at },
     revision === null ? text : `${text} rev=${revision}`,
   );
-  if (dropped.lease > 0)
-    context.output.note(
-      `${counted(dropped.lease, "key had a lease, and was", "keys had a lease, and were")} imported without it`,
-    );
-  if (dropped.flags > 0) context.output.note(`${counted(dropped.flags, "key")} had flags, which proa does not keep`);
+  if (dropped.lease > 0) context.output.note(`${dropped.lease} keys had a lease, and were imported without it`);
+  if (dropped.flags > 0) context.output.note(`${dropped.flags} keys had flags, which proa does not keep`);
 }
 
 function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["command"] {
@@ -298,7 +294,7 @@ function withProgress(error: ProaError, { imported, skipped }: Progress): ProaEr
   if (imported + skipped === 0) return error;
   const { code, message, tried, cause } = error;
   return new ProaError(code, message, {
-    hint: `${counted(imported, "key was", "keys were")} already imported; it is safe to repeat the import`,
+    hint: `${imported} keys were already imported; it is safe to repeat the import`,
     applied: "unknown",
     tried,
     cause,

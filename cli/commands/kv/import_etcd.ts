@@ -11,7 +11,6 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { KeyRange } from "../../../src/wire/mod.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 /** The page size of the scan for keys to delete. */
 const pageKeys = 1000;
@@ -69,7 +68,7 @@ async function importAndDelete(source: EtcdSource, request: ImportRequest, conte
     deleted += await deleteExtraKeys(client, { start, end: source.bounds.end }, new Set());
   };
   await importSource({ form: source.form, titleLines: 0, pairs }, request, context);
-  if (deleted > 0) context.output.note(`deleted ${counted(deleted, "key")} that ${source.address} does not have`);
+  if (deleted > 0) context.output.note(`deleted ${deleted} keys that ${source.address} does not have`);
 }
 
 /** Deletes the keys of `range` that are not among `kept`. Returns how many. */

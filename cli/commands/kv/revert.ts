@@ -17,7 +17,6 @@ import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 interface SpanRequest extends RangeOptions, RevisionChoice {
   readonly key: string | undefined;
@@ -47,7 +46,7 @@ export async function diff(
     keysOnly: request.keysOnly,
   });
   if (request.exitCode && count > 0)
-    throw new ProaError("CHECK_FAILED", `${counted(count, "key differs", "keys differ")} from revision ${span.from}`);
+    throw new ProaError("CHECK_FAILED", `${count} keys differ from revision ${span.from}`);
 }
 
 export async function revertKeys(
@@ -92,11 +91,11 @@ export async function revertKeys(
   const isChanged = counts.restored + counts.deleted > 0;
   output.confirmation(
     { ...span, ...counts, skipped, revision },
-    `restored ${counted(counts.restored, "key")}, deleted ${counts.deleted} rev=${revision}`,
+    `restored ${counts.restored} keys, deleted ${counts.deleted} rev=${revision}`,
   );
   if (isChanged) printUndo(request, { from: before, until: revision }, context);
   if (skipped.length === 0) return;
-  throw new ProaError("PRECONDITION_FAILED", `${counted(skipped.length, "key was", "keys were")} not reverted`, {
+  throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
     hint: `to see the remaining differences: ${kvCommand("diff", request, ["--rev", span.from])}`,
     applied: isChanged ? "yes" : "no",
   });

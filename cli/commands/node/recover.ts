@@ -18,7 +18,6 @@ import { recoverDirectory, type Recovered } from "../../../src/recovery/recover.
 import { restartCommand } from "../../../src/host/node_process.ts";
 import { PkiDirectory } from "../../../src/server/managed/pki_directory.ts";
 import { configFlagOf } from "../../config/config_file.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 export interface RecoverFlags extends DirectoryFlags {
   readonly servers: readonly ServerAddress[] | undefined;
@@ -144,7 +143,8 @@ function spacesText({ store }: Survivor, spaces: readonly SpaceSurvivor[]): read
 }
 
 function countText({ store, replica, revision }: Survivor): string {
-  return replica === null ? counted(store.keyCount, "key") : counted(revision, "command");
+  const [count, unit] = replica === null ? [store.keyCount, "key"] : [revision, "command"];
+  return `${count} ${unit}${count === 1 ? "" : "s"}`;
 }
 
 /** Returns if the operator confirms. Throws USAGE otherwise, or if no prompt is possible. */

@@ -1,7 +1,6 @@
 /** The two text forms of `proa node status`: a summary for a terminal, and every field for a pipe. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { table } from "../../output/table.ts";
-import { counted } from "../../../src/lib/plural.ts";
 
 /** One line for each fact that an operator looks for, and on a leader one for each peer. */
 export function statusSummary(status: NodeReport): string {
@@ -22,7 +21,7 @@ export function statusSummary(status: NodeReport): string {
       "data",
       status.catching_up === true || status.revision === undefined
         ? null
-        : `revision ${status.revision}, ${counted(status.key_count ?? 0, "key")}`,
+        : `revision ${status.revision}, ${status.key_count ?? 0} keys`,
     ],
     ["state", status.catching_up === true ? "catching up" : (status.unreadable ?? null)],
     ["log", `last ${status.last_index}, committed ${status.commit_index}, applied ${status.applied_index}`],
@@ -50,9 +49,7 @@ export function statusFields(status: Readonly<Record<string, unknown>>): string 
 
 function peerText({ active, state, lag, rtt_ms: roundTripMs }: NodeReport["peers"][number]): string {
   const roundTrip = roundTripMs === null ? "" : `, round trip ${roundTripMs.toFixed(1)}ms`;
-  return active
-    ? `${state}, ${counted(lag, "entry", "entries")} behind${roundTrip}`
-    : `silent, ${counted(lag, "entry", "entries")} behind`;
+  return active ? `${state}, ${lag} entries behind${roundTrip}` : `silent, ${lag} entries behind`;
 }
 
 function uptimeText(millis: number): string {
