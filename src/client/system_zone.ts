@@ -6,7 +6,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import process from "node:process";
 import { isRecord } from "../lib/json.ts";
-import type { InvalidMoment } from "../lib/moment.ts";
+import { type InvalidMoment, zonedTimeText } from "../lib/moment.ts";
 import { runtimeZone, type TimeZone, utcZone, zoneOfFile, zoneOfRule } from "../lib/time_zone.ts";
 
 const defaultFile = "/etc/localtime";
@@ -19,7 +19,8 @@ export function systemZone(): TimeZone | InvalidMoment {
   try {
     const setting = process.env["TZ"];
     const source = setting === undefined ? defaultFile : `TZ=${setting}`;
-    return zoneOf(setting?.replace(/^:/, "") ?? defaultFile) ?? unknownZone(`${source} is not a supported time zone`);
+    const name = setting?.replace(/^:/, "") ?? defaultFile;
+    return misleadingZone(name) ?? zoneOf(name) ?? unknownZone(`${source} is not a supported time zone`);
   } catch (error) {
     // In the sandbox of Deno or Node.js, only the runtime has access to the zone.
     if (isRecord(error) && (error["name"] === "NotCapable" || error["code"] === "ERR_ACCESS_DENIED"))
@@ -28,9 +29,16 @@ export function systemZone(): TimeZone | InvalidMoment {
   }
 }
 
+/** UTC-3 is east of Greenwich, the opposite of what it suggests. Null for other forms. */
+function misleadingZone(name: string): InvalidMoment | null {
+  const zone = /^(utc|gmt)[+-][0:]*[1-9]/i.test(name) ? zoneOfRule(name) : null;
+  if (zone === null) return null;
+  const offset = zonedTimeText(0, zone).replace(/^.*T[\d:]+/, "");
+  return unknownZone(`TZ=${name} is ambiguous, because POSIX reads it as ${offset}`, offset);
+}
+
 function zoneOf(name: string): TimeZone | null {
   if (/^(|utc|gmt)$/i.test(name)) return utcZone;
-  if (/^(utc|gmt)[+-][0:]*[1-9]/i.test(name)) return null; // UTC-3 is east of Greenwich, the opposite of what it suggests
   const directory = process.env["TZDIR"] || directories.find((path) => existsSync(path));
   const path = resolve(directory ?? "/usr/share/zoneinfo", name);
   const status = statSync(path, { throwIfNoEntry: false });
@@ -51,9 +59,9 @@ function isRuntimeZone(timeZone: string): boolean {
   }
 }
 
-function unknownZone(cause: string): InvalidMoment {
+function unknownZone(cause: string, offset = "+03:00"): InvalidMoment {
   return {
     kind: "invalid",
-    reason: `${cause}: add an offset such as +03:00 to the time, or set TZ to a name such as Europe/Berlin`,
+    reason: `${cause}: add an offset such as ${offset} to the time, or set TZ to a name such as Europe/Berlin`,
   };
 }

@@ -132,6 +132,7 @@ test("a local time follows a zone file or a rule in TZ, and is rejected if it is
     for (const zone of [`TZ=${rule}`, "TZ=:$PWD/Japan", "TZDIR=$PWD TZ=Japan"])
       expect(await sh(`${zone} proa get a --at 2999-01-01`)).toContain("at 2999-01-01T00:00:00-02:30");
     expect(await sh(`TZ=${rule} proa kv revert a --at '2024-04-07 02:30'`)).toMatch(/occurs twice.*exit 2$/s);
+    expect(await sh("TZ=UTC+3 proa get a --at 12:00")).toMatch(/offset such as -03:00.*exit 2$/s);
     await sh("head -c 60 Japan >cut");
     for (const zone of ["TZ=$PWD/cut", "TZDIR=$PWD TZ=Europe/Berlin"])
       expect(await sh(`${zone} proa get a --at 12:00`)).toMatch(/not a supported time zone.*exit 2$/s);
