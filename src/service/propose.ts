@@ -2,14 +2,7 @@
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { invalidRequest, ProaError } from "../lib/errors.ts";
-import {
-  type Clock,
-  mayScan,
-  type NodeService,
-  scanCostMax,
-  type WriteOutcome,
-  type WriteCheck,
-} from "../store/groups/mod.ts";
+import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteCheck } from "../store/groups/mod.ts";
 import {
   areSingleKeyCommands,
   checkEntrySize,
@@ -17,6 +10,7 @@ import {
   decodeOnce,
   decodeRules,
   payloadHeaderBytesMax,
+  scanCostMax,
   unsupportedPayloadReason,
   type Right,
   type RulesChange,

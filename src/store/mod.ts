@@ -33,5 +33,5 @@ export { Spaces, spacesMax } from "./spaces.ts";
 export type * from "./state_machine.ts";
 export * from "./store.ts";
 export { WorkBudget } from "./work.ts";
-export { mayScan, scanCostMax } from "./scan_cost.ts";
+export { mayScan } from "./scan_cost.ts";
 export { firstUnwritable, isAttached, mayRenew } from "./lease_permissions.ts";

@@ -14,13 +14,11 @@ import {
   rangeItemBytes,
   rangeResponseBytesMax,
   requestIdText,
+  scanCostMax,
   type Txn,
 } from "../wire/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { comparisonCost, isDecidedByFirstKey } from "./txn.ts";
-
-/** The limit for one request, in visited keys. */
-export const scanCostMax = 500_000;
 
 /** No page of a range holds more keys. */
 const pageKeysMax = Math.ceil(rangeResponseBytesMax / rangeItemBytes({ keyLength: 1, valueLength: 0 }));

@@ -10,6 +10,9 @@ export const keyBytesMax = 8192;
 /** A bound may be one byte longer than a key, because the next page starts at the last key plus a zero byte. */
 export const rangeBoundBytesMax = keyBytesMax + 1;
 
+/** The most keys that the transactions of one request may visit in the log. */
+export const scanCostMax = 500_000;
+
 /** The revisions that a restore or recovery skips: enough for 10,000 writes per second during the day after a backup. */
 export const defaultRevisionBump = 1_000_000_000;
 

@@ -3,10 +3,10 @@ import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import { RangeIndex } from "../../service/watch/range_index.ts";
-import { scanCostMax } from "../../store/mod.ts";
 import type { KeyRange, TxnOperationResult } from "../../wire/mod.ts";
 import {
   readRangeResponse,
+  scanCostMax,
   writeDelete,
   writeDeleteRange,
   writePut,

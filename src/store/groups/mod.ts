@@ -36,4 +36,4 @@ export type { GroupView, NodeService, OpenImage } from "./service.ts";
 export type { SpaceVoters } from "./space_reconciler.ts";
 export type { NodeStatus } from "./status.ts";
 export type { PolicyFloor } from "./store_machine.ts";
-export { firstUnwritable, isAttached, mayRenew, mayScan, scanCostMax } from "../mod.ts";
+export { firstUnwritable, isAttached, mayRenew, mayScan } from "../mod.ts";
