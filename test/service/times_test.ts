@@ -225,6 +225,6 @@ test("a follower with a wrong clock uses the leader's, and a leader with a wrong
     const at = await writeBoth();
     for (const host of cluster.hosts)
       expect(await failure(get(host, `at=${at}`))).toMatch(
-        `the clock of the leader, node ${leader.id}, is 20 s behind`,
+        `node ${leader.id}, and of the other reachable nodes differ by 20 s`,
       );
   }));

@@ -45,10 +45,10 @@ export async function leaderClockAheadMs(call: Call, consistency: Consistency): 
   });
   const [skew] = (await Promise.race([agreement.promise, Promise.all(comparisons)])).flat();
   if (skew === undefined) return aheadMs;
-  const distance = `${Math.round(Math.abs(skew) / 1000)} s ${skew > 0 ? "ahead of" : "behind"}`;
+  const seconds = Math.round(Math.abs(skew) / 1000);
   throw new ProaError(
     "TIME_UNKNOWN",
-    `Cannot read by time: the clock of the leader, node ${leader}, is ${distance} the other nodes`,
+    `Cannot read by time: the clocks of the leader, node ${leader}, and of the other reachable nodes differ by ${seconds} s`,
     { hint: "select a revision instead, and correct the clock that proa doctor names" },
   );
 }
