@@ -89,6 +89,17 @@ test("after a restore, the holder and the waiter of a lock remove their saved en
     expect((await client.lease.list()).count).toBe(1);
   }, 1));
 
+test("proa lock removes its saved entry when a restore has ended its program", () =>
+  withCluster(async (cluster) => {
+    const holder = cluster.proa(["lock", "job", "--ttl", "15s", "--", "sleep", "100"]);
+    const locks = async () => (await succeed(cluster, "locks")).stdout;
+    await until("the lock is held", async () => (await locks()).includes("job"));
+    await succeed(cluster, "backup", "save", join(cluster.directory, "backup"));
+    await restore(cluster);
+    expect((await holder).stderr).toContain("restored or replaced");
+    expect(await locks()).not.toContain("job");
+  }, 1));
+
 test("a recovery from a node that missed writes issues none of their numbers again, also after a restart", () =>
   withCluster(async (cluster) => {
     using client = clientOf(cluster);

@@ -14,6 +14,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
+import { isOtherHistory } from "../../../src/client/history_pin.ts";
 
 export interface LockRequest {
   readonly name: string;
@@ -94,6 +95,7 @@ async function supervise(
   if (lock.lost.aborted) onLost();
   else lock.lost.addEventListener("abort", onLost);
   const status = await child.ended;
+  if (isOtherHistory(lock.lost.reason)) await release(lock, context); // a restore has kept its entry
   lock.check(); // the program may have been stopped because the lock was lost
   await release(lock, context);
   return status;

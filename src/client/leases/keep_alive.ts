@@ -15,7 +15,7 @@ export interface KeepAliveOptions {
   /** Called after each confirmed renewal. */
   onRenewed(): void;
   /** Called at most once, as the last callback. `reason` is worded to follow a colon. */
-  onLost(reason: string): void;
+  onLost(reason: string, cause?: ProaError): void;
 }
 
 /** The pause after a failed renewal, as a fraction of the TTL. */
@@ -55,10 +55,10 @@ export class KeepAlive {
   }
 
   /** Reports the lease as lost, unless it was stopped before. */
-  lose(reason: string): void {
+  lose(reason: string, cause?: ProaError): void {
     if (this.ended) return;
     this.stop();
-    this.options.onLost(reason);
+    this.options.onLost(reason, cause);
   }
 
   private renewAt(time: number): void {
@@ -88,7 +88,7 @@ export class KeepAlive {
       if (denied !== undefined) this.denial = ` (${denied})`;
       if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
-      else if (isOtherHistory(error)) this.lose(otherHistoryText);
+      else if (isOtherHistory(error)) this.lose(otherHistoryText, error);
       else if (!this.ended) this.renewAt(timers.now() + validity.ttlMs * retryDelayFraction);
       return;
     }

@@ -88,7 +88,7 @@ export class LockWaiter {
       timers: clock,
       renew: (timeoutMs) => client.run(renewOperation(lease), { timeoutMs }),
       onRenewed: () => this.onRenewed(),
-      onLost: (reason) => this.loss.abort(lockLost(name, reason)),
+      onLost: (reason, cause) => this.loss.abort(lockLost(name, reason, cause)),
     });
     closing.addEventListener("abort", this.onClosing);
     this.closing = closing;
@@ -245,6 +245,9 @@ function lastOf(predecessors: readonly KeyValue[]): KeyValue {
   return predecessors.reduce((last, item) => (item.createRevision > last.createRevision ? item : last));
 }
 
-function lockLost(name: string, reason: string): ProaError {
-  return new ProaError("LOCK_LOST", `Cannot hold the lock ${name} any longer: ${reason}`, { applied: "unknown" });
+function lockLost(name: string, reason: string, cause?: ProaError): ProaError {
+  return new ProaError("LOCK_LOST", `Cannot hold the lock ${name} any longer: ${reason}`, {
+    applied: "unknown",
+    reason: cause?.reason,
+  });
 }
