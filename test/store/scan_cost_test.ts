@@ -2,9 +2,10 @@
 import { expect, test } from "bun:test";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { runToEnd } from "../../src/lib/steps.ts";
-import { mayScan, scanCostMax, Store } from "../../src/store/mod.ts";
+import { mayScan, Store } from "../../src/store/mod.ts";
 import { payloadVersion, writeWithRights } from "../../src/wire/mod.ts";
 import { apply, applyOne, bytes, encodeCommands, lease, nextEntry, put, txnAnswer } from "./driver.ts";
+import { scanCostMax } from "../../src/wire/limits.ts";
 
 const times = (count, item) => Array.from({ length: count }, (_, at) => (typeof item === "function" ? item(at) : item));
 const txn = (parts) => ({ kind: "txn", compare: [], then: [], else: [], ...parts });
