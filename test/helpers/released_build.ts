@@ -47,7 +47,7 @@ export function releasedBinary(released: Release): string {
     must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
     // The development dependencies include s3mini only because version 0.2.0 needs it.
     symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
-    must(process.execPath, ["scripts/build.ts"], temporary);
+    must(join(root, "node_modules", ".bin", "bun"), ["scripts/build.ts"], temporary);
     if (!existsSync(binary)) renameSync(temporary, sources); // else another process was faster
   } finally {
     rmSync(temporary, { recursive: true, force: true });
