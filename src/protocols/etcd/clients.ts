@@ -2,7 +2,7 @@
 import type { CallHead } from "../../net/http2/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { ownCaller } from "../../service/access/access.ts";
-import { Caller, type Credentials, credentialsOf, anonymousCaller } from "../../service/access/caller.ts";
+import { Caller, type Credentials, credentialsOf, anonymousCaller, hasPassword } from "../../service/access/caller.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { ChangeFeed } from "../../service/watch/change_feed.ts";
 import { watchChanges } from "../../service/watch/watch_changes.ts";
@@ -101,7 +101,7 @@ class ClientsOfSpace {
     // A cached password would let a blocked address test guesses, so each call with a password is checked.
     if (
       authorization !== null &&
-      (authorization.length > "Bearer ".length + cachedTokenLengthMax || /^\s*basic\s/i.test(authorization))
+      (authorization.length > "Bearer ".length + cachedTokenLengthMax || hasPassword(authorization))
     )
       return this.contextFor(new Caller(client.address, credentials));
     const name = [client.address, lacksCertificate, certificate?.chainDigest, commonName, authorization].join("\n");

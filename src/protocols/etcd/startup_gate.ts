@@ -95,12 +95,13 @@ export class StartupGate {
 
   private hold(call: CallHead, bytes: number, done: (status: GrpcStatus | null) => void): () => void {
     const { service } = this;
+    const credentials = credentialsOfCall(call);
     // A call that waits is a use of its token. This grants nothing: the call is authorized after the wait.
-    service.access.rightsOf(new Caller(call.client.address, credentialsOfCall(call)));
+    service.access.rightsOf(new Caller(call.client.address, credentials));
     const failsFast = call.metadata("hasleader") === "true" && service.node.view(groupZero).leader === null;
     const held = {
       kind: "other",
-      credentials: credentialsOfCall(call),
+      credentials,
       groupOf: () => this.groupOf(call),
       timeoutMs: requestTimeoutMs,
       bytes,

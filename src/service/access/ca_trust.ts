@@ -9,7 +9,7 @@ import { keyIdOf } from "../../net/tls/inspect.ts";
 import { parseMemberName } from "../../net/tls/member_certificate.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { type Authority, authorityIn, caRecord, replacedKeyIds } from "../join/join_records.ts";
-import type { Credentials } from "./caller.ts";
+import { type Credentials, hasPassword } from "./caller.ts";
 
 /**
  * - `current`: issued by the newest CA that this node knows.
@@ -54,7 +54,7 @@ export class CaTrust {
     if (isMemberCertificate(certificate)) return false; // a node has checked the client whose token it forwards
     const { authority, isRecordBehind } = this.state;
     const isRotating = isRecordBehind || authority?.previous !== undefined;
-    return isRotating && authorization !== null && !/^\s*basic\s/i.test(authorization);
+    return isRotating && authorization !== null && !hasPassword(authorization);
   }
 
   /**

@@ -104,3 +104,8 @@ export function credentialsOf(
 
 /** An anonymous client. */
 export const anonymousCaller = new Caller("", { authorization: null, commonName: null });
+
+/** Whether an Authorization header holds a password instead of a token. */
+export function hasPassword(authorization: string): boolean {
+  return /^\s*basic\s/i.test(authorization);
+}
