@@ -19,9 +19,6 @@ const seconds = Math.ceil(60 * Number(values.minutes));
 const jobs = String(availableParallelism());
 const sim = ["dist/proa", "sim", "--seeds", `${seed}..${seed + 999_999}`, "--jobs", jobs, "--timeout", `${seconds}s`];
 const long = ["node", "scripts/run.mjs", "test:long"];
-const testsWithSlowVariants = ["node_states", "package", "real_etcd", "released", "released_library", "upgrade"].map(
-  (name) => `test/long/${name}_test.ts`,
-);
 
 const steps = new Map<string, { readonly command: readonly string[]; readonly env?: NodeJS.ProcessEnv }>([
   ["core", { command: sim }],
@@ -29,7 +26,7 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
   [
     "fuzz",
     {
-      command: [...long, "test/fuzz/", "test/net/http2/fuzz_test.ts", "test/store/store_model_test.ts"],
+      command: [...long, "test/long/fuzz/"],
       env: {
         FUZZ_SEED: String(seed),
         FUZZ_SECONDS: String(Math.ceil(seconds / 2)),
@@ -38,8 +35,9 @@ const steps = new Map<string, { readonly command: readonly string[]; readonly en
       },
     },
   ],
-  ["suites", { command: [...long, "test/nightly/", ...testsWithSlowVariants], env: { ALL_SETUPS: "1" } }],
+  ["suites", { command: [...long, "test/nightly/", "test/long/", "test/e2e/"], env: { ALL_SETUPS: "1" } }],
   ["deno", { command: ["npm", "run", "test:deno"], env: { ALL_SETUPS: "1" } }],
+  ["node", { command: ["sh", "-c", "npm run test:node -- test/client/*_test.ts test/long/client/*_test.ts"] }],
   ["programs", { command: [process.execPath, "scripts/real_programs.ts"] }],
   ["mutants", { command: [process.execPath, "scripts/mutants.ts", "--seeds", "2000", "--jobs", jobs] }],
 ]);

@@ -7,7 +7,6 @@ import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { longTests } from "./long_tests.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The npm package gives the executable this name on every platform. */
@@ -34,11 +33,12 @@ const testEnvironment = {
   TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
   AWS_EC2_METADATA_DISABLED: "true",
 };
-/** Long randomized and load tests, which only `npm run nightly` runs. */
+/** The folder of a test says when it runs. `npm test` runs all other folders. */
+const longTests = ["test/long/", "test/e2e/"];
 const nightlyTests = "test/nightly/";
 const [verb, ...rest] = process.argv.slice(2);
 const hasFiles = rest.some((word) => word.includes("test/"));
-const ignored = [...longTests, nightlyTests].map((path) => `--path-ignore-patterns=${path.replace(/\/$/, "/**")}`);
+const ignored = [...longTests, nightlyTests].map((path) => `--path-ignore-patterns=${path}**`);
 const startedBy = ancestors();
 
 switch (verb) {

@@ -38,9 +38,7 @@ async function inScene(body: (scene: Scene) => Promise<void>): Promise<void> {
       fs.writeFileSync(join(home, path), text, { mode: 0o755 });
     };
     fs.mkdirSync(join(home, "scripts"));
-    for (const file of ["run.mjs", "long_tests.mjs"]) {
-      fs.copyFileSync(join(root, "scripts", file), join(home, "scripts", file));
-    }
+    fs.copyFileSync(join(root, "scripts", "run.mjs"), join(home, "scripts", "run.mjs"));
     const packages = {
       "": {},
       "node_modules/bun": { version: "1.0.0" },

@@ -48,7 +48,7 @@ const elsewhere: Readonly<Record<string, readonly [file: string, words: string]>
   shell: ["keys_test.ts", "proa shell"],
   bench: ["bench_test.ts", '"bench"'],
   probe: ["probe_test.ts", '"probe"'],
-  sim: ["../sim/command_test.ts", '"sim"'],
+  sim: ["../long/sim/command_test.ts", '"sim"'],
 };
 
 test("every subcommand is covered by test/e2e/verbs.txt or by another end-to-end test", () => {

@@ -1,6 +1,6 @@
 /**
  * Programs written for a released library compile and run with this one. The declarations and examples of each release
- * come from this clone's history. test/examples_test.ts runs the released programs of examples/ that use the client.
+ * come from this clone's history. test/long/examples_test.ts runs the released programs of examples/ that use the client.
  */
 import { describe, expect, test } from "bun:test";
 import { runsAllSetups } from "../helpers/all_setups.ts";

@@ -1,4 +1,4 @@
-/** Further random runs, with the seeds after those of test/raft/random_test.ts. */
+/** Further random runs, with the seeds after those of test/long/raft/random_test.ts. */
 import { test } from "bun:test";
 import { surviveChaos } from "../raft/survive_chaos.ts";
 

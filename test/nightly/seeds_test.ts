@@ -1,4 +1,4 @@
-/** The simulator's seeds after those of test/sim/seeds_test.ts. */
+/** The simulator's seeds after those of test/long/sim/seeds_test.ts. */
 import { test } from "bun:test";
 import { surviveSeeds } from "../sim/survive_seeds.ts";
 

@@ -4,9 +4,9 @@ import ts from "typescript";
 import { walk, type Project, type Source, type Violation } from "./project.ts";
 
 const linesMax = 500;
-/** Where a run of the product, of the tests or of a tool begins. deno.json names the shim and the shards. */
+/** Where a run of the product, of the tests or of a tool begins. deno.json names the shim and test/deno.ts. */
 const roots =
-  /^(cli\/(bun|deno|node)\.ts|examples\/.*|src\/mod\.ts|scripts\/.*|bench\/.*|test\/.*_test\.ts|test\/(shim|deno\/shard_\d)\.ts|[^/]*\.js)$/;
+  /^(cli\/(bun|deno|node)\.ts|examples\/.*|src\/mod\.ts|scripts\/.*|bench\/.*|test\/.*_test\.ts|test\/(shim|deno)\.ts|[^/]*\.js)$/;
 
 /** Every breach in the project. */
 export function checkFiles(project: Project, sources: readonly Source[]): readonly Violation[] {

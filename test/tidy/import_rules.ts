@@ -222,8 +222,8 @@ function problemOfTest(from: string, item: Import): string | null {
     return unknown.length === 0 ? null : `tests use describe, expect and test, not ${unknown.join(", ")}, of`;
   }
   if (target !== null || specifier.startsWith("node:")) return null;
-  if (specifier === "(computed)" && ["test/deno/shard.ts", "test/raft_app/upgrade_test.ts"].includes(from)) return null;
-  if (specifier === "zod" && from.startsWith("test/client/")) return null;
+  if (specifier === "(computed)" && ["test/deno.ts", "test/long/raft_app/upgrade_test.ts"].includes(from)) return null;
+  if (specifier === "zod" && from.startsWith("test/runtime/client/")) return null;
   if (specifier === "yaml" && from === "test/long/hosts_test.ts") return null;
   if (specifier === "typescript" && /^test\/(tidy|limits\/|long\/api_changes\.ts)/.test(from)) return null;
   if (specifier === "esbuild" && from === "test/long/consumers.ts") return null;

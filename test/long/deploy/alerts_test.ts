@@ -1,0 +1,88 @@
+/** The Prometheus and Grafana files in deploy/ reference existing metrics and valid commands, and raise the right alerts. */
+import { expect, test } from "bun:test";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { metrics } from "../../../src/service/metrics/table.ts";
+import { commandProblem } from "../../helpers/command_problem.ts";
+import { run } from "../../helpers/run.ts";
+
+const pathOf = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
+const rules = readFileSync(pathOf("deploy/prometheus/proa_rules.yml"), "utf8");
+const manual = readFileSync(pathOf("docs/operating/monitoring.md"), "utf8");
+const caseFiles = ["test/deploy/alerts.yml", "test/deploy/slow_alerts.yml"].map(pathOf);
+const cases = caseFiles.map((file) => readFileSync(file, "utf8")).join("\n");
+
+interface Panel {
+  readonly title: string;
+  readonly datasource: { readonly uid: string };
+  readonly targets: readonly { readonly expr: string; readonly datasource: { readonly uid: string } }[];
+}
+
+const dashboard: { readonly panels: readonly Panel[]; readonly templating: unknown } = JSON.parse(
+  readFileSync(pathOf("deploy/grafana/proa_dashboard.json"), "utf8"),
+);
+const queries = dashboard.panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
+
+test("the dashboard, the rules and their tests reference only metrics that a node exports", () => {
+  const there = metrics.flatMap(({ name, type }) =>
+    type === "histogram" ? ["_bucket", "_sum", "_count"].map((end) => name + end) : [name],
+  );
+  for (const text of [rules, cases, ...queries, JSON.stringify(dashboard.templating)]) {
+    const named = [...text.matchAll(/\b(?:proa|process)_\w+\b(?!\.yml)/g)].map(([name]) => name);
+    expect(named.filter((name) => !there.includes(name))).toEqual([]);
+  }
+  expect(queries.length).toBeGreaterThan(20);
+});
+
+test("every alert has a test that triggers it, a line in the docs, a summary and a command", () => {
+  const alerts = rules.split(/^ +- alert: /m).slice(1);
+  expect(alerts.length).toBeGreaterThanOrEqual(15);
+  for (const alert of alerts) {
+    const name = alert.split("\n")[0] ?? "";
+    expect([name, cases.includes(`alertname="${name}"`), / summary: "/.test(alert)]).toEqual([name, true, true]);
+    expect([name, manual.includes(`\`${name}\``)]).toEqual([name, true]);
+    const command = / command: "(.*)"/.exec(alert)?.[1]?.replaceAll("{{ $labels.instance }}", "127.0.0.1:5001") ?? "";
+    const [program, ...rest] = command.split(" ");
+    expect([name, program === "proa" ? commandProblem(rest.join(" ")) : null, program === ""]).toEqual([
+      name,
+      null,
+      false,
+    ]);
+  }
+});
+
+test("every panel uses the data source that the user selects", () => {
+  const sources = dashboard.panels.flatMap(({ datasource, targets }) => [
+    datasource,
+    ...targets.map((one) => one.datasource),
+  ]);
+  expect(new Set(sources.map(({ uid }) => uid))).toEqual(new Set(["${datasource}"]));
+});
+
+const missing = spawnSync("promtool", ["--version"]).error !== undefined;
+const withPromtool = (name: string, body: () => Promise<void>): void =>
+  test.skipIf(missing)(`${name}${missing ? " (promtool is not installed here)" : ""}`, body, 30_000);
+
+withPromtool("Prometheus accepts the rules and the dashboard queries", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "proa-rules-"));
+  try {
+    const asRules = queries.map((query, at) => ({
+      record: `query_${at}`,
+      expr: query.replaceAll("$__rate_interval", "1m"),
+    }));
+    const file = join(directory, "queries.yml"); // JSON is YAML
+    writeFileSync(file, JSON.stringify({ groups: [{ name: "dashboard", rules: asRules }] }));
+    const checked = await run("promtool", ["check", "rules", pathOf("deploy/prometheus/proa_rules.yml"), file]);
+    expect([checked.status, checked.stderr]).toEqual([0, ""]);
+  } finally {
+    rmSync(directory, { recursive: true });
+  }
+});
+
+withPromtool("each alert fires in its test case, and none fires on a healthy cluster", async () => {
+  const { status, stderr } = await run("promtool", ["test", "rules", ...caseFiles]);
+  expect([status, stderr]).toEqual([0, ""]);
+});

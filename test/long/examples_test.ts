@@ -1,0 +1,148 @@
+/** The programs under examples/ work as described on one node, and so do their released versions. */
+import { expect, test } from "bun:test";
+import { spawn } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import process from "node:process";
+import { fileURLToPath } from "node:url";
+import { connect, startNode, type Client } from "../../src/mod.ts";
+import { proaBinary } from "../helpers/binary.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { allReleases, obstacleToReleasedBuilds, releasedFiles } from "../helpers/released_build.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { until } from "../helpers/until.ts";
+
+const current = fileURLToPath(new URL("../../examples", import.meta.url));
+const binary = proaBinary();
+
+interface Program {
+  /** What it has printed so far. */
+  lines(): readonly string[];
+  /** Waits for its end by itself, or ends it. */
+  ended: Promise<number | null>;
+  kill(): Promise<number | null>;
+}
+
+interface Scene {
+  readonly client: Client;
+  run(file: string, ...args: readonly string[]): Program;
+}
+
+/** Declares a test for each distinct version of an example: the current version and those of the releases. */
+function testExample(file: string, title: string, body: (scene: Scene) => Promise<void>): void {
+  test(title, () => onNode(current, body));
+  if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released versions`, () => undefined);
+  const seen = new Set([readFileSync(join(current, file), "utf8")]);
+  for (const release of allReleases) {
+    const examples = join(releasedFiles(release), "examples");
+    const source = existsSync(examples) ? readFileSync(join(examples, file), "utf8") : null;
+    if (source === null || seen.has(source)) continue;
+    seen.add(source);
+    test(`${title}, in the version of ${release}`, () => onNode(examples, body));
+  }
+}
+
+async function onNode(examples: string, body: (scene: Scene) => Promise<void>): Promise<void> {
+  await inTempDirectory(async (data) => {
+    const servers = `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`;
+    await using node = await startNode({
+      id: 1,
+      servers,
+      data: join(data, "n1"),
+      electionTimeoutMs: 60,
+      heartbeatMs: 20,
+    });
+    using client = connect({ endpoints: [node.service], timeoutMs: 20_000 });
+    const running: Program[] = [];
+    const run = (file: string, ...args: readonly string[]): Program => {
+      const program = started(node.service, join(examples, file), args);
+      running.push(program);
+      return program;
+    };
+    try {
+      await body({ client, run });
+    } finally {
+      await Promise.all(running.map((program) => program.kill()));
+    }
+  });
+}
+
+function started(service: string, file: string, args: readonly string[]): Program {
+  const [program, ...before] = file.endsWith(".sh") ? [file] : [process.execPath, file];
+  const env = { ...process.env, PROA_ENDPOINTS: service, PATH: `${dirname(binary)}:${process.env["PATH"] ?? ""}` };
+  const child = spawn(program ?? "", [...before, ...args], { env, stdio: ["ignore", "pipe", "inherit"] });
+  let text = "";
+  child.stdout.setEncoding("utf8").on("data", (more: string) => (text += more));
+  const ended = new Promise<number | null>((resolve) => child.on("close", resolve));
+  return {
+    lines: () => text.split("\n").slice(0, -1),
+    ended,
+    kill: () => {
+      child.kill("SIGKILL");
+      return ended;
+    },
+  };
+}
+
+function printed(program: Program, line: string): Promise<void> {
+  return until(`it prints ${line}`, async () => program.lines().includes(line));
+}
+
+testExample(
+  "config_reload.ts",
+  "the configuration example loads the existing keys and follows changes",
+  async ({ client, run }) => {
+    await client.put("config/greeting", "hello");
+    const program = run("config_reload.ts");
+    await printed(program, 'configuration: {"greeting":"hello"}');
+    await client.put("config/size", "3");
+    await printed(program, 'configuration: {"greeting":"hello","size":"3"}');
+    await client.delete("config/greeting");
+    await printed(program, 'configuration: {"size":"3"}');
+  },
+);
+
+testExample(
+  "leader_worker.ts",
+  "one worker is the leader, and another takes over when the first exits",
+  async ({ client, run }) => {
+    const first = run("leader_worker.ts", "first");
+    await printed(first, "first leads");
+    await until("it works", async () => (await client.get("examples/last-run"))?.text.startsWith("first at ") === true);
+    const second = run("leader_worker.ts", "second");
+    await until("the second waits", async () => (await client.lease.list()).count === 2);
+    expect(second.lines()).toEqual([]);
+    await first.kill();
+    await printed(second, "second leads");
+  },
+);
+
+testExample("job_queue.ts", "each queued job is processed once, by a program or a script", async ({ client, run }) => {
+  expect(await run("job_queue.ts", "add", "one", "two words", "it's").ended).toBe(0);
+  const script = run("job_worker.sh");
+  expect(await script.ended).toBe(0);
+  expect(script.lines()).toEqual(["doing it's", "doing one", "doing two words"]);
+  const workers = [run("job_queue.ts", "work"), run("job_queue.ts", "work")];
+  const jobs = Array.from({ length: 20 }, (_, i) => `job ${i + 10}`);
+  await run("job_queue.ts", "add", ...jobs).ended;
+  await until("the queue is empty", async () => (await client.range({ prefix: "queue/" })).items.length === 0);
+  const done = workers.flatMap((worker) => worker.lines());
+  expect(done.toSorted()).toEqual(jobs.map((job) => `doing ${job}`));
+});
+
+testExample(
+  "rate_limiter.ts",
+  "the rate limit is shared by all callers, and its window expires through a lease",
+  async ({ client, run }) => {
+    const callers = [
+      run("rate_limiter.ts", "ada", "5", "3600000", "4"),
+      run("rate_limiter.ts", "ada", "5", "3600000", "4"),
+    ];
+    await Promise.all(callers.map(({ ended }) => ended));
+    const calls = callers.flatMap((caller) => caller.lines());
+    expect([calls.length, calls.filter((line) => line.endsWith("allowed")).length]).toEqual([8, 5]);
+    const { leases } = await client.lease.list();
+    expect(leases.map(({ keyCount }) => keyCount)).toEqual([1]);
+    expect((await client.get("limits/ada"))?.lease).toBe(leases[0]?.id ?? 0);
+  },
+);

@@ -1,0 +1,78 @@
+/** The examples of `proa/raft` work as their guide says, and the simulator finds bugs that are planted in the ledger. */
+import { expect, test } from "bun:test";
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
+import { freePort } from "../helpers/free_port.ts";
+import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+
+const root = join(import.meta.dirname, "../..");
+const example = (name: string): string => join(root, "examples", "raft", name);
+
+test(
+  "the counter survives kill -9 of one or all replicas, and a fourth replica joins by snapshot",
+  () => inTempDirectory((directory) => followCounterTutorial([[process.execPath, example("counter.ts")]], directory)),
+  120_000,
+);
+
+test(
+  "the ledger rejects an overdraft and keeps its balances across a restart",
+  () =>
+    inTempDirectory(async (cwd) => {
+      const args = [example("ledger_replica.ts"), "1", `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`];
+      const session = (input: string): string =>
+        spawnSync(process.execPath, args, { cwd, input, encoding: "utf8", timeout: 25_000 }).stdout;
+      expect(session("deposit alice 100\r\ntransfer alice bob 70\ntransfer alice bob 70\n")).toContain(
+        "alice has insufficient funds",
+      );
+      expect(session("balance alice\nbalance bob\n")).toBe("30\n70\n");
+    }),
+  60_000,
+);
+
+test("the ledger passes its simulation", async () => {
+  const { status, stdout } = await run(process.execPath, [example("ledger_simulation.ts")]);
+  expect(status).toBe(0);
+  expect(JSON.parse(stdout).rejected).toBeGreaterThan(0);
+}, 60_000);
+
+for (const [bug, find, replacement, report] of [
+  [
+    "Date.now() in apply",
+    "run(to, cents, time)",
+    "run(to, cents, Date.now())",
+    /failed \(nondeterministic\).*updatedAt.*Date\.now/,
+  ],
+  [
+    "a field missing from the snapshot",
+    "yield { deposited: this.deposited };",
+    "",
+    /failed \(snapshot\).*do not add up/,
+  ],
+  ["an overdraft", "this.query(from) < cents", "this.query(from) <= 0", /failed \(invariant\).*is overdrawn/],
+] as const) {
+  test(
+    `the simulator finds ${bug}`,
+    () =>
+      inTempDirectory(async (directory) => {
+        for (const name of ["ledger.ts", "ledger_simulation.ts"]) {
+          const source = readFileSync(example(name), "utf8")
+            .replace(find, replacement)
+            .replace('"proa/raft"', JSON.stringify(join(root, "src", "raft_library.ts")))
+            .replace('"proa/raft/testing"', JSON.stringify(join(root, "src", "raft_testing.ts")));
+          writeFileSync(join(directory, name), source);
+        }
+        expect((await run(process.execPath, [join(directory, "ledger_simulation.ts")])).stderr).toMatch(report);
+      }),
+    60_000,
+  );
+}
+
+test("the guide's listings match the example files", () => {
+  const guide = readFileSync(join(root, "docs", "guides", "state_machines.md"), "utf8");
+  for (const name of ["counter.ts", "ledger_simulation.ts"])
+    expect(guide).toContain(readFileSync(example(name), "utf8"));
+});

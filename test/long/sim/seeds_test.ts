@@ -1,0 +1,79 @@
+/** Runs of the simulator: real nodes must survive them, and a seed must always give the same run. */
+import { tracesHere } from "../../sim/trace_hashes.ts";
+import { expect, test } from "bun:test";
+import { faultNames, runSeed } from "../../../src/sim/mod.ts";
+import { runFile } from "../../helpers/runtime.ts";
+import { tracesOf } from "../../sim/seed_traces.ts";
+import { surviveSeeds } from "../../sim/survive_seeds.ts";
+
+test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4), 300_000);
+
+test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
+  expect(runSeed(800127).failure).toBe(null);
+});
+
+test("seed 13716: a new leader does not move its space to nodes that are down", () => {
+  expect(runSeed(13716).failure).toBe(null);
+});
+
+test("seed 29919: a node whose addition to a space was lost and then cancelled does not host the space", () => {
+  expect(runSeed(29919).failure).toBe(null);
+});
+
+test("seed 40900: a lease's TTL starts when the slice of the entry that renews it is applied", () => {
+  expect(runSeed(40900).failure).toBe(null);
+});
+
+test("seed 282: a condition on a range is not a read of its first key", () => {
+  expect(runSeed(282).failure).toBe(null);
+});
+
+test("seed 748: a stopping node responds to removals that are still being checked", () => {
+  expect(runSeed(748).failure).toBe(null);
+}, 60_000);
+
+test("simulated nodes with spaces exchange node heartbeats, without which a quiescent space never fails over", () => {
+  let pulses = 0;
+  const { failure } = runSeed(4233, { nodes: 3, clients: 1 }, (line) => (pulses += Number(line.includes("Pulse"))));
+  expect(failure).toBe(null);
+  expect(pulses).toBeGreaterThan(0);
+}, 60_000);
+
+test("a three-node cluster survives each fault on its own", () => {
+  for (const fault of faultNames) {
+    const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });
+    expect(failure).toBe(null);
+    expect([...plan.faults.keys()]).toEqual([fault]);
+    expect(requests.applied).toBeGreaterThan(0);
+  }
+});
+
+test("without faults, no request is lost and no leader is deposed", () => {
+  const { failure, requests, elections, crashes } = runSeed(10, { faults: [], nodes: 5 });
+  expect({ failure, elections, crashes, unknown: requests.unknown }).toEqual({
+    failure: null,
+    elections: 2, // the second one is the handover that every run asks for in the end
+    crashes: 0,
+    unknown: 0,
+  });
+}, 60_000);
+
+test("a seed reproduces the same run with or without tracing", () => {
+  const lines: string[] = [];
+  const again: string[] = [];
+  for (let seed = 50; seed < 52; seed++) {
+    const first = runSeed(seed);
+    const second = runSeed(seed, {}, (line) => lines.push(line));
+    const third = runSeed(seed, {}, (line) => again.push(line));
+    expect(second).toEqual(first);
+    expect(third).toEqual(first);
+  }
+  expect(lines.length).toBeGreaterThan(1000);
+  expect(again.join("\n") === lines.join("\n")).toBe(true);
+  expect(runSeed(61).traceHash === runSeed(60).traceHash).toBe(false);
+}, 60_000);
+
+test("a seed reproduces the same run in another process", async () => {
+  const wanted = [71, 72];
+  expect(await tracesOf(runFile, wanted)).toBe(await tracesHere(wanted));
+}, 60_000);

@@ -1,0 +1,120 @@
+/** Classification of request failures, from the error codes of each runtime and from real failures on the current runtime. */
+import { expect, test } from "bun:test";
+import { classifyFetchFailure } from "../../../src/client/http/fetch_failure.ts";
+import { exchange } from "../../../src/client/http/exchange.ts";
+import { desertedEndpoint, foreignNode, ok, silentServer, withServers } from "../../client/foreign_server.ts";
+import type { Reaction, Received } from "../../client/foreign_server.ts";
+
+function bunError(code: string): Error {
+  return Object.assign(new TypeError(`${code}: Unable to connect`), { code });
+}
+
+/** What `node:http` throws, which is used on Deno. */
+function nodeError(code: string, message: string): Error {
+  return Object.assign(new Error(message), { code });
+}
+
+const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "maybe", reason: string])[] = [
+  ["Bun: connection refused", bunError("ECONNREFUSED"), "no", "connection refused"],
+  ["Bun: no such host", bunError("ENOTFOUND"), "no", "host not found"],
+  ["Bun: connection reset", bunError("ECONNRESET"), "maybe", "connection lost"],
+  [
+    "Bun: route lost, perhaps after sending",
+    bunError("EHOSTUNREACH"),
+    "maybe",
+    "connection failed: EHOSTUNREACH: Unable to connect",
+  ],
+  ["Deno: connection refused", nodeError("ECONNREFUSED", "connect ECONNREFUSED ::1:1"), "no", "connection refused"],
+  ["Deno: no such host", nodeError("ENOTFOUND", "getaddrinfo ENOTFOUND h"), "no", "host not found"],
+  ["Deno: connection closed", nodeError("ECONNRESET", "socket hang up"), "maybe", "connection lost"],
+  ["Deno: connection lost during the response", nodeError("ECONNRESET", "aborted"), "maybe", "connection lost"],
+  [
+    "a timeout counts as no response",
+    Object.assign(new Error("timed out"), { name: "TimeoutError" }),
+    "maybe",
+    "no response",
+  ],
+  [
+    "an abort counts as no response",
+    Object.assign(new Error("aborted"), { name: "AbortError" }),
+    "maybe",
+    "no response",
+  ],
+  ["an unrecognized error counts as possibly sent", "odd", "maybe", "odd"],
+];
+
+for (const [name, error, sent, reason] of cases) {
+  test(name, () => {
+    expect(classifyFetchFailure(error)).toEqual({ sent, reason, ...(reason === "no response" && { isTimeout: true }) });
+  });
+}
+
+const request = { method: "PUT", path: "/", body: "x" } as const;
+/** For what does not depend on time. */
+const limits = { headersTimeoutMs: 30_000, totalTimeoutMs: 30_000 };
+/** For what waits until they are over. */
+const shortLimits = { headersTimeoutMs: 300, totalTimeoutMs: 600 };
+
+test("the current runtime reports a refused connection", async () => {
+  const result = await exchange(await desertedEndpoint(), request, limits);
+  expect(result).toEqual({ kind: "failed", sent: "no", reason: "connection refused" });
+});
+
+test("the current runtime reports a dropped connection", async () => {
+  await withServers([foreignNode(() => "cut")], async (node) => {
+    expect(await exchange(node.endpoint, request, limits)).toEqual({
+      kind: "failed",
+      sent: "maybe",
+      reason: "connection lost",
+    });
+  });
+});
+
+test("the current runtime reports a missing response", async () => {
+  await withServers([silentServer()], async (server) => {
+    expect(await exchange(server.endpoint, request, shortLimits)).toEqual({
+      kind: "failed",
+      sent: "maybe",
+      reason: "no response",
+      isTimeout: true,
+    });
+  });
+});
+
+test("the current runtime reports a truncated response", async () => {
+  const half = foreignNode(() => ({ status: 200, headers: { "Content-Length": "100" }, body: "half" }));
+  await withServers([half], async (server) => {
+    const result = await exchange(server.endpoint, request, shortLimits);
+    expect([result.kind, result.kind === "failed" && result.sent]).toEqual(["failed", "maybe"]);
+  });
+});
+
+test("the current runtime returns a complete response", async () => {
+  await withServers([foreignNode(() => ok({}))], async (server) => {
+    expect((await exchange(server.endpoint, request, limits)).kind).toBe("answered");
+  });
+});
+
+test("the current runtime can dial a port that browsers block", async () => {
+  expect(await exchange("127.0.0.1:1", request, limits)).toEqual({
+    kind: "failed",
+    sent: "no",
+    reason: "connection refused",
+  });
+});
+
+test("the current runtime streams a large response and handles a response without a body", async () => {
+  const large = "x".repeat(3_000_000);
+  const react = ({ method }: Received): Reaction => (method === "GET" ? ok(large) : { status: 204 });
+  await withServers([foreignNode(react)], async (server) => {
+    let taken = 0;
+    const take = async (body: ReadableStream<Uint8Array>): Promise<void> => {
+      for await (const piece of body) taken += piece.length;
+    };
+    const whole = await exchange(server.endpoint, { method: "GET", path: "/", take }, limits);
+    expect(whole.kind).toBe("answered");
+    expect(taken).toBe(JSON.stringify(large).length);
+    const none = await exchange(server.endpoint, { method: "DELETE", path: "/" }, limits);
+    expect(none.kind === "answered" && [none.response.status, none.response.body.length]).toEqual([204, 0]);
+  });
+});

@@ -1,0 +1,287 @@
+/** When the client retries a request, and which error it finally reports. */
+import { describe, expect, test } from "bun:test";
+import { HttpClient } from "../../../src/client/http/client.ts";
+import type { ClientRequest } from "../../../src/client/http/client.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
+import { enoughTime } from "../../helpers/enough_time.ts";
+import {
+  desertedEndpoint,
+  foreignNode,
+  ok,
+  readyNode,
+  refusal,
+  silentServer,
+  withServers,
+} from "../../client/foreign_server.ts";
+import type { ForeignServer, Reaction, Received } from "../../client/foreign_server.ts";
+
+function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
+  return new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
+}
+
+/** A client whose clock jumps to `leftMs` before its deadline once `node` has received three requests. */
+function clientEndingAfter(node, { endpoints, leftMs }): HttpClient {
+  const deadline = performance.now() + 60_000;
+  let skippedMs = 0;
+  const now = () => {
+    if (node.requests.length >= 3) skippedMs ||= deadline - leftMs - performance.now();
+    return performance.now() + skippedMs;
+  };
+  const { clock } = systemPlatform;
+  const at = (time: number, callback: () => void) => clock.at(time - skippedMs, callback);
+  return new HttpClient({ endpoints, deadline, platform: { ...systemPlatform, clock: { ...clock, now, at } } });
+}
+
+const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", operationName: "get a" };
+const put: ClientRequest = { method: "PUT", path: "/v1/kv?key=a", body: "v", operationName: "put a" };
+
+async function failure(promise: Promise<unknown>): Promise<ProaError> {
+  try {
+    await promise;
+  } catch (error) {
+    if (error instanceof ProaError) return error;
+    throw error;
+  }
+  throw new Error("it succeeded");
+}
+
+/** A node that reacts with one after another, and then with the last one for ever. */
+function inTurn(...reactions: readonly Reaction[]): () => Reaction {
+  let at = 0;
+  return () => reactions[Math.min(at++, reactions.length - 1)] ?? "cut";
+}
+
+describe("a read", () => {
+  test("tries the next endpoint when the first refuses connections", async () => {
+    const nobody = await desertedEndpoint();
+    await withServers([foreignNode(() => ok({ x: 1 }))], async (node) => {
+      const answer = await client([nobody, node.endpoint]).read(get);
+      expect(answer.endpoint).toBe(node.endpoint);
+      expect(new TextDecoder().decode(answer.body)).toBe('{"x":1}');
+    });
+  });
+
+  test("tries the next endpoint when an endpoint hangs", async () => {
+    await withServers([silentServer(), foreignNode(() => ok({}))], async (silent, node) => {
+      const answer = await client([silent.endpoint, node.endpoint], 1000).read(get);
+      expect(answer.endpoint).toBe(node.endpoint);
+    });
+  });
+
+  test("is retried after a dropped connection, a rejection or a timeout on the node", async () => {
+    const busy = refusal(503, { code: "OVERLOADED" });
+    const late = refusal(504, { code: "OUTCOME_UNKNOWN", applied: "unknown" });
+    await withServers([foreignNode(inTurn("cut", busy, late, ok({})))], async (node) => {
+      expect((await client([node.endpoint]).read(get)).status).toBe(200);
+      expect(node.requests.length).toBe(4);
+    });
+  });
+
+  test("fails immediately with the server's error about the key", async () => {
+    const missing = refusal(404, {
+      code: "NOT_FOUND",
+      exit: 5,
+      message: "Cannot get: there is no such key",
+      hint: "look",
+    });
+    await withServers([foreignNode(() => missing)], async (node) => {
+      const error = await failure(client([node.endpoint]).read(get));
+      expect([error.code, error.exit, error.message, error.hint]).toEqual([
+        "NOT_FOUND",
+        5,
+        "Cannot get: there is no such key",
+        "look",
+      ]);
+      expect(node.requests.length).toBe(1);
+    });
+  });
+
+  test("fails at the deadline with the rejection and the result of every endpoint", async () => {
+    const nobody = await desertedEndpoint();
+    const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
+    await withServers([foreignNode(() => leaderless)], async (node) => {
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint, nobody], leftMs: 0 }).read(get));
+      expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
+      expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`, `${nobody}: connection refused`]);
+      expect(node.requests.length).toBeGreaterThan(2);
+    });
+  });
+
+  test("reports the time of all attempts, not that of the last one", async () => {
+    const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader within 987654 ms" });
+    await withServers([foreignNode(() => leaderless)], async (node) => {
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 0 }).read(get));
+      expect(/^Cannot get: no leader within (?!987654)\d+ ms$/.test(error.message)).toBe(true);
+    });
+  });
+
+  test("keeps the rejection reason when the last attempts get no response", async () => {
+    const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
+    await withServers([foreignNode(inTurn(leaderless, leaderless, leaderless, "hang"))], async (node) => {
+      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 300 }).read(get));
+      expect(error.code).toBe("NO_LEADER");
+      expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`]);
+    });
+  });
+
+  test("does not wait when every endpoint refuses connections", async () => {
+    const [one, two] = [await desertedEndpoint(), await desertedEndpoint()];
+    const error = await failure(client([one, two], 3_600_000).read(get)); // waiting would time the test out
+    expect([error.code, error.exit]).toEqual(["UNREACHABLE", 3]);
+    expect(error.tried).toEqual([`${one}: connection refused`, `${two}: connection refused`]);
+  });
+
+  test("ignores a server that is not a proa node", async () => {
+    await withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
+      expect((await client([stranger.endpoint, node.endpoint]).read(get)).endpoint).toBe(node.endpoint);
+      const error = await failure(client([stranger.endpoint], 200).read(get));
+      expect(error.tried).toEqual([`${stranger.endpoint}: not a proa node`]);
+    });
+  });
+});
+
+describe("a write", () => {
+  test("fails immediately if its space does not exist", async () => {
+    await withServers([foreignNode(() => refusal(404, { code: "NO_SPACE" }))], async (node) => {
+      expect((await failure(client([node.endpoint]).write(put))).code).toBe("NO_SPACE");
+      expect(node.requests).toEqual(["GET /readyz"]);
+    });
+  });
+
+  test("that is repeatedly rejected fails as not applied, since no retry is sent too close to the deadline", async () => {
+    const slow = readyNode(() => refusal(503, { code: "MEMBERSHIP_BUSY" }));
+    await withServers([slow], async (node) => {
+      const ends = [1500, 1600, 1700, 1800].map((timeoutMs) => failure(client([node.endpoint], timeoutMs).write(put)));
+      for (const { code, applied } of await Promise.all(ends))
+        expect([code, applied]).toEqual(["MEMBERSHIP_BUSY", "no"]);
+    });
+  });
+
+  test("is retried only after a transient rejection, regardless of the HTTP status", async () => {
+    const passes = refusal(409, { code: "MEMBERSHIP_REFUSED" }, { "Retry-After": "1" });
+    await withServers([readyNode(inTurn(passes, passes, ok({})))], async (node) => {
+      expect((await client([node.endpoint]).write(put)).status).toBe(200);
+      expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(3);
+    });
+    await withServers([readyNode(() => refusal(409, { code: "MEMBERSHIP_REFUSED" }))], async (node) => {
+      expect((await failure(client([node.endpoint]).write(put))).code).toBe("MEMBERSHIP_REFUSED");
+      expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(1);
+    });
+  });
+
+  test("goes to a ready node, skipping nodes that are not ready, hung or stopped", async () => {
+    const nobody = await desertedEndpoint();
+    const unready = foreignNode(() => ({
+      status: 503,
+      body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
+    }));
+    await withServers([silentServer(), unready, readyNode(() => ok({}))], async (silent, alone, node) => {
+      const answer = await client([nobody, silent.endpoint, alone.endpoint, node.endpoint], 4000).write(put);
+      expect(answer.endpoint).toBe(node.endpoint);
+      expect(alone.requests).toEqual(["GET /readyz"]);
+      expect(node.requests).toEqual(["GET /readyz", "PUT /v1/kv?key=a"]);
+    });
+  });
+
+  test("is not sent if no node becomes ready before the deadline", async () => {
+    const unready = foreignNode(() => ({
+      status: 503,
+      body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
+    }));
+    await withServers([unready], async (node) => {
+      const ms = await enoughTime(300, () => fetch(`http://${node.endpoint}/readyz`));
+      const error = await failure(client([node.endpoint], ms).write(put));
+      expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
+      expect(error.message).toBe("Cannot put a: no leader is known");
+      expect(node.requests.every((request) => request === "GET /readyz")).toBe(true);
+    });
+  });
+
+  test("is retried after a rejection that reports it as not applied", async () => {
+    const reactions = inTurn(refusal(503, { code: "TRANSFERRING" }), ok({}));
+    await withServers([readyNode(reactions)], async (node) => {
+      expect((await client([node.endpoint]).write(put)).status).toBe(200);
+      expect(puts(node.requests)).toBe(2);
+    });
+  });
+
+  for (const [name, reaction] of [
+    ["the connection drops", "cut"],
+    ["no response arrives", "hang"],
+    ["the server reports an unknown outcome", refusal(504, { code: "OUTCOME_UNKNOWN", exit: 4, applied: "unknown" })],
+    ["a refusal does not say that nothing was applied", refusal(503, { code: "STOPPING", applied: "unknown" })],
+  ] as const) {
+    test(`is never retried when ${name}`, async () => {
+      await withServers([readyNode(() => reaction), readyNode(() => ok({}))], async (first, second) => {
+        const ms = await enoughTime(reaction === "hang" ? 700 : 10_000, () => fetch(`http://${first.endpoint}/readyz`));
+        const error = await failure(client([first.endpoint, second.endpoint], ms).write(put));
+        expect(error.applied).toBe("unknown");
+        if (name !== "a refusal does not say that nothing was applied") expect(error.exit).toBe(4);
+        expect([puts(first.requests), puts(second.requests)]).toEqual([1, 0]);
+      });
+    });
+  }
+
+  test("is not retried by the runtime on a keep-alive connection", async () => {
+    const react = ({ method }: Received): Reaction => (method === "PUT" ? "cut" : ok({}));
+    await withServers([readyNode(react)], async (node) => {
+      const sameClient = client([node.endpoint]);
+      for (let i = 0; i < 3; i++) await sameClient.read(get);
+      expect((await failure(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
+      expect((await failure(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
+      expect(puts(node.requests)).toBe(2);
+    });
+  });
+
+  test("sends the node a timeout within both the deadline and the node's limit", async () => {
+    const seen: number[] = [];
+    const react = ({ headers }: Received): Reaction => {
+      seen.push(Number(headers["x-proa-timeout-ms"]));
+      return ok({});
+    };
+    await withServers([readyNode(react)], async (node) => {
+      await client([node.endpoint], 1000).write(put);
+      await client([node.endpoint], 3_600_000).write(put);
+      expect(seen[0]).toBeGreaterThan(500);
+      expect(seen[0]).toBeLessThan(1000);
+      expect(seen[1]).toBe(60_000);
+    });
+  });
+});
+
+function puts(requests: readonly string[]): number {
+  return requests.filter((request) => request.startsWith("PUT")).length;
+}
+
+/** Answers well, and not like a node. */
+function strangerServer(): ReturnType<typeof foreignNode> {
+  return foreignNode(() => ({ status: 200, body: "hello", headers: { "X-Proa-Node": "" } }));
+}
+
+test("a removed node is not retried until the deadline, and its error lists the remaining nodes", async () => {
+  const gone = (): Promise<ForeignServer> =>
+    foreignNode(({ path }) =>
+      path === "/readyz"
+        ? { status: 503, body: JSON.stringify({ ok: false, reasons: ["it has left"], elsewhere: ["h:1", "h:2"] }) }
+        : refusal(503, { code: "REMOVED", message: "Cannot read: it has left", hint: "ask h:1,h:2" }),
+    );
+  await withServers([gone(), gone()], async (...nodes) => {
+    const endpoints = [...nodes.map(({ endpoint }) => endpoint), await desertedEndpoint()];
+    const asking = client(endpoints, 60_000);
+    const write = await failure(asking.write(put));
+    expect([write.code, write.message, write.hint, write.applied]).toEqual([
+      "REMOVED",
+      "Cannot put a: it has left",
+      "ask h:1,h:2",
+      "no",
+    ]);
+    const read = await failure(asking.read(get));
+    expect([read.code, read.hint]).toEqual(["REMOVED", "ask h:1,h:2"]);
+    expect(nodes.map(({ requests }) => requests.length)).toEqual([4, 4]);
+  });
+  await withServers([gone(), readyNode(() => ok({ x: 1 }))], async (left, other) => {
+    const answer = await client([left.endpoint, other.endpoint]).write(put);
+    expect(answer.endpoint).toBe(other.endpoint);
+  });
+});

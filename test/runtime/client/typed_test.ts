@@ -1,0 +1,181 @@
+/** Argument checks, typed views, updates, counters and elections against a real node. */
+import { expect, test } from "bun:test";
+import { z } from "zod";
+import { connectFromEnv, type Client } from "../../../src/mod.ts";
+import { withCluster } from "../../service/service_cluster.ts";
+import { enableUsers, passwords } from "../../service/users.ts";
+
+/** Two clients, connected by the CLI's variables, of a cluster with users. */
+function withClients(user: "root" | "writer", use: (client: Client, other: Client) => Promise<void>): Promise<void> {
+  return withCluster(1, async (cluster) => {
+    await enableUsers(cluster);
+    const env = {
+      PROA_ENDPOINTS: ` 127.0.0.1:${cluster.one.service.port},`,
+      PROA_USER: user,
+      PROA_PASSWORD: passwords[user],
+      PROA_TIMEOUT: "30s",
+    };
+    using client = connectFromEnv({ env });
+    using other = connectFromEnv({ env });
+    await use(client, other);
+  });
+}
+
+const failure = (call: Promise<unknown>): Promise<string> => call.then(() => "succeeded", String);
+
+test("a malformed selection deletes nothing, and the documented ways to delete everything work", () =>
+  withClients("root", async (client) => {
+    const { revision } = await client.put("keep", "1");
+    const notObjects = [undefined, null, "a/", "", 7, [], new Uint8Array(), new Map(), Promise.resolve({}), /a/];
+    const unset = [undefined, null, 0, [], {}].flatMap((bound) => [
+      { prefix: bound },
+      { start: bound },
+      { end: bound },
+      { start: "a", end: bound },
+      { start: bound, end: "z" },
+    ]);
+    for (const wrong of [
+      ...notObjects,
+      ...unset,
+      { key: "a" },
+      { prefx: "a" },
+      { end: "" },
+      { prefix: "", end: "a" },
+    ]) {
+      expect(await failure(client.deleteRange(wrong as never))).toContain("NotAppliedError: Invalid");
+      expect(await failure(client.txn({ then: [{ deleteRange: wrong as never }] }))).toContain(
+        "NotAppliedError: Invalid",
+      );
+    }
+    expect(() => client.watch({ key: undefined })).toThrow("Invalid key");
+    expect(await client.revision()).toBe(revision);
+    for (const all of [{}, { prefix: "" }, { start: "" }]) {
+      await client.put("keep", "1");
+      expect((await client.deleteRange(all)).deleted).toBe(1);
+    }
+  }));
+
+test("a wrong type or a misspelt condition is reported, and nothing is written", () =>
+  withClients("root", async (client) => {
+    const then = [{ put: "a", value: "1" }];
+    for (const [call, message] of [
+      [() => client.put("a", { b: 1 } as never), "Invalid value: expected a string or Uint8Array"],
+      [() => client.put(7 as never, ""), "Invalid key"],
+      [() => client.put("a", "", { ifRev: 1 } as never), 'unknown field "ifRev"; did you mean ifRevision?'],
+      [() => client.put("a", "", { ifAbsent: "yes" } as never), "ifAbsent must be of type boolean"],
+      [() => client.put("a", "", { ttl: 5 } as never), "did you mean ttlMs?"],
+      [() => client.deleteRange({}, { prefix: "a" } as never), 'unknown field "prefix"'],
+      [() => client.get("a", { consistency: "strong" } as never), "consistency must be one of"],
+      [() => client.txn({ compare: [], then } as never), 'unknown field "compare"'],
+      [() => client.txn({ if: [{ key: "a", exists: false, value: "1" }], then }), "exactly one of"],
+      [() => client.txn({ then: [{ delete: "a", ifRevision: 3 }] } as never), 'unknown field "ifRevision"'],
+      [() => client.json().put("a", { b: NaN }), "b: JSON cannot hold NaN"],
+      [() => client.json().put("a", { b: new Error() }), "b: JSON cannot hold a value of type Error"],
+      [() => client.json().put("a", [new Float32Array(1)]), "type Float32Array"],
+      [() => client.put("a", "", { signal: new AbortController() } as never), "signal must be an AbortSignal"],
+      [() => client.put("a", "", { leaseId: 7 } as never), "did you mean lease?"],
+      [() => client.get("a", { timeuotMs: 7 } as never), "did you mean timeoutMs?"],
+      [() => client.range({ prefx: "a" } as never), "did you mean prefix?"],
+      [() => client.range({ key: "a" } as never), 'unknown field "key"'],
+      [() => client.delete("a", { ifAbsent: true } as never), 'unknown field "ifAbsent"'],
+      [() => client.incr("a", 1, { ifRevision: 3 } as never), 'unknown field "ifRevision"'],
+      [() => client.put("a", "", { ifValue: "1" } as never), 'unknown field "ifValue"'],
+      [() => client.admin.removeSpace("a", { plan: true } as never), 'unknown field "plan"'],
+
+      [() => client.update("a", () => 1 as never), "expected a string"],
+    ] as const)
+      expect(await failure(call())).toContain(message);
+    expect(await client.revision()).toBe(1);
+  }));
+
+test("options may have the program's own fields and those of other calls, and a read may have no prefix", () =>
+  withClients("root", async (client) => {
+    const options = {
+      signal: new AbortController().signal,
+      traceId: "t",
+      ttlMs: 30_000,
+      limit: 1,
+      keysOnly: true,
+      holders: 2,
+      timeout: "own",
+      timeoutMs: 30_000,
+    };
+    await client.put("a", "1", options);
+    await client.put("a", "1", { revision: 2 } as object);
+    expect(() => client.watch({}, { fromRevision: 2 } as object)).toThrow("did you mean from?");
+    const conditional = { ...options, ifAbsent: true };
+    expect((await client.get("a", conditional))?.text).toBe("1");
+    expect((await client.get("a", new Request("http://localhost/")))?.text).toBe("1");
+    expect((await client.prefix("").entries(options).next()).value?.value).toBe("1");
+    const selection = { prefix: undefined, label: "all" };
+    expect((await client.range(selection)).items).toHaveLength(1);
+    expect((await client.watch(selection, { initial: true }).next()).value?.events).toHaveLength(1);
+    const txn = { name: "own", then: [{ put: "b", value: "1", note: "own" }] };
+    expect((await client.txn(txn, options)).succeeded).toBe(true);
+    expect((await client.deleteRange({ prefix: "" }, options)).deleted).toBe(2);
+    await client.admin.status(options);
+    await client.election("e").campaign("first", options);
+    const second = client.election("e").campaign("second", { ...options, timeoutMs: 300 });
+    expect(await failure(second)).toContain("NotAppliedError");
+  }));
+
+test("a view validates reads and writes, and follows changes", () =>
+  withClients("writer", async (client) => {
+    const view = client.prefix("app/").json(z.object({ port: z.number(), host: z.string().default("h") }));
+    await view.put("a", { port: 1 });
+    expect((await view.get("a"))?.host).toBe("h");
+    expect(await view.get("missing")).toBe(undefined);
+    expect(await failure(view.put("a", { port: "1" } as never))).toContain("Invalid value of app/a: port: ");
+    const invalid: string[] = [];
+    const states = view.follow({ onInvalid: ({ message }) => invalid.push(message) });
+    const keys = async () => [...((await states.next()).value ?? [])].map(([key]) => key);
+    expect(await keys()).toEqual(["a"]);
+    await client.put("app/b", "{");
+    expect(await failure(view.get("b"))).toContain("Invalid value of app/b");
+    await view.put("b", { port: 2 });
+    expect([await keys(), invalid.length]).toEqual([["a", "b"], 1]);
+    await view.delete("a");
+    expect(await keys()).toEqual(["b"]);
+  }));
+
+test("concurrent updates and increments are each applied once, and keep the lease", () =>
+  withClients("writer", async (client, other) => {
+    const { lease } = await client.put("app/n", "0", { ttlMs: 600_000 });
+    const adding = Array.from({ length: 40 }, async (_, at) =>
+      at % 2 === 0 ? client.incr("app/n") : Number(await other.update("app/n", (text) => String(Number(text) + 1))),
+    );
+    expect(new Set(await Promise.all(adding)).size).toBe(40);
+    expect(await client.update("app/n", () => undefined)).toBe("40");
+    expect((await client.get("app/n"))?.lease).toBe(lease);
+    expect(await client.prefix("app/").incr("n", 2)).toBe(42);
+    expect(await failure(client.prefix("app/").json(z.number().max(42)).incr("n"))).toContain("Invalid value of app/n");
+    expect(await client.incr("app/big", 2n ** 62n)).toBe(2n ** 62n);
+    expect(await failure(client.incr("app/big"))).toContain("pass a bigint");
+    expect(await failure(client.incr("app/big", 2n ** 62n))).toContain("more than 64 bits");
+  }));
+
+test("a burst of increments is batched, and an invalid increment fails alone", () =>
+  withClients("writer", async (client) => {
+    const view = client.prefix("app/").json(z.number().min(0));
+    const invalid = failure(view.incr("n", -5000));
+    const sums = await Promise.all(
+      Array.from({ length: 2000 }, (_, at) => (at % 2 ? view.incr("n") : client.incr("app/n"))),
+    );
+    expect(await invalid).toContain("Invalid value of app/n");
+    expect(new Set(sums).size).toBe(2000);
+    const counter = await client.get("app/n");
+    expect([counter?.text, counter?.version]).toEqual(["2000", 1]);
+  }));
+
+test("an observer sees each leader of an election", () =>
+  withClients("root", async (client, other) => {
+    const leaders = other.election("e").observe();
+    expect((await leaders.next()).value).toBe(null);
+    const first = await client.election("e").campaign("one");
+    const waiting = other.election("e").campaign("two");
+    expect((await leaders.next()).value).toEqual({ value: "one", token: first.token });
+    while ((await client.range({ prefix: "/proa/lock/" })).items.length < 2);
+    await first.release();
+    const second = { value: "two", token: (await waiting).token };
+    expect([(await leaders.next()).value, await client.election("e").leader()]).toEqual([second, second]);
+  }));

@@ -1,0 +1,55 @@
+/** The etcd port with TLS: clients must present a certificate signed by the CA. */
+import { expect, test } from "bun:test";
+import { plainHttp } from "../../../../src/client/security.ts";
+import { startEtcdServer } from "../../../../src/protocols/etcd/mod.ts";
+import { GrpcClient, grpcCodes, type GrpcError } from "../../../../src/net/http2/mod.ts";
+import { silentLogger } from "../../../../src/lib/logger.ts";
+import { listenWithTls } from "../../../../src/net/tls/listener.ts";
+import { listen, serve, withCluster } from "../../../service/service_cluster.ts";
+import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
+
+const range = "/etcdserverpb.KV/Range";
+/** A get of the key `a`. */
+const question = Uint8Array.of(0x0a, 1, 0x61);
+
+test("a client with a certificate from the CA is served, and other clients are denied", () =>
+  withCluster(1, async (cluster) => {
+    await cluster.leader();
+    const authority = await TestAuthority.make();
+    const node = await authority.issue("node", localNode);
+    const ada = await authority.issue("client", { commonName: "ada", hosts: [] });
+    const eve = await (await TestAuthority.make("a stranger")).issue("client", { commonName: "eve", hosts: [] });
+    const tls = {
+      listen: listenWithTls({
+        ...{ credentials: exchangeable(node), acceptsPlain: true, logger: silentLogger },
+        protocols: ["h2", "http/1.1"],
+      }),
+      ...{ security: plainHttp, acceptsPlain: false, needsCertificate: true },
+    };
+    const server = await startEtcdServer({
+      ...{ service: cluster.one.service.context, runtime: { serve, listen }, tls, logger: silentLogger },
+      ...{ hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], spareDescriptors: 1000 },
+    });
+    const { port } = server;
+    const ask = async (shown: { readonly cert?: string; readonly key?: string } | null): Promise<Uint8Array> => {
+      const client = await GrpcClient.connect({
+        host: "127.0.0.1",
+        port,
+        ...(shown !== null && { tls: { ca: node.ca, ...shown } }),
+      });
+      return client.call(range, question).finally(() => client.close());
+    };
+    try {
+      expect((await ask({ cert: ada.cert, key: ada.key })).length).toBeGreaterThan(0);
+      for (const shown of [{}, { cert: eve.cert, key: eve.key }, null]) {
+        const error = await ask(shown).then(
+          () => null,
+          (thrown: unknown) => thrown as GrpcError,
+        );
+        expect(error?.code).toBe(grpcCodes.permissionDenied);
+        expect(error?.message).toContain("Cannot serve this client");
+      }
+    } finally {
+      await server.stop();
+    }
+  }));
