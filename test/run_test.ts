@@ -1,6 +1,6 @@
 /** scripts/run.mjs, which `npm start` calls, with stubs for npm, Bun and proa: installation, signals and exit statuses. */
 import { describe, expect, test } from "bun:test";
-import { spawn, spawnSync, type ChildProcessByStdio } from "node:child_process";
+import { spawn, spawnSync, type ChildProcessByStdio } from "./helpers/child_process.ts";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
@@ -49,7 +49,7 @@ async function inScene(body: (scene: Scene) => Promise<void>): Promise<void> {
     write("node_modules/bun/bin/bun.exe", '#!/bin/sh\n[ "$1" = --version ] || echo "bun $*"\n');
     write("npm.js", 'require("fs").writeFileSync(process.cwd() + "/npm-called", process.argv.slice(2).join(" "))');
     write("dist/proa", demo);
-    const env = { ...process.env, npm_execpath: join(home, "npm.js"), npm_lifecycle_event: "start" };
+    const env = { npm_execpath: join(home, "npm.js"), npm_lifecycle_event: "start" };
     const start = (args: readonly string[], through?: "shell"): Started => {
       const script = join(home, "scripts", "run.mjs");
       const [command, all] =

@@ -1,6 +1,6 @@
 /** Tab completion, and the quoting of completed keys in each shell. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { bashCompletions, readBashLine } from "../../cli/commands/completion/bash_line.ts";
 import { suggest, type ClusterLookup } from "../../cli/commands/completion/suggestions.ts";
 import { commands } from "../../cli/commands/index.ts";

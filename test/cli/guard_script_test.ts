@@ -1,6 +1,6 @@
 /** The guard of `proa lock` in every installed shell: which processes it kills, and its independence of the environment. */
 import { describe, expect, test } from "bun:test";
-import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync, type ChildProcess } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { Writable } from "node:stream";
 import { guardScript } from "../../cli/process/guard_script.ts";
@@ -22,7 +22,7 @@ async function guarded(
   const args = [...shell.slice(1), "-c", guardScript, "proa", "sh", "-c", program];
   const child: ChildProcess = spawn(shell[0] ?? "", args, {
     detached: true,
-    env: { ...process.env, ...env },
+    env,
     stdio: ["ignore", "pipe", "inherit", "pipe"],
   });
   let stdout = "";

@@ -1,6 +1,6 @@
 /** Manual pages: one for each command, with text escaped so that it is never read as a macro. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { manualPages } from "../../cli/commands/man/pages.ts";
 import { commands } from "../../cli/commands/index.ts";
 

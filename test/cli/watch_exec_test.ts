@@ -1,6 +1,6 @@
 /** `proa kv watch --exec`: the command's input, retries, and termination with the watcher. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";

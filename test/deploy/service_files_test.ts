@@ -23,7 +23,7 @@ test.skipIf(systemdReason !== null)(
       for (const name of ["proa.service", "proa@.service"]) writeFileSync(join(directory, name), unit);
       for (const name of ["proa.service", "proa@2.service"]) {
         const args = ["verify", "--man=no", join(directory, name)];
-        expect(await run("systemd-analyze", args, { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
+        expect(await run("systemd-analyze", args)).toEqual({ status: 0, stdout: "", stderr: "" });
       }
     }),
   20_000,
@@ -36,7 +36,7 @@ test.skipIf(shellReason !== null)(
   async () => {
     const scripts = ["container/image.sh", "../test/guest/run.sh", "../test/guest/checks.sh"];
     const paths = scripts.map((script) => join(deploy, script));
-    expect(await run("shellcheck", paths, { env: process.env })).toEqual({ status: 0, stdout: "", stderr: "" });
+    expect(await run("shellcheck", paths)).toEqual({ status: 0, stdout: "", stderr: "" });
   },
 );
 
@@ -49,7 +49,7 @@ test.skipIf(process.platform === "win32")("the image script rejects invalid argu
     [[script, join(tmpdir(), "no such image"), "a b"], 1, "is no tag"],
     [[script, join(tmpdir(), "no such image")], 1, "is not for Linux"],
   ] as const) {
-    const refused = await run(script, args, { env: process.env });
+    const refused = await run(script, args);
     expect([args, refused.status, refused.stderr]).toEqual([args, status, expect.stringContaining(says)]);
   }
 });

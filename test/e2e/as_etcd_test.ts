@@ -137,7 +137,7 @@ siteTest(
       "  auto-tls: true",
     ];
     writeFileSync(site.path("etcd.yaml"), lines.join("\n"));
-    site.start("m1", [proa, "etcd"], { env: { ...process.env, ETCD_CONFIG_FILE: "etcd.yaml" } });
+    site.start("m1", [proa, "etcd"], { env: { ETCD_CONFIG_FILE: "etcd.yaml" } });
     await site.untilHealthy(1);
     expect(site.log("file")).toContain("--max-request-bytes is lowered");
     const ca = "--cacert=default.etcd/fixtures/client/cert.pem";
@@ -191,7 +191,7 @@ siteTest("a restart may add protection, and drops it only with PROA_INSECURE", a
   const clientTls = [...plain, `--listen-client-urls=${site.clientUrl(1)}`, ...certificate];
   const full = [...site.flags(1, [1]), "--peer-cert-allowed-cn=peer", `--client-cert-allowed-hostname=${site.host(4)}`];
   const starts = async (flags: readonly string[], env = {}): Promise<void> => {
-    site.start("m1", [proaAsEtcd, ...flags], { env: { ...process.env, ...env } });
+    site.start("m1", [proaAsEtcd, ...flags], { env });
     await site.untilHealthy(1);
     await site.stop("m1");
   };

@@ -12,7 +12,7 @@ test("bench runs a checked mixed load on a temporary cluster and cleans up after
   const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
   const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --json";
   const end = await run(proaBinary(), [...line.split(" "), "--duration", "400ms", "--warmup", "50ms"], {
-    env: { ...process.env, TMPDIR: directory },
+    env: { TMPDIR: directory },
   });
   expect([end.status, end.stderr]).toEqual([0, ""]);
   const report = JSON.parse(end.stdout);
@@ -28,7 +28,7 @@ test("bench runs a checked mixed load on a temporary cluster and cleans up after
 test("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
   const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms --warmup 50ms --json";
-  const end = await run(proaBinary(), line.split(" "), { env: { ...process.env, TMPDIR: directory } });
+  const end = await run(proaBinary(), line.split(" "), { env: { TMPDIR: directory } });
   expect([end.status, end.stderr]).toEqual([0, ""]);
   const rows: readonly Readonly<Record<string, unknown>>[] = JSON.parse(end.stdout);
   expect(rows.map(({ transport, loss_percent }) => [transport, loss_percent])).toEqual([
@@ -42,12 +42,12 @@ test("bench reports one row per transport under packet loss and cleans up afterw
 
 test("a run that times out before any measurement fails", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";
-  const end = await run(proaBinary(), line.split(" "), { env: process.env });
+  const end = await run(proaBinary(), line.split(" "));
   expect([end.status, end.stderr]).toEqual([3, expect.stringContaining("no request completed during the measurement")]);
 }, 60_000);
 
 test("without a cluster, bench explains how to start one", async () => {
-  const end = await run(proaBinary(), ["bench", "-e", "127.0.0.1:1", "--timeout", "200ms"], { env: process.env });
+  const end = await run(proaBinary(), ["bench", "-e", "127.0.0.1:1", "--timeout", "200ms"]);
   expect(end.status).toBe(3);
   expect(end.stderr).toContain("proa bench --local 3");
 }, 60_000);

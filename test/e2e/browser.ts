@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { chromium, type Page, type Route } from "playwright-core";
+import { fixedEnvironment } from "../helpers/child_process.ts";
 
 export type { Page, Route };
 
@@ -24,6 +25,7 @@ export async function withPage(address: string, body: (page: Page) => Promise<vo
   const context = await chromium.launchPersistentContext(profile, {
     executablePath: browserProgram ?? "",
     args: quietFlags,
+    env: { ...fixedEnvironment, HOME: profile },
     ignoreHTTPSErrors: true, // a secure demo has its own CA
     chromiumSandbox: process.getuid?.() !== 0,
   });

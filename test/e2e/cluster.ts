@@ -1,5 +1,5 @@
 /** Three real processes of the compiled executable on ports of their own, for end-to-end tests and the measuring scripts. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -313,7 +313,6 @@ export async function withLogs(cluster: RealCluster, body: (cluster: RealCluster
 /** Ours, without what would point the executable at some other cluster of the user, and with time for a busy machine. */
 function environment(): Record<string, string | undefined> {
   return {
-    ...process.env,
     PROA_ENDPOINTS: undefined,
     PROA_TIMEOUT: "30s",
     XDG_STATE_HOME: join(tmpdir(), "proa-e2e-no-demo-here"),

@@ -1,5 +1,5 @@
 /** `proa doctor` reports exactly the problems of real nodes, and no problem for a healthy demo. */
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -1,5 +1,5 @@
 /** The port of etcd's API on the compiled executable: by etcdctl, where it is installed, and by `proa kv import --from etcd`. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
@@ -46,7 +46,7 @@ const typed: readonly (readonly [string, string | undefined, RegExp])[] = [
 
 test.skipIf(!hasEtcdctl)("etcdctl works unmodified", () =>
   withNode(async (cluster, port) => {
-    const env = { ...process.env, ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: `http://127.0.0.1:${port}` };
+    const env = { ETCDCTL_API: "3", ETCDCTL_ENDPOINTS: `http://127.0.0.1:${port}` };
     for (const [line, stdin, expected] of typed) {
       const { stdout, stderr } = await run("etcdctl", line.split(" "), { env, ...(stdin !== undefined && { stdin }) });
       const pattern = new RegExp(expected.source.replace("PORT", String(port)));

@@ -1,11 +1,10 @@
 /** A machine as an operator sees it: a home directory, a shell with `proa`, and at most one running node. */
 import process from "node:process";
 import { expect } from "bun:test";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { crashVariable } from "../../src/net/http/failure_boundary.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
@@ -26,10 +25,7 @@ export class Host {
     private readonly enter: readonly string[] = [],
   ) {
     mkdirSync(home, { recursive: true });
-    this.options = {
-      cwd: home,
-      env: { PATH, HOME: home, PROA_TIMEOUT: "30s", AWS_EC2_METADATA_DISABLED: "true", [crashVariable]: "1" },
-    };
+    this.options = { cwd: home, env: { PATH, HOME: home, PROA_TIMEOUT: "30s" } };
   }
 
   run(line: string): Promise<Finished> {

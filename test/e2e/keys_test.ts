@@ -1,6 +1,6 @@
 /** Everyday commands on the executable: synchronize, undo, edit, list, run and shell. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";

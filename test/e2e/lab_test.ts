@@ -1,16 +1,15 @@
 /** `proa lab` on the compiled executable: an experiment with real processes, and the manual's list of experiments. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import process from "node:process";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
 const binary = proaBinary();
-const lab = (...args: readonly string[]) => run(binary, ["lab", ...args], { env: { ...process.env, PROA_OUTPUT: "" } });
+const lab = (...args: readonly string[]) => run(binary, ["lab", ...args], { env: { PROA_OUTPUT: "" } });
 
 test("experiments are verified against the nodes' own reports", async () => {
   const { status, stdout, stderr } = await lab("run", "catch-up", "7", "--json");
@@ -31,7 +30,7 @@ test("experiments are verified against the nodes' own reports", async () => {
 test("an experiment with an unexpected result exits with 7", async () => {
   const home = mkdtempSync(join(tmpdir(), "proa-lab-test-"));
   const child = spawn(binary, ["lab", "run", "same-answer", "--step"], {
-    env: { ...process.env, PROA_OUTPUT: "", TMPDIR: home },
+    env: { PROA_OUTPUT: "", TMPDIR: home },
     stdio: "pipe",
   });
   const ended = new Promise((resolve) => child.once("close", resolve));

@@ -1,5 +1,5 @@
 /** `proa demo` with a home of its own, for end-to-end tests: nothing of the user's is touched, and nothing is left. */
-import { type ChildProcessByStdio, spawn } from "node:child_process";
+import { type ChildProcessByStdio, spawn } from "../helpers/child_process.ts";
 import { randomInt } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -50,9 +50,7 @@ export class LocalDemo {
   }
 
   get environment(): Record<string, string | undefined> {
-    const others = Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_"));
-    const own = { PROA_TIMEOUT: "30s", PROA_DEMO_PORT: String(this.firstPort), XDG_STATE_HOME: this.home };
-    return { ...Object.fromEntries(others), ...own };
+    return { PROA_TIMEOUT: "30s", PROA_DEMO_PORT: String(this.firstPort), XDG_STATE_HOME: this.home };
   }
 
   /** The object that a command line prints with `--json`. */

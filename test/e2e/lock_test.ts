@@ -1,7 +1,7 @@
 /** `proa lock` as a process against a real cluster: the program's input and exit status, and killed, paused or partitioned holders. */
 import { expect, test } from "bun:test";
-import { spawn, spawnSync } from "node:child_process";
-import type { ChildProcess } from "node:child_process";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
+import type { ChildProcess } from "../helpers/child_process.ts";
 import { processIsPaused, processIsRunning } from "../../src/host/processes.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import type { CuttingProxy } from "../helpers/cutting_proxy.ts";
@@ -35,7 +35,7 @@ class Locking {
   private readonly child: ChildProcess;
 
   constructor(endpoints: string, args: readonly string[]) {
-    const env = { ...process.env, PROA_ENDPOINTS: endpoints };
+    const env = { PROA_ENDPOINTS: endpoints };
     const child = spawn(binary, ["lock", ...args], { env, stdio: ["ignore", "pipe", "pipe"], detached: true });
     this.child = child;
     let stdout = "";
@@ -228,7 +228,7 @@ class Terminal {
   private readonly script: ChildProcess;
 
   constructor(endpoints: string) {
-    const env = { ...process.env, PROA_ENDPOINTS: endpoints, PROA: binary, SHELL: "/bin/sh", PS1: "ready> " };
+    const env = { PROA_ENDPOINTS: endpoints, PROA: binary, SHELL: "/bin/sh", PS1: "ready> " };
     this.script = spawn("script", ["-qc", "exec sh -i", "/dev/null"], { env, stdio: ["pipe", "pipe", "inherit"] });
     this.script.stdout?.setEncoding("utf8").on("data", (text: string) => (this.screen += text));
   }

@@ -1,6 +1,6 @@
 /** Real nodes export every metric in a format that promtool accepts. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { metrics } from "../../src/service/metrics/table.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";

@@ -1,5 +1,5 @@
 /** nginx as a reverse proxy on loopback. */
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

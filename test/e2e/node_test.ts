@@ -1,6 +1,6 @@
 /** `proa node` with one process on one directory: startup, shutdown and invalid invocations. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { proaBinary } from "../helpers/binary.ts";
@@ -173,5 +173,5 @@ async function servers(count: number): Promise<readonly string[]> {
 }
 
 function proa(args: readonly string[]): Promise<Finished> {
-  return run(proaBinary(), args, { env: process.env });
+  return run(proaBinary(), args);
 }

@@ -1,6 +1,6 @@
 /** Nodes that were started with different server lists log the mismatch once, on each transport. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /** Rules by which the kernel drops, repeats and slows packets, in whatever network namespace this process has. Needs root. */
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 
 /** Takes back what was done to the network. Called once. */
 export type Heal = () => void;

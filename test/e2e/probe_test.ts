@@ -1,6 +1,6 @@
 /** `proa probe` on the compiled executable, while a cluster loses its quorum and gets it back. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
@@ -39,7 +39,7 @@ test("probe survives a leaderless cluster, and Ctrl-C stops it and reports the d
 
 test("probe stops after --count puts, and exits with 3 if none was acknowledged", async () => {
   const line = "probe --count 2 --interval 1ms --patience 50ms --json -e 127.0.0.1:1";
-  const end = await run(proaBinary(), line.split(" "), { env: process.env });
+  const end = await run(proaBinary(), line.split(" "));
   expect(end.status).toBe(3);
   expect(JSON.parse(end.stdout)).toMatchObject({ puts: 2, ok: 0, not_applied: 2 });
 }, 60_000);

@@ -39,7 +39,7 @@ function type(line: string, cluster: RealCluster): Promise<Finished> {
   const isNode = line.startsWith("proa node start ");
   return run("/bin/sh", ["-c", isNode ? `${line} >>recovered.log 2>&1 &` : line], {
     cwd: cluster.directory,
-    env: { ...process.env, PATH: `${dirname(binary)}:${process.env["PATH"]}`, PROA_ENDPOINTS: cluster.endpoints },
+    env: { PATH: `${dirname(binary)}:${process.env["PATH"]}`, PROA_ENDPOINTS: cluster.endpoints },
   });
 }
 

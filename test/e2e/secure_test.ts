@@ -15,15 +15,7 @@ const manual = readFileSync(
   "utf8",
 );
 
-/** Ours, with the program that is tested, and without what would send it elsewhere. */
-function environment(): Record<string, string | undefined> {
-  const others = Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_"));
-  return {
-    ...Object.fromEntries(others),
-    PATH: `${dirname(binary)}:${process.env["PATH"]}`,
-    XDG_STATE_HOME: "/nowhere",
-  };
-}
+const environment = { PATH: `${dirname(binary)}:${process.env["PATH"]}` };
 
 test("one command starts a secure demo, and other commands find its certificates", async () => {
   await withDemo(async (demo) => {
@@ -31,7 +23,7 @@ test("one command starts a secure demo, and other commands find its certificates
     expect([up.status, up.stdout.split("\n")[0]]).toEqual([0, "demo: one node with TLS, node 1 leads"]);
     expect(await demo.proa("kv put greeting hello")).toEqual({ status: 0, stdout: "ok rev=2\n", stderr: "" });
     const { service = "" } = (await demo.status()).nodes[0] ?? {};
-    const refused = await run(binary, ["kv", "get", "greeting", "-e", service], { env: environment() });
+    const refused = await run(binary, ["kv", "get", "greeting", "-e", service], { env: environment });
     expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([
       8,
       "proa: error: Cannot serve this client: this node requires TLS",
@@ -65,7 +57,7 @@ test("the five commands in the manual create a secure three-node cluster", async
   });
   await inTempDirectory(async (directory) => {
     const whole = ["set -e", "trap 'kill $pids' EXIT", ...script].join("\n");
-    const { status, stdout, stderr } = await run("sh", ["-c", whole], { cwd: directory, env: environment() });
+    const { status, stdout, stderr } = await run("sh", ["-c", whole], { cwd: directory, env: environment });
     expect([status, stderr]).toEqual([0, ""]);
     expect(stdout).toContain("ok rev=2\nhello");
   });

@@ -8,9 +8,6 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { buildBinary, buildModule } from "../../scripts/build.ts";
-import { crashVariable } from "../../src/net/http/failure_boundary.ts";
-
-process.env[crashVariable] = "1"; // inherited by every node that a test starts
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 const deno = join(root, "node_modules", ".bin", "deno");

@@ -1,6 +1,6 @@
 /** Follows the tutorial of `proa/raft`: counters as processes that are killed, joined and managed with the CLI. */
 import { expect } from "bun:test";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "./child_process.ts";
 import { once } from "node:events";
 import { proaBinary } from "./binary.ts";
 import { freePort } from "./free_port.ts";

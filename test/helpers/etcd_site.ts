@@ -1,5 +1,5 @@
 /** A temporary installation of etcd members and their clients, on loopback addresses of its own. Linux only. */
-import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
+import { type ChildProcess, spawn, type SpawnOptions } from "./child_process.ts";
 import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";

@@ -2,7 +2,6 @@
 import { expect } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { startNode } from "../../src/mod.ts";
 import { freePort } from "./free_port.ts";
@@ -36,7 +35,7 @@ export async function expectDocumentedOutput(examples: readonly string[]): Promi
     const [program, ...before] = runFile;
     const config = before.length === 0 ? [] : ["--config", join(root, "deno.json")];
     const proxy = `http://127.0.0.1:${await freePort()}`; // nothing listens there, and no client asks it
-    const env = { ...process.env, HTTP_PROXY: proxy, http_proxy: proxy, ALL_PROXY: proxy, all_proxy: proxy };
+    const env = { HTTP_PROXY: proxy, http_proxy: proxy, ALL_PROXY: proxy, all_proxy: proxy };
     const finished = await run(program, [...before, ...config, runner], { env, cwd: root });
     expect(finished).toEqual({ status: 0, stdout: examples.map(promised).join(""), stderr: "" });
   });

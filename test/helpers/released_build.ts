@@ -1,5 +1,5 @@
 /** The executables of released commits, built from this clone's history, for tests that run them beside this build. */
-import { spawnSync } from "node:child_process";
+import { installerEnvironment as env, spawnSync } from "./child_process.ts";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -29,7 +29,7 @@ export function isReleased(commit: string): commit is ReleasedCommit {
 export function obstacleToReleasedBuilds(): string | null {
   if (process.platform === "win32") return "tar and links are used differently on Windows";
   const isHere = (commit: string): boolean =>
-    spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root }).status === 0;
+    spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: root, env }).status === 0;
   const missing = allReleases.find((commit) => !isHere(commit));
   return missing === undefined ? null : `the history of this clone does not hold ${missing}`;
 }
@@ -74,7 +74,7 @@ export function releasedFiles(released: Release): string {
 }
 
 function must(program: string, args: readonly string[], cwd: string): void {
-  const { status, stderr, error } = spawnSync(program, args, { cwd, encoding: "utf8" });
+  const { status, stderr, error } = spawnSync(program, args, { cwd, env, encoding: "utf8" });
   if (error !== undefined) throw error;
   if (status !== 0) throw new Error(`Cannot build a released commit: ${program} ended with ${status}: ${stderr}`);
 }

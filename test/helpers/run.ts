@@ -1,5 +1,5 @@
 /** Runs a program to its end without blocking the process of the tests, which may be serving it something. */
-import { spawn } from "node:child_process";
+import { spawn } from "./child_process.ts";
 
 export interface Finished {
   /** Null when a signal ended it. */
@@ -10,7 +10,7 @@ export interface Finished {
 
 export interface RunOptions {
   readonly cwd?: string;
-  /** The whole environment; default: ours. */
+  /** Added to the fixed environment. */
   readonly env?: Readonly<Record<string, string | undefined>>;
   /** What it reads; default: nothing. */
   readonly stdin?: string;

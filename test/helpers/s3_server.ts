@@ -1,9 +1,8 @@
 /** A real S3 server for tests. Needs `weed` and `curl`. */
-import { spawn } from "node:child_process";
+import { spawn } from "./child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { freePorts } from "./free_port.ts";
 import { run } from "./run.ts";
 import { inTempDirectory } from "./temp_directory.ts";
@@ -25,8 +24,7 @@ export function withBucket(use: (endpoint: string) => Promise<void>): Promise<vo
       `-${name}.port=${ports[2 * at]}`,
       `-${name}.port.grpc=${ports[2 * at + 1]}`,
     ]);
-    const options = { cwd, env: { PATH: process.env["PATH"] } };
-    const weed = spawn("weed", ["server", ...weedFlags.split(" "), ...listen], { ...options, stdio: "ignore" });
+    const weed = spawn("weed", ["server", ...weedFlags.split(" "), ...listen], { cwd, stdio: "ignore" });
     const exited = once(weed, "exit");
     try {
       const endpoint = `http://127.0.0.1:${ports[0]}`;

@@ -1,5 +1,4 @@
 /** Observes the event loop of this process. */
-import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { run } from "./run.ts";
 import { runFile } from "./runtime.ts";
@@ -9,7 +8,7 @@ export async function timersLeftBy(scenario: "client" | "replicas"): Promise<str
   const [program, ...flags] = runFile;
   const file = fileURLToPath(new URL("leftover_timers.ts", import.meta.url));
   const { status, stdout, stderr } = await run(program, [...flags, file], {
-    env: { ...process.env, SCENARIO: scenario },
+    env: { SCENARIO: scenario },
   });
   return status === 0 ? stdout : stderr;
 }

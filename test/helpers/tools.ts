@@ -1,5 +1,5 @@
 /** Programs of the system that some tests need, and others can do without. */
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "./child_process.ts";
 import process from "node:process";
 
 /** What a test that needs these programs, and root if it says so, is left out for; null where all is there. */

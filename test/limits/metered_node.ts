@@ -1,5 +1,5 @@
 /** A real node in a child process that counts its steps, and clients for each of its protocols. */
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
@@ -48,7 +48,7 @@ export async function withMeteredNode(use: (node: MeteredNode) => Promise<void>)
       ...["--data", join(directory, "data"), "--allow-faults", directory, "--audit-log", join(directory, "audit")],
       ...["--no-auto-compaction", "--exit-with-parent", "--log-level", "error"],
     ];
-    const env = { ...process.env, ...nodeEngineSettings };
+    const env = nodeEngineSettings;
     const child = spawn(process.execPath, [...program, ...flags], { env, stdio: ["pipe", "ignore", "inherit", "ipc"] });
     const exited = once(child, "exit");
     const node = new MeteredNode(child, directory, {

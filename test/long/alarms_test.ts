@@ -1,6 +1,6 @@
 /** Alarms on real processes: full disks, memory limits, diverged replicas, and rolled-back or cloned directories. */
 import { expect, test } from "bun:test";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { HealthStatus } from "../../src/lib/alarms.ts";

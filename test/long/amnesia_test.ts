@@ -1,6 +1,6 @@
 /** Rule P13 with real processes: a node that lost its data directory never counts toward a majority, stops, and is replaced. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";

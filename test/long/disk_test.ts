@@ -1,6 +1,6 @@
 /** Rules P7, P8, P11 and P16 with real processes and real faults: a failing, full or hung disk, and a corrupt or torn log. */
 import { expect, test } from "bun:test";
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn, spawnSync } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import {
   cpSync,

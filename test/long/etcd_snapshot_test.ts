@@ -1,6 +1,6 @@
 /** Snapshots that a real etcd wrote are restored, and etcdctl sees the same data in both stores. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

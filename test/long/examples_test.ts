@@ -1,6 +1,6 @@
 /** The programs under examples/ work as described on one node, and so do their released versions. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
@@ -69,7 +69,7 @@ async function onNode(examples: string, body: (scene: Scene) => Promise<void>): 
 
 function started(service: string, file: string, args: readonly string[]): Program {
   const [program, ...before] = file.endsWith(".sh") ? [file] : [process.execPath, file];
-  const env = { ...process.env, PROA_ENDPOINTS: service, PATH: `${dirname(binary)}:${process.env["PATH"] ?? ""}` };
+  const env = { PROA_ENDPOINTS: service, PATH: `${dirname(binary)}:${process.env["PATH"] ?? ""}` };
   const child = spawn(program ?? "", [...before, ...args], { env, stdio: ["ignore", "pipe", "inherit"] });
   let text = "";
   child.stdout.setEncoding("utf8").on("data", (more: string) => (text += more));

@@ -1,6 +1,6 @@
 /** Fault commands on a running demo: their effects, availability during the faults, and recovery with `heal`. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { processIsRunning } from "../../src/host/processes.ts";

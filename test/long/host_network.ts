@@ -1,6 +1,6 @@
 /** Hosts on one bridge. Each has its own network namespace, host name and files, and resolves the names of the others. */
 import { test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /** Unknown peers on the ports and invalid command lines are rejected with a message, and change no state. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";

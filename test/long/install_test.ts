@@ -1,6 +1,6 @@
 /** install.sh on tiny releases, with stub programs in PATH that simulate other platforms. test/nightly/release_test.ts uses a real release. */
 import { describe, expect, test } from "bun:test";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
@@ -73,7 +73,7 @@ class Scene {
 
   installer(options: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<Finished> {
     const PATH = `${this.fakes}:${process.env["PATH"] ?? ""}`;
-    const all = { ...process.env, PATH, HOME: this.home, TMPDIR: this.temporary, SHELL: "", ...env };
+    const all = { PATH, HOME: this.home, TMPDIR: this.temporary, SHELL: "", ...env };
     return run("sh", [script, ...options], { cwd: this.home, env: all });
   }
 
@@ -323,7 +323,7 @@ describe("install.sh changes nothing when", () => {
     const lastLine = text.lastIndexOf("main");
     const options = ["-s", "--", "--from", scene.release, "--dir", scene.dir];
     for (let length = 1; length <= lastLine; length += 997) {
-      const env = { ...process.env, TMPDIR: scene.temporary };
+      const env = { TMPDIR: scene.temporary };
       const finished = await run("sh", options, { cwd: scene.home, env, stdin: text.slice(0, length) });
       expect(finished.stdout).toBe("");
     }
@@ -460,7 +460,7 @@ describe("install.sh downloads", () => {
 for (const shell of [["dash"], ["bash", "--posix"], ["busybox", "sh"], ["ksh"], ["zsh", "--emulate", "sh"]]) {
   const name = shell[0] ?? "";
   testWith(name, `install.sh runs in ${name}`, async (scene) => {
-    const env = { ...process.env, SHELL: "/usr/bin/zsh", PATH: `${scene.fakes}:${process.env["PATH"] ?? ""}` };
+    const env = { SHELL: "/usr/bin/zsh", PATH: `${scene.fakes}:${process.env["PATH"] ?? ""}` };
     const options = [...shell.slice(1), script, "--from", scene.release, "--dir", scene.dir];
     const [done, hint] = (await run(name, options, { env })).stdout.split("\n");
     expect(done).toBe(`installed proa 1.2.0 as ${scene.proa}`);

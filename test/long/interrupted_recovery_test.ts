@@ -3,7 +3,7 @@
  * either has all the data or does not start, and the operation can be repeated.
  */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -13,9 +13,7 @@ test("20,000 in-flight puts from four clients cause no leader change, and no rej
     const leader = await cluster.leader();
     const before = await cluster.statusOf(leader);
     const line = `bench -e ${cluster.endpoints} --in-flight 5000 --duration 1s --warmup 1ms --json`;
-    const ends = await Promise.all(
-      Array.from({ length: 4 }, () => run(proaBinary(), line.split(" "), { env: process.env })),
-    );
+    const ends = await Promise.all(Array.from({ length: 4 }, () => run(proaBinary(), line.split(" "))));
     const reports = ends.map(({ stdout }) => JSON.parse(stdout));
     expect(reports.map(({ unknown }) => unknown)).toEqual([0, 0, 0, 0]);
     const after = await cluster.statusOf(leader);

@@ -23,7 +23,7 @@ import {
   sourceOf,
   withConsumerServers,
 } from "./consumers.ts";
-import { inProject, modulesIn, obstacleToRegistry, quiet, root, withPackedPackage } from "./project.ts";
+import { inProject, modulesIn, npm, obstacleToRegistry, quiet, root, withPackedPackage } from "./project.ts";
 
 const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
 if (obstacle !== null) console.error(`the npm package is not tested: ${obstacle}`);
@@ -123,7 +123,7 @@ for (const [subject, config, version] of [
     `${subject} only APIs that @types/node ${version} declares`,
     () =>
       inTempDirectory(async (prefix) => {
-        expect(await run("npm", ["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).toMatchObject({
+        expect(await npm(["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).toMatchObject({
           status: 0,
         });
         const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
@@ -202,7 +202,7 @@ function missingImports(directory: string): string[] {
 }
 
 async function commandRuns({ project, nodes }: Scene): Promise<void> {
-  const env = { ...process.env, XDG_STATE_HOME: join(project, "state") };
+  const env = { XDG_STATE_HOME: join(project, "state") };
   const proaOn =
     (node: string) =>
     (...args: readonly string[]): Promise<Finished> =>

@@ -4,11 +4,13 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { installerEnvironment } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const quiet = ["--no-audit", "--no-fund", "--loglevel=error", "--fetch-retries=0", "--prefer-offline"];
+export const npm = (args: readonly string[], cwd = root) => run("npm", args, { cwd, env: installerEnvironment });
 
 export const sourceOfEntry: Readonly<Record<string, string>> = {
   proa: "src/mod.ts",
@@ -19,14 +21,14 @@ export const sourceOfEntry: Readonly<Record<string, string>> = {
 
 /** Why the package cannot be tested; null where it can. */
 export async function obstacleToRegistry(): Promise<string | null> {
-  const { status } = await run("npm", ["view", "ws", "version", "--fetch-retries=0", "--fetch-timeout=10000"]);
+  const { status } = await npm(["view", "ws", "version", "--fetch-retries=0", "--fetch-timeout=10000"]);
   return status === 0 ? null : "the package registry cannot be reached";
 }
 
 /** Builds the package, and runs `use` with the path of its tarball. */
 export function withPackedPackage(use: (packed: string) => Promise<void>): Promise<void> {
   return inTempDirectory(async (target) => {
-    expect(await run("npm", ["pack", "--pack-destination", target], { cwd: root })).toMatchObject({ status: 0 });
+    expect(await npm(["pack", "--pack-destination", target])).toMatchObject({ status: 0 });
     const [packed = ""] = readdirSync(target);
     await use(join(target, packed));
   });
@@ -41,11 +43,7 @@ export async function inProject(
   const project = mkdtempSync(join(tmpdir(), "proa-project-"));
   try {
     writeFileSync(join(project, "package.json"), '{ "private": true, "type": "module" }');
-    expect(
-      await run("npm", ["install", ...quiet, source, "@types/node@20", ...others], { cwd: project }),
-    ).toMatchObject({
-      status: 0,
-    });
+    expect(await npm(["install", ...quiet, source, "@types/node@20", ...others], project)).toMatchObject({ status: 0 });
     await use(project);
   } finally {
     rmSync(project, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 /** The examples of `proa/raft` work as their guide says, and the simulator finds bugs that are planted in the ledger. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";

@@ -1,5 +1,5 @@
 /** Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests. */
-import { spawn, spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "../helpers/child_process.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import process from "node:process";
 import { expect, test } from "bun:test";
@@ -70,7 +70,7 @@ test.skipIf(!hasEtcd)(
   "etcd passes the tests of its API",
   () =>
     withRealEtcd(1, async (port) => {
-      const env = { ...process.env, REAL_ETCD_PORT: String(port) };
+      const env = { REAL_ETCD_PORT: String(port) };
       const paths = files.map((name) => `test/protocols/etcd/${name}_test.ts`);
       const { status, stderr } = await run(process.execPath, ["test", "--timeout", "30000", ...paths], { env });
       expect(stderr).toContain(" 0 fail");

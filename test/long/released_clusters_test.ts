@@ -3,7 +3,7 @@
  * after a rotation and a move. All keys and passwords in the samples are throw-away.
  */
 import { describe, expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

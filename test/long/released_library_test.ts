@@ -4,7 +4,7 @@
  */
 import { describe, expect, test } from "bun:test";
 import { runsAllSetups } from "../helpers/all_setups.ts";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

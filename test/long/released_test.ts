@@ -1,6 +1,6 @@
 /** The data that each released build wrote is fully readable. */
 import { describe, expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { RealCluster } from "../e2e/cluster.ts";

@@ -1,6 +1,6 @@
 /** Fails each sync, write, rename and truncate of a storage run, one at a time, and checks the directory afterwards. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../helpers/child_process.ts";
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

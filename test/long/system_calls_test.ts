@@ -1,6 +1,6 @@
 /** The system calls on files that a request costs. Calls on sockets depend on heartbeats, and thus on the load. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { connect } from "../../src/mod.ts";
 import { RealCluster } from "../e2e/cluster.ts";

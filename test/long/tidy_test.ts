@@ -101,6 +101,8 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
     'type X = import("../raft/mod.ts").raft;',
     "may not name",
   ],
+  ["reports an inherited environment", "test/raft/raft_test.ts", 'import "node:child_process";', "children get"],
+  ["reports a copied environment", "test/raft/raft_test.ts", "run({ ...process.env });", "children get"],
   ["reports a computed import", "src/raft/raft.ts", "const x = import(name);", "not a package"],
   ["reports src importing cli", "src/service/server.ts", 'import { run } from "../../cli/main.ts";', "may not import"],
   [

@@ -1,6 +1,6 @@
 /** A cluster that changes to TLS, and then changes all certificates, while clients write. */
 import { expect, test } from "bun:test";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";

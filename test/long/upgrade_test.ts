@@ -90,7 +90,7 @@ test.skipIf(obstacle !== null)(
 
 /** A space that both builds know is made, led by a node of each, and used by clients of both; `oldNode` runs `old`. */
 async function useSpaceInTurn(old: string, cluster: RealCluster, oldNode: number): Promise<void> {
-  const env = { ...process.env, PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s", PROA_SPACE: "team" };
+  const env = { PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s", PROA_SPACE: "team" };
   const proa = async (program: string, line: string): Promise<string> => {
     const { status, stdout, stderr } = await run(program, line.split(" "), { env });
     expect([line, status, stderr]).toEqual([line, 0, ""]);
@@ -109,7 +109,7 @@ async function useSpaceInTurn(old: string, cluster: RealCluster, oldNode: number
 /** One of each kind of command and query, by a client of `program`. */
 async function useAll(program: string, cluster: RealCluster): Promise<void> {
   const proa = async (line: string, stdin = ""): Promise<string> => {
-    const env = { ...process.env, PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s" };
+    const env = { PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s" };
     const { status, stdout, stderr } = await run(program, line.split(" "), { env, stdin });
     expect([line, status, stderr]).toEqual([line, 0, ""]);
     return stdout;

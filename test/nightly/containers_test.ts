@@ -16,7 +16,7 @@ const child = fileURLToPath(new URL("../e2e/translated_child.ts", import.meta.ur
 const imageScript = fileURLToPath(new URL("../../deploy/container/image.sh", import.meta.url));
 
 async function expectCluster(args: readonly string[]): Promise<void> {
-  const { status, stdout, stderr } = await run(program, [...before, child, ...args], { env: process.env });
+  const { status, stdout, stderr } = await run(program, [...before, child, ...args]);
   expect([stdout, status === 0 ? "" : stderr]).toEqual(["ok: a cluster\nok: another leader\n", ""]);
 }
 
@@ -37,15 +37,15 @@ test.skipIf(imageReason !== null)(
   () =>
     inTempDirectory(async (directory) => {
       const image = join(directory, "image");
-      const made = await run(imageScript, [binary, image, "test"], { env: process.env });
+      const made = await run(imageScript, [binary, image, "test"]);
       expect([made.status, made.stderr]).toEqual([0, ""]);
-      const inspected = await run("skopeo", ["inspect", "--config", `oci:${image}:test`], { env: process.env });
+      const inspected = await run("skopeo", ["inspect", "--config", `oci:${image}:test`]);
       expect(JSON.parse(inspected.stdout)).toMatchObject({
         os: "linux",
         config: { User: "65532:65532", Entrypoint: ["/usr/bin/proa"], Cmd: ["node", "start"] },
       });
       const bundle = join(directory, "bundle");
-      const unpacked = await run("umoci", ["unpack", "--image", `${image}:test`, bundle], { env: process.env });
+      const unpacked = await run("umoci", ["unpack", "--image", `${image}:test`, bundle]);
       expect(unpacked.status).toBe(0);
       for (const id of ["1", "2", "3"]) {
         cpSync(join(bundle, "rootfs"), join(directory, id), { recursive: true });

@@ -23,7 +23,7 @@ for (const [kind, other, names] of [
     test.skipIf(reason !== null)(
       `${nodes} nodes over ${kind}, with no ${other}: ${scenarios.map((scenario) => scenario.name).join("; ")}${suffix}`,
       async () => {
-        const { status, stdout, stderr } = await run(program, [...before, child, kind, name], { env: process.env });
+        const { status, stdout, stderr } = await run(program, [...before, child, kind, name]);
         const went = stdout.trim().split("\n");
         expect([went, status === 0 ? "" : stderr]).toEqual([scenarios.map((scenario) => `ok: ${scenario.name}`), ""]);
       },

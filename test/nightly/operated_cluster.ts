@@ -1,6 +1,6 @@
 /** Real nodes with mutual TLS and users, driven only by documented commands, and writers that record acknowledgements. */
 import { expect } from "bun:test";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,5 @@
 /** Runs {@link file://./store_child.ts} and listens to it. */
-import { spawn } from "node:child_process";
+import { spawn } from "../helpers/child_process.ts";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { runFile } from "../helpers/runtime.ts";

@@ -30,10 +30,12 @@ const impureNames = new Set([
   "fetch",
   "process",
 ]);
+const variableAccess = /^(process\.env[.[]|(Object\.assign|Reflect\.deleteProperty)\(process\.env,)/;
 const runtimeMeta = new Set(["main", "dir", "dirname", "path", "file", "filename", "env", "require", "resolve"]);
 
 /** Every breach of the rules above in `source`. */
 export function checkCode(source: Source): readonly Violation[] {
+  if (source.path.startsWith("test/")) return checkChildren(source);
   if (!product.test(source.path)) return [];
   const found: Violation[] = [];
   walk(source.ast, (node) => {
@@ -47,6 +49,22 @@ export function checkCode(source: Source): readonly Violation[] {
     if (escape !== null) found.push(`${source.path}:${index + 1}: ${escape[0]} is not for product code`);
   });
   return found;
+}
+
+/** Tests start children through one helper, and do not copy their own environment. */
+function checkChildren({ path, ast, imports }: Source): readonly Violation[] {
+  const helper = "test/helpers/child_process.ts";
+  if (path === helper) return [];
+  const lines = imports
+    .filter(({ specifier }) => /^((node:)?child_process|bun)$/.test(specifier))
+    .map(({ line }) => line);
+  walk(ast, (node) => {
+    if (!ts.isPropertyAccessExpression(node) || !ts.isIdentifier(node.expression)) return;
+    const name = node.getText();
+    const isCopy = /^(process|Bun)\.env$/.test(name) && !variableAccess.test(node.parent.getText());
+    if (isCopy || /^(Bun\.(spawn|\$)|Deno\.(Command|env))/.test(name)) lines.push(lineOf(ast, node));
+  });
+  return lines.map((line) => `${path}:${line}: children get their environment from ${helper}`);
 }
 
 function problemOf(path: string, node: ts.Node): string | null {

@@ -1,6 +1,6 @@
 /** The CLI as a process: exit statuses and the exact output on each stream. */
 import { describe, expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../../helpers/child_process.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";

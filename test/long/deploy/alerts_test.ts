@@ -1,6 +1,6 @@
 /** The Prometheus and Grafana files in deploy/ reference existing metrics and valid commands, and raise the right alerts. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../../helpers/child_process.ts";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

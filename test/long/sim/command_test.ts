@@ -1,6 +1,6 @@
 /** `proa sim` as a process, on the sources as they are and on a copy with a planted bug: what it prints, and its exit statuses. */
 import { describe, expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";

@@ -1,5 +1,5 @@
 /** Certificates that `proa cert` does not issue: intermediate CAs, and certificates without names or key usages. */
-import { execFileSync } from "node:child_process";
+import { execFileSync } from "../../helpers/child_process.ts";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { missing } from "../../helpers/tools.ts";

@@ -152,7 +152,7 @@ if ("Deno" in globalThis)
           writeFileSync(join(directory, "program.ts"), program);
           const [deno, ...args] = runFile;
           const config = ["--config", new URL("../../../deno.json", import.meta.url).pathname];
-          const env = { ...process.env, ...variables };
+          const env = variables;
           return (
             await run(deno, [...args, ...config, ...flags, join(directory, "program.ts")], { env })
           ).stdout.trim();

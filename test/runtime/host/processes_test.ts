@@ -1,6 +1,6 @@
 /** Looking up processes by pid, and nodes by data directory. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { writeNodeFile } from "../../../src/host/node_file.ts";

@@ -1,5 +1,5 @@
 /** An exception in a message handler terminates the process, on every transport. */
-import { spawnSync } from "node:child_process";
+import { spawnSync } from "../../helpers/child_process.ts";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";

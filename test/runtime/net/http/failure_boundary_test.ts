@@ -1,6 +1,6 @@
 /** Which exceptions fail one request, and which stop the process. */
 import { expect, test } from "bun:test";
-import { spawn } from "node:child_process";
+import { spawn } from "../../../helpers/child_process.ts";
 import { once } from "node:events";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
@@ -20,7 +20,7 @@ import {
 async function startServer(crash: "0" | "1") {
   const program = fileURLToPath(new URL("./throwing_server.ts", import.meta.url));
   const run = "Deno" in globalThis ? ["run", "--allow-all", "--no-check"] : ["run"];
-  const child = spawn(process.execPath, [...run, program], { env: { ...process.env, [crashVariable]: crash } });
+  const child = spawn(process.execPath, [...run, program], { env: { [crashVariable]: crash } });
   const exit = once(child, "close").then(([code]) => Number(code));
   let log = "";
   child.stderr.on("data", (data) => (log += String(data)));

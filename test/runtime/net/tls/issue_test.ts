@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { certificateDetails, parseCertificate } from "../../../../src/net/tls/inspect.ts";
 import { createCa, issueCertificate } from "../../../../src/net/tls/issue.ts";
 import { readFileSync, writeFileSync } from "node:fs";
-import { execFileSync } from "node:child_process";
+import { execFileSync } from "../../../helpers/child_process.ts";
 import { join } from "node:path";
 import { hasSigned } from "../../../../src/net/tls/checks.ts";
 import { inTempDirectory } from "../../../helpers/temp_directory.ts";
