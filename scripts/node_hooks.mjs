@@ -1,13 +1,14 @@
 /** Module hooks for tests on Node.js: they compile TypeScript and replace `bun:test` with `test/shim.ts`. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import ts from "typescript";
+import { transform } from "esbuild";
 
-const compilerOptions = {
-  target: ts.ScriptTarget.ES2022,
-  module: ts.ModuleKind.ESNext,
-  verbatimModuleSyntax: true,
-  inlineSourceMap: true,
+const options = {
+  loader: "ts",
+  target: "es2022",
+  supported: { "import-attributes": true },
+  sourcemap: "inline",
+  tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
 };
 
 export function resolve(specifier, context, next) {
@@ -17,9 +18,9 @@ export function resolve(specifier, context, next) {
     : next(specifier, context);
 }
 
-export function load(url, context, next) {
+export async function load(url, context, next) {
   if (!url.startsWith("file:") || !url.endsWith(".ts")) return next(url, context);
-  const fileName = fileURLToPath(url);
-  const { outputText } = ts.transpileModule(readFileSync(fileName, "utf8"), { fileName, compilerOptions });
-  return { format: "module", source: outputText, shortCircuit: true };
+  const sourcefile = fileURLToPath(url);
+  const { code } = await transform(readFileSync(sourcefile, "utf8"), { ...options, sourcefile });
+  return { format: "module", source: code, shortCircuit: true };
 }
