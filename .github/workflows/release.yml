@@ -1,4 +1,4 @@
-# Tests every change and builds the release files. A tag v* also creates a draft release.
+# Tests every change and builds the release files. A tag v* also runs the nightly steps, and creates a draft release.
 name: Test and release
 
 on:
@@ -28,6 +28,10 @@ jobs:
       - run: git config --global --add safe.directory '*'
       - run: .ci/run
 
+  nightly:
+    if: github.ref_type == 'tag'
+    uses: ./.github/workflows/nightly.yml
+
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 20
@@ -50,7 +54,7 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, build]
+    needs: [test, nightly, build]
     runs-on: ubuntu-latest
     permissions:
       contents: write
