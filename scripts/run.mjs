@@ -14,10 +14,11 @@ const bun = join(root, "node_modules", "bun", "bin", "bun.exe");
 const binary = join(root, "dist", process.platform === "win32" ? "proa.exe" : "proa");
 /**
  * Tests spend much of their time waiting for processes, so more files run in parallel than there are CPUs, slowest
- * first. The long timeout keeps a busy machine from causing failures.
+ * first. Files that share a process load the code under test only once. The long timeout keeps a busy machine from
+ * causing failures.
  */
-const parallel = (perCore) => `--parallel=${Math.round(perCore * availableParallelism())}`;
-const tests = ["test", "--timings=test/timings.json", "--timeout=60000"];
+const parallel = `--parallel=${3 * availableParallelism()}`;
+const tests = ["test", parallel, "--no-isolate", "--timings=test/timings.json", "--timeout=60000"];
 /**
  * Most processes that tests start are short-lived, so code must run more often than usual before the JIT
  * optimizes it. This saves about a fifth of the CPU time.
@@ -58,14 +59,12 @@ switch (verb) {
   case "test":
     install();
     build();
-
-    // Files that share a process load the code under test only once.
-    handOver(bun, [...tests, parallel(3), "--no-isolate", ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
+    handOver(bun, [...tests, ...(hasFiles ? [] : ignored), ...rest], testEnvironment);
     break;
   case "test:long":
     install();
     build();
-    handOver(bun, [...tests, parallel(2.5), ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
+    handOver(bun, [...tests, ...(hasFiles ? [] : longTests), ...rest], testEnvironment);
     break;
   default:
     fail(`Cannot run ${verb ?? "nothing"}: the commands are install, page, start, test and test:long`);
