@@ -8,6 +8,7 @@ import { createServer } from "node:tls";
 import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { connect } from "../../src/mod.ts";
+import { variants } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
@@ -65,7 +66,7 @@ async function setCutOff(learner: LocalHost, cut: boolean): Promise<void> {
   expect((await send(identity, `${learner.service}/v1/faults`, {})).status).toBe(200);
 }
 
-for (const hasUsers of [true, false]) {
+for (const hasUsers of variants([true], { nightly: [false] })) {
   test(
     `a node that is cut off, or restarts alone, serves only the new CA ${hasUsers ? "with" : "without"} users`,
     withHosts(async (a, b) => {

@@ -2,24 +2,10 @@
 import { expect } from "bun:test";
 import { createPublicKey, verify } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { as, proa, proaAsEtcd, type Site, siteTest } from "../helpers/etcd_site.ts";
-import { previousRelease, releasedBinary } from "../helpers/released_build.ts";
+import { as, proa, proaAsEtcd, siteTest } from "../helpers/etcd_site.ts";
 import { until } from "../helpers/until.ts";
 
 const members = [1, 2, 3];
-const readyLine = "ready to serve client requests";
-
-async function untilReady(site: Site, name: string, count = 1): Promise<void> {
-  await until(`${name} is ready`, () => Promise.resolve(site.log(name).split(readyLine).length > count));
-}
-
-/** The TCP addresses on which the process listens. */
-async function listening(site: Site, name: string): Promise<string[]> {
-  const lines = (await site.run("ss", "-Hltnp")).split("\n");
-  return lines
-    .flatMap((line) => (line.includes(`pid=${site.children.get(name)?.pid},`) ? line.split(/\s+/)[3] : []))
-    .sort();
-}
 
 siteTest(
   "members with --peer-auto-tls use only the ports of their flags, and one survivor forces a new cluster",
@@ -32,7 +18,7 @@ siteTest(
     const start = (member: number, ...more: string[]): void =>
       site.start(`m${member}`, [proaAsEtcd, ...flags(member), ...more]);
     for (const member of [1, 2]) start(member);
-    await untilReady(site, "m1");
+    await site.untilReady("m1");
     expect((await site.etcdctl(1, "member", "list")).split("\n")).toEqual([
       `1, started, m1, ${site.peerUrl(1)}, ${site.clientUrl(1)}, false`,
       `2, started, m2, ${site.peerUrl(2)}, ${site.clientUrl(2)}, false`,
@@ -40,10 +26,10 @@ siteTest(
       "",
     ]);
     start(3);
-    await untilReady(site, "m3");
+    await site.untilReady("m3");
     for (const member of members) {
       await site.etcdctl(member, "put", `k${member}`, "v");
-      expect(await listening(site, `m${member}`)).toEqual([2379, 2380].map((port) => `${site.host(member)}:${port}`));
+      expect(await site.listening(`m${member}`)).toEqual([2379, 2380].map((port) => `${site.host(member)}:${port}`));
     }
     const ca = members.map((member) => readFileSync(site.path(`m${member}/fixtures/peer/cert.pem`), "utf8"));
     writeFileSync(site.path("peers.crt"), ca.join(""));
@@ -56,35 +42,11 @@ siteTest(
     for (const member of members) await site.stop(`m${member}`);
     for (const starts of [2, 3]) {
       start(3, "--force-new-cluster");
-      await untilReady(site, "m3", starts);
+      await site.untilReady("m3", starts);
       expect(await site.etcdctl(3, "get", "k", "--prefix", "--keys-only")).toBe("k1\n\nk2\n\nk3\n\n");
       await site.stop("m3");
     }
     expect(site.log("m3").match(/now a new cluster/g)).toHaveLength(1);
-  },
-);
-
-siteTest(
-  "a member of version 0.2.0 works with this build, and keeps its service port after the upgrade",
-  async (site) => {
-    const start = (member: number, program: string): void =>
-      site.start(`m${member}`, [program, "etcd", ...site.flags(member, [1, 2])]);
-    const putsThroughBoth = async (): Promise<void> => {
-      for (const leader of [1, 2]) {
-        for (const member of [1, 2]) await site.untilHealthy(member);
-        if (!(await site.probe(leader, "/metrics")).includes("\netcd_server_is_leader 1\n"))
-          await site.etcdctl(3 - leader, "move-leader", String(leader));
-        await site.etcdctl(3 - leader, "put", "k", "v");
-      }
-    };
-    start(1, releasedBinary(previousRelease));
-    start(2, proa);
-    await putsThroughBoth();
-    for (const member of [1, 2]) await site.stop(`m${member}`, "SIGTERM");
-    for (const member of [1, 2]) start(member, proa);
-    await putsThroughBoth();
-    expect(await listening(site, "m1")).toContain(`${site.host(1)}:3380`);
-    expect(await listening(site, "m2")).not.toContain(`${site.host(2)}:3380`);
   },
 );
 
@@ -101,7 +63,7 @@ siteTest("a member listens on Unix sockets, on port 0 and on IPv6, in a director
   const read = ["-k", "-d", '{"key":"aw==","serializable":true}'];
   for (const starts of [1, 2]) {
     site.start("m1", [proaAsEtcd, ...flags]);
-    await untilReady(site, "m1", starts);
+    await site.untilReady("m1", starts);
     await site.run("etcdctl", "--endpoints=unix://plain:0", "put", "k", `v${starts}`);
     const reads = [1, 2, 3, 4].map(() =>
       site.curl("--unix-socket", "secure:0", "https://localhost/v3/kv/range", ...read),
@@ -114,26 +76,6 @@ siteTest("a member listens on Unix sockets, on port 0 and on IPv6, in a director
     expect(await site.run(proa, "node", "status", "--data", "m1")).toContain("leader");
     await site.stop("m1");
   }
-});
-
-siteTest("a founding member of version 0.2.0 that is slow to respond is not excluded", async (site) => {
-  const start = (member: number, program: string): void =>
-    site.start(`m${member}`, [program, "etcd", ...site.flags(member, members)]);
-  start(1, releasedBinary(previousRelease));
-  await until("m1 listens", async () => (await listening(site, "m1")).includes(`${site.host(1)}:2380`));
-  site.children.get("m1")?.kill("SIGSTOP");
-  for (const member of [2, 3]) start(member, proa);
-  await untilReady(site, "m2");
-  const status = async () =>
-    JSON.parse(await site.run("curl", "-s", "--cacert", "peer-ca.crt", ...as("peer"), `${site.peerUrl(2)}/api/status`));
-  const { uptime_ms: readyAt } = await status();
-  await until(
-    "the leader has stopped waiting for absent members",
-    async () => (await status()).uptime_ms > readyAt + 3500,
-  );
-  site.children.get("m1")?.kill("SIGCONT");
-  await site.untilHealthy(1);
-  expect((await status()).level.agreed).toBe(4);
 });
 
 siteTest("a file of a launcher that has a reserved name is named and kept", async (site) => {

@@ -6,6 +6,7 @@ import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, type Client } from "../../src/mod.ts";
 import { withCluster } from "../service/service_cluster.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -209,10 +210,11 @@ test("a revert keeps later changes and lists the keys that it could not restore"
   }));
 
 test.skipIf(noTerminal !== null)(
-  `the printed undo command restores 100,000 deleted keys${leftOut(noTerminal)}`,
+  `the printed undo command restores all keys of a large delete${leftOut(noTerminal)}`,
   () =>
     onNode(async ({ client, sh }) => {
-      for (let at = 0; at < 100_000; at += 100)
+      const count = runsAllSetups ? 100_000 : 12_000;
+      for (let at = 0; at < count; at += 100)
         await client.txn({
           then: Array.from({ length: 100 }, (_, i) => ({ put: `a/${i % 2}/${at + i}`, value: String(at + i) })),
         });
@@ -222,9 +224,9 @@ test.skipIf(noTerminal !== null)(
       const reply = (word: string) =>
         sh(`echo ${word} | script -qec "PROA_ENDPOINTS= proa del --prefix '' -e $PROA_ENDPOINTS" /dev/null`);
       expect(await reply("n")).toContain("Cancelled");
-      const [, undo = ""] = /deleted=100001\s+undo: (.*)/.exec(await reply("y")) ?? [];
+      const [, undo = ""] = new RegExp(`deleted=${count + 1}\\s+undo: (.*)`).exec(await reply("y")) ?? [];
       expect(undo).toContain("--endpoints");
-      expect(await sh(undo)).toStartWith("restored 100001 keys");
+      expect(await sh(undo)).toStartWith(`restored ${count + 1} keys`);
       expect(await sh("proa ls --values | cksum")).toBe(digest);
     }),
   120_000,

@@ -2,3 +2,8 @@ import process from "node:process";
 
 /** Whether tests run their slow variants too, as they do in `npm run nightly`. */
 export const runsAllSetups = process.env["ALL_SETUPS"] === "1";
+
+/** The variants of a test: `always` in every run, and `nightly` before them in the nightly run. */
+export function variants<const A, const N>(always: readonly A[], { nightly }: { nightly: readonly N[] }): (A | N)[] {
+  return [...(runsAllSetups ? nightly : []), ...always];
+}

@@ -114,6 +114,20 @@ export class Site {
     for (const member of members) await this.untilHealthy(member);
   }
 
+  untilReady(name: string, starts = 1): Promise<void> {
+    return until(
+      `${name} is ready`,
+      async () => this.log(name).split("ready to serve client requests").length > starts,
+    );
+  }
+
+  /** The TCP addresses on which the process listens. */
+  async listening(name: string): Promise<string[]> {
+    const lines = (await this.run("ss", "-Hltnp")).split("\n");
+    const own = lines.filter((line) => line.includes(`pid=${this.children.get(name)?.pid},`));
+    return own.map((line) => line.split(/\s+/)[3]).sort();
+  }
+
   untilHealthy(member: number): Promise<void> {
     return until(`member ${member} is healthy`, async () => (await this.probe(member, "/health")).includes('"true"'));
   }

@@ -1,5 +1,6 @@
 /** Deno in place of the executable: as one node of three, and as both node and client from the single-file bundle. */
 import { expect, test } from "bun:test";
+import { variants } from "../helpers/all_setups.ts";
 import { denoProgram, hasDeno, moduleProgram, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { RealCluster } from "../e2e/cluster.ts";
@@ -7,7 +8,7 @@ import { RealCluster } from "../e2e/cluster.ts";
 proaBinary();
 const module = moduleProgram();
 
-for (const transport of ["tcp", "udp"] as const) {
+for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
   test.skipIf(!hasDeno)(
     `a node on Deno follows, leads and serves among nodes on Bun, over ${transport}`,
     async () => {

@@ -6,9 +6,10 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect, startNode, type Client } from "../../src/mod.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
-import { allReleases, obstacleToReleasedBuilds, releasedFiles } from "../helpers/released_build.ts";
+import { allReleases, latestRelease, obstacleToReleasedBuilds, releasedFiles } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
@@ -33,7 +34,7 @@ function testExample(file: string, title: string, body: (scene: Scene) => Promis
   test(title, () => onNode(current, body));
   if (obstacleToReleasedBuilds() !== null) return test.skip(`${title}, in the released versions`, () => undefined);
   const seen = new Set([readFileSync(join(current, file), "utf8")]);
-  for (const release of allReleases) {
+  for (const release of runsAllSetups ? allReleases : [latestRelease]) {
     const examples = join(releasedFiles(release), "examples");
     const source = existsSync(examples) ? readFileSync(join(examples, file), "utf8") : null;
     if (source === null || seen.has(source)) continue;

@@ -5,6 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { processIsRunning } from "../../src/host/processes.ts";
 import { connect } from "../../src/mod.ts";
+import { variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withCluster } from "../e2e/cluster.ts";
@@ -50,7 +51,7 @@ async function staysCutOff(
   expect(await statusOf(demo, `kv get a -e ${endpoint} --timeout 1s`)).toBe(3);
 }
 
-for (const transport of ["tcp", "udp"]) {
+for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
   test(`a partitioned leader is replaced, its client gets an error, and healing loses no data (${transport})`, async () => {
     await withDemo(async (demo) => {
       expect(await statusOf(demo, `demo up --transport ${transport}`)).toBe(0);

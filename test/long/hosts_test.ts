@@ -1,143 +1,14 @@
-/** Runs the procedures of the runbook, the Kubernetes manifest and the Compose file on separate hosts. */
+/** Runs the Kubernetes manifest and the Compose file on separate hosts. */
 import { expect } from "bun:test";
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { parse, parseAllDocuments } from "yaml";
 import type { Host } from "../e2e/host.ts";
-import { credentials, weedFlags } from "../helpers/s3_server.ts";
 import { until } from "../helpers/until.ts";
 import { hostsTest } from "./host_network.ts";
 
 const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
 const manifest = read("deploy/kubernetes/proa.yaml");
 const preShared = "0123456789abcdef".repeat(4);
-
-/** The console blocks of a section of a page. */
-function blocksOf(page: string, title: string): readonly string[] {
-  const section = read(`docs/${page}`)
-    .split(/^## /m)
-    .find((part) => part.startsWith(title));
-  return [...(section ?? "").matchAll(/```console\n([^]*?)```/g)].map(([, block = ""]) => block);
-}
-
-/** Types each command on the host that its prompt names, and compares the output where the page shows all of it. */
-async function follow(blocks: readonly string[], hostOf: (name: string) => Host): Promise<void> {
-  const steps = [...blocks.join("").matchAll(/^(host-.)\$ (.*)\n((?:(?!host-.\$).*\n)*)/gm)];
-  expect(steps.length).toBeGreaterThan(0);
-  let token = "";
-  for (const [, name = "", typed = "", shown = ""] of steps) {
-    const [host, line] = [hostOf(name), typed.replace("$TOKEN", token)];
-    if (line.includes("proa node start")) await host.start(line);
-    else if (line === "proa token create") token = await host.ok(line);
-    else expect(await host.ok(line)).toContain(shown.trim());
-    if (line.includes("--init")) token = await host.token();
-  }
-}
-
-/** Runs an S3 server with the bucket `backups`, until the files of the host are deleted. */
-async function serveBucket(storage: Host): Promise<void> {
-  const { AWS_ACCESS_KEY_ID: accessKey, AWS_SECRET_ACCESS_KEY: secretKey } = credentials;
-  const identities = [{ name: "test", credentials: [{ accessKey, secretKey }], actions: ["Admin"] }];
-  writeFileSync(join(storage.home, "s3.json"), JSON.stringify({ identities }));
-  void storage.run(
-    `timeout -s KILL 240 unshare --pid --fork --kill-child sh -c 'weed server ${weedFlags} -ip.bind=0.0.0.0 & while [ -e s3.json ]; do sleep 0.2; done'`,
-  );
-  const create = `curl -sf -X PUT --aws-sigv4 aws:amz:us-east-1:s3 --user ${accessKey}:${secretKey} storage:8333/backups`;
-  await until("the bucket", async () => (await storage.run(create)).status === 0);
-}
-
-hostsTest(
-  "the manual creates a cluster, replaces a host under writes, and restores all hosts",
-  ["weed"],
-  ["host-a", "host-b", "host-c", "client", "storage"],
-  async (host) => {
-    const [a, b, c, client] = [host("host-a"), host("host-b"), host("host-c"), host("client")];
-    for (const { options } of [a, b, c]) Object.assign(options.env, credentials);
-    await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
-    expect(await b.ok("proa cluster members")).toContain("host-c:4001");
-    await b.ok(
-      "proa space create everywhere && proa space create pinned --voters 1,2,3 && proa put a 1 --space pinned",
-    );
-    await b.ok("proa user add ada:password --role root");
-    cpSync(join(b.home, ".local/state/proa/node/pki/ca.crt"), join(client.home, "ca.crt"));
-    await client.fails("proa get greeting -e host-b:5001", 8, "requires TLS");
-    await client.fails("proa get greeting -e host-b:5001 --ca ca.crt", 8, "authentication is required");
-    await client.ok("proa context add prod -e host-a:5001,host-b:5001,host-c:5001 --ca ca.crt --user ada:password");
-
-    const writing = client.ok("until [ -e stop ]; do proa kv incr counter || exit; done");
-    await until("a write", async () => (await b.run("proa get counter")).status === 0);
-    await a.wipe();
-    await follow(blocksOf("operating/members.md", "Replace a host"), host).finally(() =>
-      writeFileSync(join(client.home, "stop"), ""),
-    );
-    const acknowledged = String((await writing).split("\n").length);
-    expect(await a.ok("proa get counter")).toBe(acknowledged);
-    for (const space of ["everywhere", "pinned"])
-      await until(space, async () =>
-        (await b.ok(`proa node status --space ${space} --json`)).includes('"voters":[2,3,4]'),
-      );
-
-    await serveBucket(host("storage"));
-    await b.ok("proa cluster set 'backup_to=s3://backups/prod?endpoint=http://storage:8333'");
-    await until("a backup", async () => (await b.ok("proa backup status --json")).includes('"state":"ok"'));
-    await Promise.all([a, b, c].map((each) => each.wipe()));
-    await follow(blocksOf("operating/recovery.md", "Restore a backup"), host);
-    expect(await client.ok("proa get counter")).toBe(acknowledged);
-    expect(await client.ok("proa get a --space pinned")).toBe("1");
-  },
-);
-
-hostsTest(
-  "the manual adds, removes and restarts a host, rotates the CA, recovers from one host, and moves a host",
-  [],
-  ["host-a", "host-b", "host-c", "host-d", "host-e"],
-  async (host) => {
-    const [a, b, c, e] = [host("host-a"), host("host-b"), host("host-c"), host("host-e")];
-    await follow(blocksOf("start/cluster.md", "Create the cluster"), host);
-    await follow(blocksOf("operating/members.md", "Add a host"), host);
-    await follow(blocksOf("operating/members.md", "Remove a host"), host);
-    await follow(blocksOf("operating/security.md", "Rotate the CA"), host);
-    await follow(blocksOf("operating/upgrading.md", "Rolling upgrade"), host);
-
-    await Promise.all([a.wipe(), b.wipe(), c.kill()]);
-    await follow(blocksOf("operating/recovery.md", "Recover from one host"), host);
-
-    const [stop = "", start = ""] = blocksOf("operating/members.md", "Rename or move a host");
-    await follow([stop], host);
-    cpSync(join(c.home, ".local/state/proa/node"), join(e.home, ".local/state/proa/node"), { recursive: true });
-    await follow([start], host);
-    expect(await e.ok("proa get greeting")).toBe("hello");
-  },
-);
-
-hostsTest(
-  "kube-apiserver accepts the manifest",
-  ["kube-apiserver", "kubectl", "etcd", "openssl"],
-  ["control"],
-  async (host) => {
-    const control = host("control");
-    writeFileSync(join(control.home, "proa.yaml"), manifest);
-    writeFileSync(
-      join(control.home, "test.sh"),
-      `
-    openssl genrsa -out sa.key 2048; echo secret,admin,1,system:masters > tokens.csv
-    etcd >etcd.log 2>&1 &
-    kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --token-auth-file tokens.csv \\
-      --advertise-address 10.77.0.1 --service-cluster-ip-range 10.96.0.0/24 --service-account-issuer https://control \\
-      --service-account-key-file sa.key --service-account-signing-key-file sa.key >api.log 2>&1 &
-    until curl -skf -H 'Authorization: Bearer secret' https://127.0.0.1:6443/readyz >/dev/null; do kill -0 $!; sleep 0.5; done
-    k="kubectl --server https://127.0.0.1:6443 --insecure-skip-tls-verify --token secret --warnings-as-errors"
-    $k create namespace test >&2; $k label namespace test pod-security.kubernetes.io/warn=restricted >&2
-    $k apply -n test --validate=strict -f proa.yaml`,
-    );
-    const created = await control.ok("timeout -s KILL 200 unshare --pid --fork --kill-child sh -e test.sh");
-    expect(created.split("\n")).toEqual(
-      ["service/proa-peers", "service/proa", "poddisruptionbudget.policy/proa", "statefulset.apps/proa"].map(
-        (name) => `${name} created`,
-      ),
-    );
-  },
-);
 
 interface Container extends Record<
   "livenessProbe" | "readinessProbe",

@@ -14,6 +14,7 @@ import { startNode } from "../../src/mod.ts";
 import { readSurvivors } from "../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
 import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
@@ -68,7 +69,7 @@ async function check(
       error instanceof ProaError ? null : Promise.reject(error),
     );
     if (node === null) {
-      rejected++;
+      if (rejected++ % 4 !== 0 && !runsAllSetups) continue; // most of the time goes into repeating the operation
       expect([state, await cluster.proa(command(state))]).toMatchObject([state, { status: 0 }]);
     }
     await node?.stop();

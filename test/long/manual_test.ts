@@ -9,7 +9,7 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
-/** `setup` creates the state that a page assumes. hosts_test.ts and raft_examples_test.ts run the two tutorials. */
+/** `setup` creates the state that a page assumes. runbook_test.ts and raft_examples_test.ts run the two tutorials. */
 const pages = [
   { page: "etcd.md" },
   { page: "reference/http.md" },

@@ -134,7 +134,7 @@ for (const [name, state] of Object.entries(states)) {
         await state.after?.(cluster);
         await cluster.settle([1, 2]);
         const before = stateOf(cluster);
-        const send = (timeoutMs: number) => sendAll(cluster, { id: state.id, callers, timeoutMs, clients });
+        const send = (timeoutMs: number) => sendAll(cluster, state, { callers, timeoutMs, clients });
 
         const waiting = state.recover === undefined ? [] : await send(patientMs);
         const brief = await send(state.serves === undefined ? patientMs : (state.briefMs ?? briefMs));
@@ -201,15 +201,20 @@ interface Sent {
 
 async function sendAll(
   cluster: ConformanceCluster,
-  { id, callers, timeoutMs, clients }: { id: number; callers: object; timeoutMs: number; clients: AccessClient[] },
+  state: NodeState,
+  { callers, timeoutMs, clients }: { callers: object; timeoutMs: number; clients: AccessClient[] },
 ): Promise<Sent[]> {
   const samples = accessSamples(join(cluster.directory, "backups"));
   const sent: Sent[] = [];
+  // Outside the nightly run, the callers share the calls to a node that is not current. Each state shifts the shares.
+  const shares = runsAllSetups || state === states["current"] ? 1 : Object.keys(callers).length;
+  let share = Object.values(states).indexOf(state);
   for (const space of spaces) {
     for (const [caller, token] of Object.entries(callers)) {
-      const client = new AccessClient({ ...(await cluster.target(id, space, "no users", "")), token }, timeoutMs);
+      const client = new AccessClient({ ...(await cluster.target(state.id, space, "no users", "")), token }, timeoutMs);
       clients.push(client);
-      for (const name of callNames) {
+      share++;
+      for (const name of callNames.filter((_, at) => (at + share) % shares === 0)) {
         for (const sample of [samples[name] ?? []].flat()) {
           const isAllowed = sample.needs === "nothing" || (sample.needs === "user" && caller === "limited");
           const usesMissingLease =

@@ -3,16 +3,16 @@
  * come from this clone's history. test/long/examples_test.ts runs the released programs of examples/ that use the client.
  */
 import { describe, expect, test } from "bun:test";
-import { runsAllSetups } from "../helpers/all_setups.ts";
 import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { runsAllSetups, variants } from "../helpers/all_setups.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { expectDocumentedOutput } from "../helpers/guide_examples.ts";
 import {
-  allReleases as releases,
+  allReleases,
   latestRelease,
   obstacleToReleasedBuilds,
   previousRelease,
@@ -28,8 +28,7 @@ import { root, sourceOfEntry } from "./project.ts";
 
 const obstacle = obstacleToReleasedBuilds();
 
-/** The last build of each version. The nightly run adds the earlier builds of 0.1.0. */
-const comparedReleases = runsAllSetups ? releases : releases.slice(releases.indexOf("33df7d8"));
+const releases: readonly Release[] = runsAllSetups ? allReleases : [latestRelease];
 
 /** `Client.run` takes an encoder for the wire protocol. No release exported its type or a function that creates one. */
 const renamedInternalField = /\.run\(operation\)\.(doing: was removed|operationName: is now required)$/;
@@ -42,13 +41,11 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
         const current = await declarationsOf(root, join(directory, "current"));
         await expectExamplesToCompile(directory, current);
         const pairs = [];
-        for (const release of comparedReleases) {
+        for (const release of releases) {
           for (const [entry, released] of await declarationsOf(releasedFiles(release), join(directory, release)))
             pairs.push({ name: `${release} ${entry}`, released, current: current.get(entry) ?? "" });
         }
-        expect(pairs.map(({ name }) => name)).toEqual(
-          expect.arrayContaining(["33df7d8 proa", "f0320a97 proa/raft/testing", "f19bdd1e proa/client"]),
-        );
+        expect(pairs.map(({ name }) => name)).toContain(`${latestRelease} proa/raft/testing`);
         const program = programOf(
           root,
           pairs.flatMap(({ released, current }) => [released, current]),
@@ -63,12 +60,12 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
 
   test("the examples in the released guides print their documented output", async () => {
     const guides = new Map(
-      comparedReleases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
+      releases.map((release) => guideExamples(release).map(({ code }) => code)).map((all) => [all.join(), all]),
     );
     for (const examples of guides.values()) await expectDocumentedOutput(examples);
   }, 600_000);
 
-  test.each([previousRelease, latestRelease] as const)(
+  test.each(variants([latestRelease], { nightly: [previousRelease] }))(
     "the examples of proa/raft in %s run",
     (release) =>
       inTempDirectory(async (cwd) => {
@@ -158,7 +155,7 @@ async function expectExamplesToCompile(directory: string, declarations: Readonly
     }),
     ...filesIn(join(releasedFiles(release), "examples")).filter((path) => path.endsWith(".ts")),
   ]);
-  expect(files.length).toBeGreaterThan(100);
+  expect(files.length).toBeGreaterThan(11 * releases.length);
   const paths = Object.fromEntries([...declarations].map(([entry, path]) => [entry, [path]]));
   const options = { paths, allowJs: true, checkJs: true, noImplicitAny: false }; // the guides of 0.2.0 use JavaScript
   expect(await compile(directory, files, options)).toEqual({ status: 0, stdout: "", stderr: "" });

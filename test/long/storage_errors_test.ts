@@ -1,10 +1,11 @@
-/** Fails each sync, write, rename and truncate of a storage run, one at a time, and checks the directory afterwards. */
+/** Fails one sync, write, rename or truncate of a storage run: every third in turn, and each in the nightly run. */
 import { expect, test } from "bun:test";
 import { spawnSync } from "../helpers/child_process.ts";
 import { readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { openDataDirectory, snapshotName } from "../../src/storage/mod.ts";
+import { runsAllSetups } from "../helpers/all_setups.ts";
 import { openSqlite, runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -25,12 +26,12 @@ const faults = [
 
 for (const { call, error, entryBytes } of faults) {
   test.skipIf(absent !== null)(
-    `${error} from any one ${call} loses no acknowledged entry${leftOut(absent)}`,
+    `${error} from one ${call} loses no acknowledged entry${leftOut(absent)}`,
     () =>
       inTempDirectory((root) => {
         const [directory, trace] = [join(root, "data"), join(root, "trace")];
         const paths = [...files, "snapshots/0-2-1.snapshot.1.tmp"].flatMap((name) => ["-P", join(directory, name)]);
-        for (let nth = 1; ; nth++) {
+        for (let nth = 1; ; nth += runsAllSetups ? 1 : 3) {
           const inject = ["-e", `trace=${call}`, "-e", `inject=${call}:error=${error}:when=${nth}`];
           const command = [...runFile, child, directory, `${entryBytes}`];
           const run = spawnSync("strace", ["-y", "-o", trace, ...paths, ...inject, ...command], { encoding: "utf8" });

@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { recoverReplica, type Replica, restoreReplica } from "../../../src/raft_library.ts";
 import { proa } from "../../cli/proa.ts";
 import { Journal, StableJournal } from "../../raft_app/journal.ts";
+import { variants } from "../../helpers/all_setups.ts";
 import { errorOf, nodeCertificate, patient, withReplicas } from "../../raft_app/replicas.ts";
 
 const lines = Array.from({ length: 12 }, (_, n) => `line ${n}`);
@@ -28,7 +29,7 @@ async function succeed(...args: string[]): Promise<string> {
   return stdout;
 }
 
-for (const snapshotEntries of [5, 1000])
+for (const snapshotEntries of variants([5], { nightly: [1000] }))
   test(`a survivor is recovered and grows again, with a snapshot every ${snapshotEntries} entries`, () =>
     withReplicas(2, async (start, list, directory) => {
       const old = await Promise.all([1, 2].map((id) => start(id, { snapshotEntries })));

@@ -4,11 +4,12 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../../src/mod.ts";
 import type { Leadership } from "../../../src/raft_library.ts";
+import { variants } from "../../helpers/all_setups.ts";
 import { until } from "../../helpers/until.ts";
 import { Journal } from "../../raft_app/journal.ts";
 import { errorOf, nodeCertificate, patient, withReplicas } from "../../raft_app/replicas.ts";
 
-for (const kind of ["tcp", "udp", "tls"] as const) {
+for (const kind of variants(["udp", "tls"], { nightly: ["tcp"] })) {
   test(
     `followers can propose, read, transfer leadership and change membership over ${kind}`,
     () =>

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import * as current from "../../../src/raft_library.ts";
+import { variants } from "../../helpers/all_setups.ts";
 import {
   latestRelease,
   obstacleToReleasedBuilds,
@@ -48,10 +49,7 @@ async function expectForms(replicas: readonly current.Replica[], ...forms: strin
   for (const replica of replicas) expect(await replica.read(undefined, patient)).toEqual(forms);
 }
 
-for (const [release, form] of [
-  [previousRelease, plain],
-  [latestRelease, exact],
-] as const) {
+for (const [release, form] of variants([[latestRelease, exact]], { nightly: [[previousRelease, plain]] })) {
   test.skipIf(reason !== null)(
     `commands keep their form in an upgrade from ${release} and a rollback${leftOut(reason)}`,
     () =>
