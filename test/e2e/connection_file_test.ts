@@ -85,7 +85,7 @@ const noTerminal = missing(["script"]);
 test.skipIf(noTerminal !== null)(
   `hints lead from a failed connection to a context, and carry no credentials to another user${leftOut(noTerminal)}`,
   withHosts(async (a, _, laptop) => {
-    await a.start(`proa node start --init --advertise ${a.at}`);
+    await a.start(`proa node start --init --advertise ${a.at}`, "cluster initialized");
     await a.ok("proa role add app; proa user add ada --no-password --role app; proa context export ada.json --for ada");
     await laptop.fails(`proa status -e ${a.service}`, 8, "proa context import");
     await laptop.fails(`proa status -e https://${a.service}`, 3, "proa context import");

@@ -82,7 +82,7 @@ test(
     await other.fails(`proa node start --join ${a.service} --token ${token}`, 9, "another CA");
 
     await a.ok(`cp -r ${pki} old && proa node stop`);
-    await a.start("proa node start --init --new-ca");
+    await a.start("proa node start --init --new-ca", "cluster initialized");
     await a.fails(`proa put a 1 --cert old/root.crt --ca old/ca.crt`, 8, "Cannot trust");
     await b.start(
       `proa node start --join ${a.service} --advertise ${b.at} --token ${await a.token()} --learner`,
@@ -127,7 +127,7 @@ test(
 test(
   "a repair without the root role and a replacement without a space's quorum change nothing",
   withHosts(async (a, b, c) => {
-    await a.start(`proa node start --init --advertise ${a.at} --cert-lifetime 7d`);
+    await a.start(`proa node start --init --advertise ${a.at} --cert-lifetime 7d`, "cluster initialized");
     const { stdout: findings } = await a.run("proa doctor");
     expect(findings).not.toContain("expires");
     expect(findings).toContain("proa token create");
@@ -226,7 +226,7 @@ test.skipIf(noMount !== null)(
     await a.ok("mkdir n && mount -t tmpfs -o size=60m tmpfs n");
     try {
       const start = `proa node start --init --advertise ${a.at} --data n`;
-      await a.start(start);
+      await a.start(start, "cluster initialized");
       await until("the reserve exists", () => Promise.resolve(existsSync(join(a.home, "n/raft.db-reserve"))));
       await a.ok("proa put greeting hello");
       await a.run("cat /dev/zero >> n/other");
