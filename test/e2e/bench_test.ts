@@ -6,8 +6,6 @@ import { join } from "node:path";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 
-proaBinary();
-
 test("bench runs a checked mixed load on a temporary cluster and cleans up afterwards", async () => {
   const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
   const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --json";

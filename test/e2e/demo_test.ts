@@ -19,8 +19,6 @@ import { until } from "../helpers/until.ts";
 import { Terminal, withDemo, type LocalDemo } from "./local_demo.ts";
 import { missing } from "../helpers/tools.ts";
 
-proaBinary();
-
 test("data survives concurrent demo up commands, node failures and demo down", async () => {
   await withDemo(async (demo) => {
     const ups = await Promise.all([demo.proa("demo up"), demo.proa("demo up")]);

@@ -1,11 +1,9 @@
 /** Node crashes: no acknowledged write is lost, and the other nodes keep serving. bench/failover.ts measures the failover times. */
 import { expect, test } from "bun:test";
-import { proaBinary } from "../helpers/binary.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
-proaBinary();
 const onCluster = shareCluster();
 const onStableCluster = shareCluster(3);
 

@@ -1,12 +1,10 @@
 /** A cluster grows, shrinks and moves by the commands that an operator types, on the compiled executable, while clients write. */
 import { expect, test } from "bun:test";
-import { proaBinary } from "../helpers/binary.ts";
 import { withCluster, type RealCluster } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
-proaBinary();
 const onCluster = shareCluster(3);
 
 /** The arguments by which the cluster is told of a node: its id and where it listens. */

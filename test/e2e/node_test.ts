@@ -9,8 +9,6 @@ import { type Finished, run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
-proaBinary();
-
 test("a single node serves requests, stop shuts it down gracefully, and a second stop finds no node", async () => {
   await inTempDirectory(async (directory) => {
     const node = await startNode(directory);

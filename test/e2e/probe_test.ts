@@ -7,8 +7,6 @@ import { run } from "../helpers/run.ts";
 import { RealCluster } from "./cluster.ts";
 import { until } from "../helpers/until.ts";
 
-proaBinary();
-
 test("probe survives a leaderless cluster, and Ctrl-C stops it and reports the downtime", async () => {
   const cluster = await RealCluster.start(1);
   const options = ["--interval", "50ms", "--patience", "200ms"];

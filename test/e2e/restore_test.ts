@@ -3,14 +3,12 @@ import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/random.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import type { Finished } from "../helpers/run.ts";
 import type { RealCluster } from "./cluster.ts";
 import { shareCluster } from "./shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
 
-proaBinary();
 const onCluster = shareCluster();
 
 interface Facts {

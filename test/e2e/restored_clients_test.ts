@@ -3,11 +3,9 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withCluster } from "./cluster.ts";
 
-proaBinary();
 const ttlMs = 600_000;
 const codeOf = (call) =>
   call.then(

@@ -2,12 +2,9 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
 import { withCluster } from "./cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "./load.ts";
-
-proaBinary();
 
 const flags = ["--snapshot-entries", "30", "--snapshot-size", "32KiB"];
 

@@ -2,10 +2,8 @@
 import { expect, test } from "bun:test";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
 import { shareCluster } from "./shared_cluster.ts";
 
-proaBinary();
 const onCluster = shareCluster();
 
 test(

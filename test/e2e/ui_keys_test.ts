@@ -2,7 +2,6 @@
 import { expect, test } from "bun:test";
 import { type Client, connect } from "../../src/mod.ts";
 import { send } from "../service/users.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
@@ -10,7 +9,6 @@ import { browserIsMissing, type Page, withPage } from "./browser.ts";
 import { withCluster } from "./cluster.ts";
 import { withNginx } from "./nginx.ts";
 
-proaBinary();
 const reason = browserIsMissing ?? missing(["nginx"]);
 
 test.skipIf(reason !== null)(

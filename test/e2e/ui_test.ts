@@ -1,12 +1,9 @@
 /** The dashboard in a real browser, on a demo of real processes. */
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
-import { proaBinary } from "../helpers/binary.ts";
 import { browserIsMissing, withPage } from "./browser.ts";
 import { RealCluster } from "./cluster.ts";
 import { type LocalDemo, withDemo } from "./local_demo.ts";
-
-proaBinary();
 
 const name = `the dashboard shows what happens, and does what it is told${browserIsMissing === null ? "" : ` (${browserIsMissing})`}`;
 

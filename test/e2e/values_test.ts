@@ -3,10 +3,8 @@ import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
 import { shareCluster } from "./shared_cluster.ts";
 
-proaBinary();
 const onCluster = shareCluster();
 const mebibyte = 1024 * 1024;
 

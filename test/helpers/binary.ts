@@ -17,10 +17,9 @@ export const hasDeno = existsSync(deno);
 /** What is run in place of a program that was built: made once in this process. */
 const made = new Map<string, string>();
 
-/**
- * The path of the program, as it was built from the sources at the first call in this process; its name is `proa`. Takes
- * about two seconds when it has to build: call it at the top of a test file, where no time limit of a test runs.
- */
+proaBinary(); // a build takes seconds, so it runs before the time limit of any test starts
+
+/** The path of the program, as it was built from the sources when this process started. Its name is `proa`. */
 export function proaBinary(): string {
   const choice = process.env["PROA_E2E_PROGRAM"] ?? "binary";
   switch (choice) {

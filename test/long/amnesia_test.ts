@@ -10,8 +10,6 @@ import { type RealCluster, withCluster } from "../e2e/cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
 
-proaBinary();
-
 /** Some writes, all of them acknowledged. */
 async function write(cluster: RealCluster, prefix: string, to = cluster.ids): Promise<readonly string[]> {
   const load = new Load(cluster, { callers: 4, prefix, targets: () => to });

@@ -1,11 +1,10 @@
 /** Deno in place of the executable: as one node of three, and as both node and client from the single-file bundle. */
 import { expect, test } from "bun:test";
 import { variants } from "../helpers/all_setups.ts";
-import { denoProgram, hasDeno, moduleProgram, proaBinary } from "../helpers/binary.ts";
+import { denoProgram, hasDeno, moduleProgram } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { RealCluster } from "../e2e/cluster.ts";
 
-proaBinary();
 const module = moduleProgram();
 
 for (const transport of variants(["tcp"], { nightly: ["udp"] })) {

@@ -11,8 +11,6 @@ import { until } from "../helpers/until.ts";
 import { withCluster } from "../e2e/cluster.ts";
 import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
-proaBinary();
-
 async function statusOf(demo: LocalDemo, line: string): Promise<number | null> {
   return (await demo.proa(line)).status;
 }

@@ -14,7 +14,6 @@ import { onlyProtocol, type RealCluster, type StatusView } from "../e2e/cluster.
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 
-proaBinary();
 const onCluster = shareCluster(3);
 
 function statusesOf(cluster: RealCluster): Promise<readonly StatusView[]> {

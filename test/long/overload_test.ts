@@ -4,8 +4,6 @@ import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { RealCluster } from "../e2e/cluster.ts";
 
-proaBinary();
-
 test("20,000 in-flight puts from four clients cause no leader change, and no rejected put is applied", async () => {
   // A machine that runs tests may stop a node for longer than an election takes; that is not what is tested here.
   const cluster = await RealCluster.start(3, ["--election-timeout", "5s"]);

@@ -1,12 +1,9 @@
 /** Rule X2 with real processes that are paused under load for longer than an election takes, and then resume. */
 import { expect, test } from "bun:test";
-import { proaBinary } from "../helpers/binary.ts";
 import type { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { Load, lostKeys } from "../e2e/load.ts";
-
-proaBinary();
 
 /** Long enough that only what is stopped is missed, on a machine that is busy. */
 const onCluster = shareCluster(3, ["--election-timeout", "1500ms"]);

@@ -5,7 +5,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { withDemo } from "../e2e/local_demo.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 
@@ -27,8 +26,6 @@ function adapted(line: string, service: string): string {
     .replace(/ ui$/, " ui --print")
     .replace("127.0.0.1:5001", service);
 }
-
-proaBinary();
 
 test.skipIf(!hasNpm)(
   `the README's commands exit with the documented statuses${hasNpm ? "" : " (npm not installed)"}`,

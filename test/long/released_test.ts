@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { RealCluster } from "../e2e/cluster.ts";
 import { shareCluster } from "../e2e/shared_cluster.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 import { withBackup, storeOf } from "../../src/recovery/backup_reader.ts";
 import { readSurvivors } from "../../src/recovery/survivor.ts";
@@ -15,8 +14,6 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { Store } from "../../src/store/mod.ts";
 import { recipientsIn, scheduleIn } from "../../src/service/backup/schedule.ts";
 import { rotationIn, authorityIn } from "../../src/service/join/join_records.ts";
-
-proaBinary();
 
 /** What the samples of a build hold besides what their exports say. */
 interface Sample {

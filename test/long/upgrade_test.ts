@@ -13,7 +13,6 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { supportedLevel } from "../../src/wire/mod.ts";
 
-proaBinary();
 const obstacle = obstacleToReleasedBuilds();
 if (obstacle !== null) console.error(`the upgrade of a cluster is not tested: ${obstacle}`);
 

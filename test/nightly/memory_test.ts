@@ -2,10 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { connect } from "../../src/mod.ts";
-import { proaBinary } from "../helpers/binary.ts";
 import { type RealCluster, withCluster } from "../e2e/cluster.ts";
-
-proaBinary();
 
 const keys = 10_000;
 const megabyte = 1e6;

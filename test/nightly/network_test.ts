@@ -1,13 +1,10 @@
 /** Real nodes on a network that the kernel breaks: network namespaces, iptables and tc. Needs root on Linux. */
 import { fileURLToPath } from "node:url";
 import { expect, test } from "bun:test";
-import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { runFile } from "../helpers/runtime.ts";
 import { obstacle } from "../e2e/namespaces.ts";
 import { journeyOf } from "../e2e/network_scenarios.ts";
-
-proaBinary();
 
 const reason = obstacle();
 const suffix = reason === null ? "" : ` (left out: ${reason})`;

@@ -10,7 +10,6 @@ import process from "node:process";
 import { connect } from "node:tls";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
 import { type RealCluster, withCluster } from "../../e2e/cluster.ts";
-import { proaBinary } from "../../helpers/binary.ts";
 import { freePort } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { concat, RawClient } from "../../net/http/wire_bytes.ts";
@@ -22,8 +21,6 @@ const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 const durationMs = 1000 * Number(process.env["FUZZ_SECONDS"] ?? 0);
 const timeoutMs = durationMs + 120_000;
 const batchSize = 50;
-
-proaBinary();
 
 test(
   "split, truncated, oversized and mutated requests cause no internal error",
