@@ -7,6 +7,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { silentLines } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import { Members } from "./members.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 /** How to reach a cluster, and as which user. */
 export interface Connection {
@@ -24,7 +25,7 @@ const probeTimeoutMs = 1500;
 const responseTimeoutMs = 35_000;
 
 export class Forwarder {
-  private surveyedAt = performance.now();
+  private surveyedAt = systemPlatform.clock.now();
   private hasReportedReplacement = false;
 
   private constructor(
@@ -57,7 +58,7 @@ export class Forwarder {
       );
     }
     const members = new Members(first.cluster_id, endpoints, (some) =>
-      queryAll(new HttpClient({ ...connection, deadline: performance.now() + surveyTimeoutMs }), some),
+      queryAll(new HttpClient({ ...connection, deadline: systemPlatform.clock.now() + surveyTimeoutMs }), some),
     );
     await members.refresh();
     return new Forwarder(connection, members, onReplaced);
@@ -66,8 +67,8 @@ export class Forwarder {
   /** The response of node `id`, or of any member for null. Throws UNREACHABLE, OUTCOME_UNKNOWN or UNAUTHORIZED. */
   async send(id: number | null, request: HttpRequest): Promise<HttpResponse> {
     const { members } = this;
-    if (performance.now() > this.surveyedAt + membersAgeMsMax) {
-      this.surveyedAt = performance.now();
+    if (systemPlatform.clock.now() > this.surveyedAt + membersAgeMsMax) {
+      this.surveyedAt = systemPlatform.clock.now();
       members.refresh().catch(() => undefined); // the requests themselves report unusable certificate files
     }
     if (members.endpointsOf(null).length === 0) await members.refresh();

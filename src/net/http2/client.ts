@@ -85,7 +85,8 @@ export class GrpcClient {
   private receivedBytes = 0;
   private failure: GrpcError | null = null;
 
-  private constructor(
+  /** `socket` must be connected. */
+  constructor(
     private readonly socket: Socket,
     private readonly options: GrpcClientOptions,
   ) {

@@ -1,4 +1,5 @@
 /** Sends a large gRPC message that is encoded on demand: one slice in each event-loop turn, as the client reads. */
+import { eventLoop } from "../../lib/event_loop.ts";
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { ResponseStream } from "./types.ts";
@@ -36,7 +37,7 @@ export class SliceSender {
   resume(): void {
     if (this.isScheduled || this.bytesLeft === 0 || this.stream.unreadBytes > 0) return;
     this.isScheduled = true;
-    setImmediate(() => {
+    eventLoop.defer(() => {
       this.isScheduled = false;
       try {
         if (this.bytesLeft > 0) this.send();

@@ -132,6 +132,7 @@ export class SimWebSocket implements ClientSocket {
   onmessage: ClientSocket["onmessage"] = null;
   onclose: ClientSocket["onclose"] = null;
   private readonly client: ConnectionEnd;
+  private closeReason = "";
   /** The state of the server's end. */
   private receiver: WebSocketReceiver | null = null;
   private readonly pauses = new Set<object>();
@@ -150,7 +151,7 @@ export class SimWebSocket implements ClientSocket {
     ).client;
     this.client.onClose = () => {
       this.readyState = readyStates.closed;
-      this.onclose?.({ reason: "" });
+      this.onclose?.({ reason: this.closeReason });
     };
   }
 
@@ -180,7 +181,10 @@ export class SimWebSocket implements ClientSocket {
       resume: (owner) => {
         if (this.pauses.delete(owner)) queueMicrotask(() => this.drainInbox());
       },
-      close: () => server.close(),
+      close: (_code, reason) => {
+        this.closeReason = reason;
+        server.close();
+      },
     };
     const receiver = (this.receiver = options.webSocket.open(socket, handshake));
     server.onClose = () => receiver.close();

@@ -13,12 +13,14 @@ import { type MachineState, WholeNode } from "./whole_node.ts";
 import { streamOf, happens, pick } from "../../run/random_draws.ts";
 import { supportedLevel } from "../../../wire/mod.ts";
 import { assert } from "../../../lib/assert.ts";
+import type { ServiceLimits } from "../../../service/limits.ts";
 import { SimClock } from "../../world/clock.ts";
 import { simPlatform } from "./platform.ts";
 import type { WatchedGroup } from "../../checks/watched_groups.ts";
 import type { Store } from "../../../store/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { TargetFault } from "./backup_target.ts";
+import type { EtcdOptions } from "../../../protocols/etcd/mod.ts";
 
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
@@ -33,6 +35,7 @@ export class WholeCluster extends Cluster {
   readonly sockets: Sockets;
   readonly ledger = new Ledger();
   readonly calls = new CallChecker(this.ledger, this.trace);
+  etcdOptions: EtcdOptions = {};
   readonly clients: ClientMachine[] = [];
   /** The files of each backup target. */
   readonly backups = new Map<string, Map<string, Uint8Array>>();
@@ -40,6 +43,7 @@ export class WholeCluster extends Cluster {
   /** The first exception of asynchronous code, which ends the run. */
   failure: { readonly error: unknown } | null = null;
   haveFaultsEnded = false;
+  serviceLimits: Partial<ServiceLimits> = {};
   /** Called when a node has opened its ports. */
   onListening: (host: Host) => void = () => undefined;
   private readonly states = new Map<Host, MachineState>();

@@ -18,8 +18,8 @@ import { drain } from "../../../server/drain.ts";
 import type { Logger } from "../../../lib/logger.ts";
 import type { ServeOptions, HttpServer } from "../../../net/http/types.ts";
 import { withFailureBoundary } from "../../../server/node_boundary.ts";
-import { serviceLimitsFor } from "../../../service/limits.ts";
-import { startEtcdServer } from "../../../protocols/etcd/mod.ts";
+import { type ServiceLimits, serviceLimitsFor } from "../../../service/limits.ts";
+import { type EtcdOptions, startEtcdServer } from "../../../protocols/etcd/mod.ts";
 import { AssertionError } from "../../../lib/assert.ts";
 import type { Cluster } from "../../world/cluster.ts";
 import type { PeerApi } from "../../../service/routing/peer_api.ts";
@@ -45,7 +45,9 @@ export interface MachineState {
 
 /** What a node needs of the simulated cluster. */
 interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
+  readonly serviceLimits: Partial<ServiceLimits>;
   readonly sockets: Sockets;
+  readonly etcdOptions: EtcdOptions;
   stateOf(host: Host): MachineState;
   areConnected(a: number, b: number): boolean;
   kill(host: Host, end?: () => void): void;
@@ -140,7 +142,7 @@ export class WholeNode {
     const service = await createService({
       ...{ runtime, platform, logger, hostname, port: 2 },
       node: withFailureBoundary(this.node),
-      limits: serviceLimitsFor(gibibyte),
+      limits: { ...serviceLimitsFor(gibibyte), ...this.cluster.serviceLimits },
       tokenStorage: {
         load: () => machine.tokenExpiries ?? [],
         save: (expiries) => Promise.resolve(void (machine.tokenExpiries = expiries)),
@@ -155,6 +157,7 @@ export class WholeNode {
       port: 3,
       address: `${hostname}:3`,
       allowedHosts: [],
+      settings: this.cluster.etcdOptions,
     });
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
     discovery.start(context.router.http);
