@@ -2,25 +2,23 @@
 import { describe, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withCluster } from "../service/service_cluster.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { jsonObject, proa } from "./proa.ts";
 import type { Finished } from "../helpers/run.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 type Batch = (stdin: string, ...args: readonly string[]) => Promise<Finished>;
 
 /** Runs `use` with `proa kv batch` before a cluster of one node, from real time. */
 function withNode(use: (batch: Batch, spy: { readonly writes: number[] }) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { node, service } = cluster.one;
+  return withSingleNode(async ({ node, endpoint }) => {
     const spy = { writes: [] as number[] };
     const write = node.write.bind(node);
     node.write = (group, request, done) => {
       spy.writes.push(request.count);
       write(group, request, done);
     };
-    const env = { PROA_ENDPOINTS: `127.0.0.1:${service.port}` };
+    const env = { PROA_ENDPOINTS: endpoint };
     await use((stdin, ...args) => proa(["kv", "batch", ...args], { stdin, env }), spy);
   });
 }

@@ -2,16 +2,14 @@
 import { expect, test } from "bun:test";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import type { Finished } from "../helpers/run.ts";
 import { jsonObject, proa } from "./proa.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 type Kv = (...args: readonly string[]) => Promise<Finished>;
 
 function withNode(use: (kv: Kv, client: Client) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const endpoint = `127.0.0.1:${cluster.one.service.port}`;
+  return withSingleNode(async ({ endpoint }) => {
     using client = connect({ endpoints: [endpoint] });
     await use((...args) => proa(["kv", ...args, "--timeout", "60s"], { env: { PROA_ENDPOINTS: endpoint } }), client);
   });

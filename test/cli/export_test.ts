@@ -7,20 +7,18 @@ import { proaBinary } from "../helpers/binary.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import { cleanEnvironment, jsonObject, proa, proaCommand } from "./proa.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 type Kv = (args: readonly string[], stdin?: string) => Promise<Finished>;
 
 function withNode(
   use: (kv: Kv, client: Client, env: Readonly<Record<string, string>>) => Promise<void>,
 ): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const endpoint = `127.0.0.1:${cluster.one.service.port}`;
+  return withSingleNode(async ({ endpoint }) => {
     using client = connect({ endpoints: [endpoint], timeoutMs: 30_000 });
     const env = { PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "30s" };
     await use((args, stdin = "") => proa(["kv", ...args], { env, stdin }), client, env);

@@ -2,16 +2,15 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { withCluster } from "../service/service_cluster.ts";
 import type { Finished } from "../helpers/run.ts";
 import { jsonError, jsonObject, proa } from "./proa.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 type Proa = (...args: readonly string[]) => Promise<Finished>;
 
 function withNode(use: (run: Proa) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const env = { PROA_ENDPOINTS: `127.0.0.1:${cluster.one.service.port}` };
+  return withSingleNode(async ({ endpoint }) => {
+    const env = { PROA_ENDPOINTS: endpoint };
     await use((...args) => proa(args, { env }));
   });
 }

@@ -2,10 +2,10 @@
 import { expect, test } from "bun:test";
 import { cleanEnvironment, jsonError, proaCommand } from "./proa.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 /** The end of a command whose stdin is a pipe that nothing is written to. */
 async function ended(args: readonly string[]): Promise<Finished> {
@@ -30,14 +30,12 @@ for (const line of ["cluster status --watch", "kv put a -", "kv txn"]) {
 }
 
 test("a stalled stdout reader does not block a command beyond its timeout", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { url, service } = cluster.one;
+  withSingleNode(async ({ url, endpoint }) => {
     for (const key of ["a", "b"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "x".repeat(200_000) });
     for (const line of ["kv watch --initial", "kv export", "kv ls --values"]) {
       await inTempDirectory(async (cwd) => {
         const full = 'mkfifo full && exec 3<>full && "$@" >full'; // nothing reads it
-        const args = [...line.split(" "), "--timeout", "1s", "-e", `127.0.0.1:${service.port}`];
+        const args = [...line.split(" "), "--timeout", "1s", "-e", endpoint];
         const { status, stderr } = await run("sh", ["-c", full, "sh", ...proaCommand, ...args], {
           cwd,
           env: cleanEnvironment,

@@ -5,12 +5,12 @@ import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { cleanEnvironment, jsonObject, proaCommand } from "./proa.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 const [program, ...before] = proaCommand;
 
@@ -23,9 +23,7 @@ interface World {
 }
 
 function withNode(use: (world: World) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const endpoint = `127.0.0.1:${cluster.one.service.port}`;
+  return withSingleNode(async ({ endpoint }) => {
     using client = connect({ endpoints: [endpoint] });
     await inTempDirectory(async (directory) => {
       mkdirSync(join(directory, "tmp"));

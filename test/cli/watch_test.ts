@@ -4,20 +4,18 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import { enoughTime } from "../helpers/enough_time.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 import { jsonObject, proa } from "./proa.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 type Watch = (...args: readonly string[]) => Promise<Finished>;
 
 /** Runs `use` with `proa kv watch` before a node that has revisions 2 to 5. */
 function withNode(use: (watch: Watch, client: Client, directory: string) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const endpoint = `127.0.0.1:${cluster.one.service.port}`;
+  return withSingleNode(async ({ endpoint }) => {
     using client = connect({ endpoints: [endpoint] });
     await client.put("a", "1");
     await client.put("b", Uint8Array.of(9, 0xff));

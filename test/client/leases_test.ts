@@ -1,34 +1,15 @@
 /** Leases in the client library against real nodes: attached keys and renewal. */
 import { expect, test } from "bun:test";
 import { assert } from "../../src/lib/assert.ts";
-import { connect, NotAppliedError, ProaError } from "../../src/mod.ts";
-import type { Client, GrantedLease } from "../../src/mod.ts";
+import { NotAppliedError, ProaError } from "../../src/mod.ts";
+import type { GrantedLease } from "../../src/mod.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
-import { withCluster } from "../service/service_cluster.ts";
-import type { ServiceCluster } from "../service/service_cluster.ts";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
-
-function withClient(size: number, use: (client: Client, cluster: ServiceCluster) => Promise<void>): Promise<void> {
-  return withCluster(size, async (cluster) => {
-    await cluster.leader();
-    const endpoints = cluster.nodes.map(({ service }) => `127.0.0.1:${service.port}`);
-    using client = connect({ endpoints, timeoutMs: 10_000 });
-    await use(client, cluster);
-  });
-}
-
-/** The code of what `promise` rejects with. */
-async function codeOf(promise: Promise<unknown>): Promise<string> {
-  const error = await promise.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
-  assert(error instanceof ProaError, `expected a ProaError, not ${String(error)}`);
-  return error.code;
-}
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 
 test("keys attached to a lease are deleted with the lease", () =>
-  withClient(3, async (client) => {
+  inVirtualTime(async ({ client }) => {
     const { id, ttlMs } = await client.lease.grant({ ttlMs: 60_000 });
     expect([id, ttlMs]).toEqual([1, 60_000]);
     expect(await client.put("a", "1", { lease: id })).toEqual({ ok: true, revision: 2 });
@@ -52,7 +33,7 @@ test("keys attached to a lease are deleted with the lease", () =>
   }));
 
 test("a put with a TTL grants its own lease only if the put succeeds", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toEqual({ ok: true, revision: 2, lease: 1 });
     expect(await client.put("a", "1", { ttlMs: 60_000, ifAbsent: true })).toMatchObject({ ok: false, modRevision: 2 });
     expect(await client.lease.list()).toMatchObject({ count: 1, leases: [{ id: 1, bound: true }], next: null });
@@ -61,7 +42,7 @@ test("a put with a TTL grants its own lease only if the put succeeds", () =>
   }));
 
 test("leases and their keys are paginated", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     for (let id = 5; id > 0; id--) await client.lease.grant({ ttlMs: 60_000, id: id * 10 });
     const first = await client.lease.list({ limit: 3 });
     expect([first.count, first.leases.map(({ id }) => id)]).toEqual([5, [50, 40, 30]]);
@@ -74,12 +55,12 @@ test("leases and their keys are paginated", () =>
   }));
 
 test("invalid lease requests are rejected by the client or the store", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     await client.lease.grant({ ttlMs: 60_000, id: 7 });
-    expect(await codeOf(client.lease.grant({ ttlMs: 60_000, id: 7 }))).toBe("LEASE_EXISTS");
-    expect(await codeOf(client.lease.grant({ ttlMs: 10 }))).toBe("INVALID_REQUEST");
-    expect(await codeOf(client.lease.grant({ ttlMs: 1000, id: -1 }))).toBe("INVALID_REQUEST");
-    expect(await codeOf(client.put("a", "v", { lease: 7, ttlMs: 1000 }))).toBe("INVALID_REQUEST");
+    expect((await rejection(client.lease.grant({ ttlMs: 60_000, id: 7 }))).code).toBe("LEASE_EXISTS");
+    expect((await rejection(client.lease.grant({ ttlMs: 10 }))).code).toBe("INVALID_REQUEST");
+    expect((await rejection(client.lease.grant({ ttlMs: 1000, id: -1 }))).code).toBe("INVALID_REQUEST");
+    expect((await rejection(client.put("a", "v", { lease: 7, ttlMs: 1000 }))).code).toBe("INVALID_REQUEST");
     for (const call of [
       client.put("a", "v", { lease: 9 }),
       client.txn({ then: [{ put: "a", value: "v", lease: 9 }] }),
@@ -87,7 +68,7 @@ test("invalid lease requests are rejected by the client or the store", () =>
       client.lease.revoke(9),
       client.lease.keepAlive(9),
     ]) {
-      expect(await codeOf(call)).toBe("LEASE_NOT_FOUND");
+      expect((await rejection(call)).code).toBe("LEASE_NOT_FOUND");
       expect(await call.catch((error: unknown) => error instanceof NotAppliedError)).toBe(true);
     }
     expect(await client.get("a")).toBe(null);
@@ -116,7 +97,7 @@ test("keep-alive holds a lease beyond its TTL and across a leader change until i
   }));
 
 test("keep-alive reports the loss of its lease", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const kept = await client.lease.keepAlive(id);
     const lost = new Promise((resolve) => {
@@ -129,7 +110,7 @@ test("keep-alive reports the loss of its lease", () =>
   }));
 
 test("renewals stop on an abort signal or at the end of a using block", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const { id } = await client.lease.grant({ ttlMs: 1000 });
     const { revision } = await client.put("a", "v", { lease: id });
     const controller = new AbortController();

@@ -4,18 +4,12 @@ import process from "node:process";
 import { describeHolders, type LockState } from "../../src/client/leases/lock_entries.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { connect, type Client, type Lock } from "../../src/mod.ts";
-import { withCluster, type ServiceCluster } from "../service/service_cluster.ts";
+import type { Client, Lock } from "../../src/mod.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 
 const ttlMs = 60_000;
-
-function withClient(size: number, use: (client: Client, cluster: ServiceCluster) => Promise<void>): Promise<void> {
-  return withCluster(size, async (cluster) => {
-    await cluster.leader();
-    using client = connect({ endpoints: cluster.nodes.map(({ service }) => `127.0.0.1:${service.port}`) });
-    await use(client, cluster);
-  });
-}
 
 /** How many hold the lock or wait for it. */
 async function queueLength(client: Client, name: string): Promise<number> {
@@ -35,13 +29,6 @@ async function inOrder(
   return locks;
 }
 
-async function rejection(promise: Promise<unknown>): Promise<unknown> {
-  return promise.then(
-    () => assert(false, "it did not reject"),
-    (error: unknown) => error,
-  );
-}
-
 /** Whether `promise` has not ended, once the cluster has answered a question that was asked afterwards. */
 async function isPending(client: Client, promise: Promise<unknown>): Promise<boolean> {
   let isOver = false;
@@ -53,7 +40,7 @@ async function isPending(client: Client, promise: Promise<unknown>): Promise<boo
 }
 
 test("clients acquire the lock in arrival order, with increasing tokens", () =>
-  withClient(3, async (client) => {
+  inVirtualTime(async ({ client }) => {
     const waiting = await inOrder(client, { name: "a", count: 4, holders: 1 });
     const tokens: number[] = [];
     for (const [at, promise] of waiting.entries()) {
@@ -73,7 +60,7 @@ test("clients acquire the lock in arrival order, with increasing tokens", () =>
   }));
 
 test("a semaphore admits the configured number of holders, and each release admits the next waiter", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const waiting = await inOrder(client, { name: "s", count: 5, holders: 2 });
     const [first, second, third, fourth, fifth] = waiting;
     const locks = [await first, await second];
@@ -86,7 +73,7 @@ test("a semaphore admits the configured number of holders, and each release admi
   }));
 
 test("lists holders and waiters, and notifies a waiter of the holder", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const leader = await client.election("e/1").campaign("10.0.0.7", { ttlMs });
     await client.lock("l", { ttlMs, command: "first", onWaiting: () => assert(false, "a free lock had a waiter") });
     const seen = await new Promise<LockState>((onWaiting, reject) => {
@@ -102,7 +89,7 @@ test("lists holders and waiters, and notifies a waiter of the holder", () =>
   }));
 
 test("an aborted waiter leaves the queue immediately and rejects with the abort reason", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const held = await client.lock("g", { ttlMs });
     const tooLate = await rejection(client.lock("g", { ttlMs, timeoutMs: 500 }));
     assert(tooLate instanceof ProaError, "an error of ours");
@@ -130,7 +117,7 @@ test("an aborted waiter leaves the queue immediately and rejects with the abort 
   }));
 
 test("a waiting client that loses its lease goes to the end of the queue", () =>
-  withClient(1, async (client) => {
+  withSingleNode(async ({ client }) => {
     const [held, unlucky, other] = await inOrder(client, { name: "w", count: 3, holders: 1 });
     const { items } = await client.range({ prefix: "/proa/lock/w/" });
     const places = items.toSorted((a, b) => a.createRevision - b.createRevision);

@@ -10,7 +10,7 @@ import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { answerWith, StubServer } from "../service/stub_server.ts";
 import type { Behaviour } from "../service/stub_server.ts";
-import { until } from "../service/service_cluster.ts";
+import { until } from "../helpers/until.ts";
 
 /** One request with an id, as it arrived. */
 interface Asked {

@@ -115,3 +115,22 @@ test(
   }),
   60_000,
 );
+
+test(
+  "leader show --check succeeds only on a leader that a majority confirms",
+  onCluster(async (cluster) => {
+    const leader = await cluster.leader();
+    const others = cluster.ids.filter((id) => id !== leader);
+    const check = async (...args: readonly string[]) => {
+      const { status, stdout, stderr } = await cluster.proa(["leader", "show", "--check", "--json", ...args]);
+      return [status, stdout + stderr];
+    };
+    for (const args of [[], ["--node", `${leader}`]])
+      expect(await check(...args)).toEqual([0, expect.stringContaining(`"leader":${leader}`)]);
+    expect(await check("--node", `${others[0]}`)).toEqual([7, expect.stringContaining(`node ${leader} leads`)]);
+    for (const id of others) await cluster.kill(id);
+    expect((await check("-e", cluster.endpoint(others[0] ?? 0), "--timeout", "1s"))[0]).toBe(3);
+    const alone = await check("-e", cluster.endpoint(leader), "--node", `${leader}`, "--timeout", "3s");
+    expect(alone).toEqual([7, expect.not.stringContaining('"leader":')]);
+  }),
+);

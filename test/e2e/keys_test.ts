@@ -5,13 +5,13 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { connect, type Client } from "../../src/mod.ts";
-import { withCluster } from "../service/service_cluster.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 const binary = proaBinary();
 const noTerminal = missing(["script"]);
@@ -24,9 +24,8 @@ interface Scene {
 }
 
 function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return withCluster(1, (cluster) =>
+  return withSingleNode(({ endpoint }) =>
     inTempDirectory(async (cwd) => {
-      const endpoint = `127.0.0.1:${(await cluster.leader()).service.port}`;
       const PATH = `${dirname(binary)}:${process.env["PATH"] ?? ""}`;
       const env = { PATH, HOME: cwd, TMPDIR: cwd, PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "60s", TERM: "dumb" };
       using client = connect({ endpoints: [endpoint], timeoutMs: 60_000 });

@@ -1,21 +1,21 @@
 /** Clients that reach a node through nginx, or over a slow link. */
 import { expect, test } from "bun:test";
 import { connect, createServer, type Socket } from "node:net";
-import { withCluster } from "../service/service_cluster.ts";
 import { enableUsers } from "../service/users.ts";
 import { proa } from "../cli/proa.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { withNginx } from "./nginx.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 const noNginx = missing(["nginx"]);
 
 test.skipIf(noNginx !== null)(
   `behind nginx, a path prefix works, watches stream and a dropped upgrade is reported${leftOut(noNginx)}`,
   () =>
-    withCluster(1, async (cluster) => {
+    withSingleNode(async ({ service }) => {
       const front = `127.0.0.1:${await freePort()}`;
-      const pass = `proxy_pass http://127.0.0.1:${cluster.one.service.port}/;`;
+      const pass = `proxy_pass http://127.0.0.1:${service.port}/;`;
       const upgrade =
         "proxy_http_version 1.1; proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection;";
       const locations = `location /bare/ { ${pass} } location /Full/kv/ { ${pass} ${upgrade} }`;
@@ -38,8 +38,8 @@ test.skipIf(noNginx !== null)(
 test(
   "commands work when a round trip exceeds every internal first-attempt timeout",
   () =>
-    withCluster(1, async (cluster) => {
-      const { port } = (await cluster.leader()).service;
+    withSingleNode(async ({ service }) => {
+      const { port } = service;
       await proa(["put", "a", "1", "-e", `127.0.0.1:${port}`]);
       const relay = (from: Socket, to: Socket): void => {
         from.on("data", (bytes) => setTimeout(() => to.write(bytes), 600));
@@ -76,9 +76,9 @@ test(
 test(
   "a lock that is lost because its token expired reports the cause",
   () =>
-    withCluster(1, async (cluster) => {
-      await enableUsers(cluster);
-      const env = { PROA_ENDPOINTS: `127.0.0.1:${cluster.one.service.port}` };
+    withSingleNode(async (single) => {
+      await enableUsers(single);
+      const env = { PROA_ENDPOINTS: single.endpoint };
       const { stdout } = await proa(["auth", "token", "--user", "root:r00t", "--ttl", "3s"], { env });
       const { stderr } = await proa(["lock", "x", "--ttl", "3s", "--", "sleep", "30"], {
         env: { ...env, PROA_TOKEN: stdout },

@@ -43,3 +43,14 @@ export const runFileElsewhere: readonly [string, ...string[]] | null = existsSyn
 export function collectGarbage(): void {
   if (onBun) Bun.gc(true);
 }
+
+/** The servers of the runtime that the tests run on. */
+export const { serve, listen }: Pick<Runtime, "serve" | "listen"> =
+  "Deno" in globalThis
+    ? await import("../../src/runtime/deno_tcp.ts").then((deno) => ({ serve: deno.serveDeno, listen: deno.listenDeno }))
+    : "Bun" in globalThis
+      ? await import("../../src/runtime/bun_tcp.ts").then((bun) => ({ serve: bun.serveBun, listen: bun.listenBun }))
+      : await import("../../src/runtime/node_tcp.ts").then((node) => ({
+          serve: node.serveNode,
+          listen: node.listenNode,
+        }));

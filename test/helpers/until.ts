@@ -1,14 +1,18 @@
-/** Waiting for the outside world. */
+/** Waiting for a condition, in real or virtual time. */
+import { pause } from "../../src/client/retry.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 
-/**
- * Waits for a condition of the outside world; fails, saying for what, when it does not come true within `limitMs`. Asks less
- * often the longer it takes: what is waited for needs the processor, too.
- */
-export async function until(what: string, condition: () => Promise<boolean>, limitMs = 30_000): Promise<void> {
-  const startedAt = performance.now();
-  while (!(await condition())) {
-    const elapsedMs = performance.now() - startedAt;
+type Condition<T> = () => T | false | null | Promise<T | false | null>;
+
+/** Returns the first truthy result. Polls less often the longer it waits, because the awaited work needs the CPU too. */
+export async function until<T>(...args: [Condition<T>] | [what: string, Condition<T>, limitMs?: number]): Promise<T> {
+  const [what, condition, limitMs = 30_000] = args.length === 1 ? [String(args[0]), args[0]] : args;
+  const { clock } = systemPlatform;
+  for (const startedAt = clock.now(); ;) {
+    const result = await condition();
+    if (result) return result;
+    const elapsedMs = clock.now() - startedAt;
     if (elapsedMs > limitMs) throw new Error(`gave up waiting: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, Math.min(Math.max(5, elapsedMs / 10), 200)));
+    await pause(clock, Math.min(Math.max(5, elapsedMs / 10), 200));
   }
 }

@@ -5,7 +5,7 @@ import process from "node:process";
 import { expect, test } from "bun:test";
 import { LeaseGrantRequest, LeaseGrantResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { jsonOfMessage } from "../../src/protocols/etcd/proto/json.ts";
-import { EtcdClient, withEtcd } from "../protocols/etcd/etcd_cluster.ts";
+import { EtcdClient, withEtcdNode, withEtcdCluster } from "../protocols/etcd/etcd_cluster.ts";
 import { type RandomCall, RandomRequests } from "../protocols/etcd/random_requests.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
@@ -83,7 +83,7 @@ test.skipIf(!hasEtcd)(
   "random requests get the same responses as from etcd",
   () =>
     withRealEtcd(1, (port) =>
-      withEtcd(1, async (ours) => {
+      withEtcdNode(async (ours) => {
         const real = await EtcdClient.connect(port);
         const leases = [11, 12];
         for (const client of [real, ours])
@@ -128,7 +128,7 @@ test.skipIf(!hasEtcd)(
       });
     await Promise.all([
       runOnEtcd(),
-      withEtcd(3, async (_, { clients }) => void (ours = await randomWatches(clients, plan))),
+      withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan))),
     ]);
     // On a busy machine, etcd sometimes omits prev_kv from the first event of a watch. Only etcd gets a second run.
     if (ours.join() !== theirs.join()) await runOnEtcd();

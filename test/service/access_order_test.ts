@@ -5,9 +5,11 @@ import { Caller } from "../../src/service/access/caller.ts";
 import type { ServiceOutcome } from "../../src/service/request.ts";
 import { keyBytes, writeLevel, writePut, writeRules } from "../../src/wire/mod.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
-import { until, withCluster } from "./service_cluster.ts";
 import { pipelineOf } from "./test_pipeline.ts";
 import { basic, enableUsers, send, usersAndRoles } from "./users.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
 
 test("an in-flight write is reauthorized and denied if its permission is revoked", async () => {
   const cluster = new TestCluster({ nodes: 1 });
@@ -51,10 +53,10 @@ test("an in-flight write is reauthorized and denied if its permission is revoked
   expect([ends, node.view(0).revision]).toEqual([["done", "FORBIDDEN"], revision]);
 });
 
-test("a watch ends when its read permission is revoked, and delivers no later changes", async () => {
-  await withCluster(3, async (cluster) => {
-    await enableUsers(cluster);
-    const { url } = await cluster.follower();
+test("a watch ends when its read permission is revoked, and delivers no later changes", () =>
+  inVirtualTime(async ({ cluster, leader, follower }) => {
+    await enableUsers(leader, ...cluster.nodes);
+    const { url } = follower;
     const watch = await fetch(`${url}/v1/watch?prefix=app/`, { headers: basic("reader") });
     const put = (value: string) => send(url, "PUT /v1/kv?key=app/a", { headers: basic("writer"), body: value });
     await put("seen");
@@ -70,13 +72,12 @@ test("a watch ends when its read permission is revoked, and delivers no later ch
     await ended;
     expect(text).toContain('event: error\ndata: {"error":{"code":"FORBIDDEN"');
     expect(text).not.toContain("hidden");
-  });
-});
+  }));
 
-test("a transaction needs permissions for its comparisons and both branches", async () => {
-  await withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const { url } = await cluster.leader();
+test("a transaction needs permissions for its comparisons and both branches", () =>
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    const { url } = single;
     const status = async (user: string, body: unknown): Promise<number> =>
       (await send(url, "POST /v1/txn", { headers: basic(user), body })).status;
     const own = { op: "put", key: "app/a", value: "1" };
@@ -92,17 +93,15 @@ test("a transaction needs permissions for its comparisons and both branches", as
     expect(await status("writer", { then: [own, { op: "range", prefix: "" }] })).toBe(403);
     expect(await status("reader", { then: [{ op: "get", key: "app/a" }] })).toBe(200);
     expect(await status("reader", { then: [{ op: "del", prefix: "app/" }] })).toBe(403);
-  });
-});
+  }));
 
-test("a client that claims to forward a request gains no permissions", async () => {
-  await withCluster(3, async (cluster) => {
-    await enableUsers(cluster);
-    const { url } = await cluster.leader();
+test("a client that claims to forward a request gains no permissions", () =>
+  inVirtualTime(async ({ cluster, leader }) => {
+    await enableUsers(leader, ...cluster.nodes);
+    const { url } = leader;
     const claims = { "x-proa-hops": "1", ...basic("reader") };
     expect((await send(url, "POST /v1/leader/transfer", { headers: claims, body: {} })).status).toBe(403);
     expect((await send(url, "POST /v1/leader/transfer", { headers: { "x-proa-hops": "1" }, body: {} })).status).toBe(
       401,
     );
-  });
-});
+  }));

@@ -14,9 +14,9 @@ import {
   writePut,
   writeRequestHeader,
 } from "../../src/wire/mod.ts";
-import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers } from "./users.ts";
 import { routesWith } from "../../src/protocols/rest/routes.ts";
+import { withSingleNode, type TestNode } from "../cluster/single_node.ts";
 
 const tablePath = new URL("access_table.txt", import.meta.url);
 
@@ -52,9 +52,8 @@ const samples: Readonly<Record<string, { readonly path?: string; readonly body?:
 type Headers = Readonly<Record<string, string>>;
 
 test("access to each route and frame kind matches the recorded table", async () => {
-  await withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const node = await cluster.leader();
+  await withSingleNode(async (node) => {
+    await enableUsers(node);
     await prepare(node.url);
     const clients = clientsOf(node);
     const rows: string[] = [];
@@ -89,7 +88,7 @@ async function prepare(url: string): Promise<void> {
   }
 }
 
-function clientsOf({ node }: ClusterNode): Readonly<Record<string, Headers>> {
+function clientsOf({ node }: TestNode): Readonly<Record<string, Headers>> {
   const { secret, users } = node.rules(0);
   const expired = {
     kind: "user",

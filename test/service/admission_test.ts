@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { Admission } from "../../src/service/access/origin_check.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { sendRaw } from "./raw_client.ts";
-import { withCluster } from "./service_cluster.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 const servers = [
   { id: 1, replicate: "127.0.0.1:4001", service: "127.0.0.1:5001" },
@@ -78,9 +78,8 @@ test("Origin must be a member's service address or an allowed host, on any liste
 });
 
 test("browser requests from unknown origins are rejected, and those from members are served", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service, node }) => {
+    const { port } = service;
     const ask = (first: string, ...headers: string[]): Promise<string> => {
       const head = [first, "Connection: close", ...headers].join("\r\n");
       return sendRaw(port, new TextEncoder().encode(`${head}\r\n\r\n${first.startsWith("PUT") ? "x" : ""}`));
@@ -88,7 +87,7 @@ test("browser requests from unknown origins are rejected, and those from members
     const put = ["PUT /v1/kv/k HTTP/1.1", "Content-Type: text/plain", "Content-Length: 1"] as const;
     expect(await ask(...put, `Host: 127.0.0.1:${port}`, "Origin: https://evil.example")).toMatch(/^HTTP\/1\.1 403 /);
     expect(await ask("GET /v1/kv HTTP/1.1", `Host: evil.example:${port}`)).toMatch(/^HTTP\/1\.1 403 [^]*"FORBIDDEN"/);
-    expect(cluster.one.node.view(0).revision).toBe(1);
+    expect(node.view(0).revision).toBe(1);
 
     const socket = ["Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="];
     const open = (...headers: string[]): Promise<string> =>

@@ -9,60 +9,62 @@ import { backupStatus, resultRecord, scheduleRecord } from "../../src/service/ba
 import { assert } from "../../src/lib/assert.ts";
 import { caRecord } from "../../src/service/join/join_records.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
-import { until, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
 import { shiftWallClock } from "../../src/sim/whole/faults.ts";
+import { withSingleNode, type TestNode } from "../cluster/single_node.ts";
+import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
+import { until } from "../helpers/until.ts";
 
-test(
-  "the leader writes backups, every node reports them, and the next leader continues",
-  () =>
-    inTempDirectory((directory) =>
-      withCluster(3, async (cluster) => {
-        await enableUsers(cluster);
-        const { url, node } = await cluster.follower();
-        const headers = basic("root");
-        const set = (body: unknown) => send(url, "PATCH /v1/settings", { body, headers });
-        for (const [body, reason] of [
-          [{ backup_keep: 2 }, "need a target"],
-          [{ backup_to: "relative" }, "absolute"],
-          [{ backup_to: "s3://key:secret@bucket" }, "bucket name"],
-          [{ backup_to: directory, backup_interval: 60 }, "a duration"],
-          [{ backup_to: directory, backup_keep: 0 }, "from 1"],
-          [{ backup_to: directory, history_revisions: 0 }, "history_revisions"],
-        ] as const)
-          expect(errorIn((await set(body)).answer).message).toContain(reason);
-        expect(backupStatus(node, Date.now()).state).toBe("off");
+test("a node validates the settings, writes private files and reports the state of its backups", () =>
+  inTempDirectory((directory) =>
+    withSingleNode(async (single) => {
+      await enableUsers(single);
+      const { url, node } = single;
+      const headers = basic("root");
+      const set = (body: unknown) => send(url, "PATCH /v1/settings", { body, headers });
+      for (const [body, reason] of [
+        [{ backup_keep: 2 }, "need a target"],
+        [{ backup_to: "relative" }, "absolute"],
+        [{ backup_to: "s3://key:secret@bucket" }, "bucket name"],
+        [{ backup_to: directory, backup_interval: 60 }, "a duration"],
+        [{ backup_to: directory, backup_keep: 0 }, "from 1"],
+        [{ backup_to: directory, history_revisions: 0 }, "history_revisions"],
+      ] as const)
+        expect(errorIn((await set(body)).answer).message).toContain(reason);
+      expect(backupStatus(node, Date.now()).state).toBe("off");
 
-        writeFileSync(join(directory, "file"), "");
-        await set({ backup_to: join(directory, "file", "below") });
-        await until(() => backupStatus(node, Date.now()).state === "failing");
-        expect((await send(url, "GET /v1/backup", { headers })).answer["error"]).toContain("below");
+      writeFileSync(join(directory, "file"), "");
+      await set({ backup_to: join(directory, "file", "below") });
+      await until(() => backupStatus(node, Date.now()).state === "failing");
+      expect((await send(url, "GET /v1/backup", { headers })).answer["error"]).toContain("below");
 
-        const settings = { backup_to: directory, backup_interval: "1s", backup_keep: 5 };
-        expect((await set(settings)).answer).toMatchObject(settings);
-        expect((await send(url, "GET /v1/settings", { headers: basic("reader") })).answer["backup_to"]).toBe(undefined);
-        await until(() => backupStatus(node, Date.now()).state === "ok");
-        const { last } = backupStatus(node, Date.now());
-        expect(statSync(last?.address ?? "").mode & 0o777).toBe(0o600);
-        expect(await (await fetch(`${url}/metrics`, { headers })).text()).toMatch(/^proa_backup_age_seconds \d/m);
-        expect(backupStatus(node, Date.now() + 600_000).state).toBe("overdue");
+      const settings = { backup_to: directory, backup_interval: "1s", backup_keep: 5 };
+      expect((await set(settings)).answer).toMatchObject(settings);
+      expect((await send(url, "GET /v1/settings", { headers: basic("reader") })).answer["backup_to"]).toBe(undefined);
+      await until(() => backupStatus(node, Date.now()).state === "ok");
+      const { last } = backupStatus(node, Date.now());
+      expect(statSync(last?.address ?? "").mode & 0o777).toBe(0o600);
+      expect(await (await fetch(`${url}/metrics`, { headers })).text()).toMatch(/^proa_backup_age_seconds \d/m);
+      expect(backupStatus(node, Date.now() + 600_000).state).toBe("overdue");
+    }),
+  ));
 
-        const writer = last?.node ?? 0;
-        const other = cluster.at((writer % 3) + 1);
-        cluster.isolate(writer);
-        await until(() => (backupStatus(other.node, Date.now()).last?.node ?? writer) !== writer);
-        await send(other.url, "PATCH /v1/settings", { body: { backup_to: "none" }, headers });
-        await until(() => backupStatus(other.node, Date.now()).state === "off");
-      }),
-    ),
-  30_000,
-);
+test("every node reports the leader's backups, and the next leader continues", () =>
+  inVirtualTime(async (scene) => {
+    const { cluster, leader, follower } = scene;
+    const statusAt = ({ node, service }: TestNode) => backupStatus(node, service.context.platform.wallTime());
+    await schedule(scene, "1s", 5);
+    await until(() => cluster.nodes.every((node) => statusAt(node).last?.node === leader.id));
+    cluster.pause(leader.id);
+    await until(() => statusAt(follower).last?.node !== leader.id && statusAt(follower).state === "ok");
+    cluster.resume(leader.id);
+    await send(follower.url, "PATCH /v1/settings", { body: { backup_to: "none" } });
+    await until(() => cluster.nodes.every((node) => statusAt(node).state === "off"));
+  }));
 
 test("a directory that had to be created is reported until it is set again", () =>
   inTempDirectory((directory) =>
-    withCluster(1, async (cluster) => {
-      const { url, node } = await cluster.leader();
+    withSingleNode(async ({ url, node }) => {
       const warningAfterSetting = async (): Promise<string | null> => {
         await send(url, "PATCH /v1/settings", { body: { backup_to: join(directory, "mount") } });
         await until(() => backupStatus(node, Date.now()).state === "ok");
@@ -74,10 +76,10 @@ test("a directory that had to be created is reported until it is set again", () 
   ));
 
 /** Schedules backups to a target in memory. */
-async function schedule({ cluster, newSession }: VirtualCluster, interval: string, keep: number) {
+async function schedule({ world, newSession }: Scene, interval: string, keep: number) {
   const { admin } = newSession().library;
   await admin.changeSettings({ backup_to: "/backups", backup_interval: interval, backup_keep: keep });
-  return { files: () => [...cluster.backupsAt("/backups").keys()], status: () => admin.backupStatus() };
+  return { files: () => [...world.backupsAt("/backups").keys()], status: () => admin.backupStatus() };
 }
 
 for (const [fault, outcome] of [
@@ -86,12 +88,12 @@ for (const [fault, outcome] of [
 ] as const) {
   test(`a target with the fault "${fault}" gets one backup in each interval, also from a new leader`, () =>
     inVirtualTime(async (scene) => {
-      const { cluster, leader } = scene;
-      cluster.targetFaults.add(fault);
+      const { world, leader } = scene;
+      world.targetFaults.add(fault);
       const { files, status } = await schedule(scene, "1h", 2);
-      await cluster.sleep(40_000);
-      cluster.kill(leader);
-      await cluster.sleep(40_000);
+      await world.sleep(40_000);
+      world.kill(leader);
+      await world.sleep(40_000);
       expect(files().length).toBe(1);
       expect(await status()).toMatchObject(outcome);
     }));
@@ -99,39 +101,39 @@ for (const [fault, outcome] of [
 
 test("a change of the CA is followed by one backup, also if the leader fails", () =>
   inVirtualTime(async (scene) => {
-    const { cluster, leader } = scene;
+    const { world, leader } = scene;
     const { files } = await schedule(scene, "24h", 5);
-    await cluster.sleep(5000);
-    const context = cluster.wholeNodeOf(leader)?.service?.context;
+    await world.sleep(5000);
+    const context = world.wholeNodeOf(leader)?.service?.context;
     assert(context !== undefined, "the leader does not serve");
     const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
     await changeRecords(call, [{ name: caRecord, value: "{}" }]);
-    cluster.kill(leader);
-    await cluster.sleep(20_000);
+    world.kill(leader);
+    await world.sleep(20_000);
     expect(files().length).toBe(2);
   }));
 
 test("a failed verification is repeated for the same file", () =>
   inVirtualTime(async (scene) => {
-    const { cluster } = scene;
-    cluster.targetFaults.add("read");
+    const { world } = scene;
+    world.targetFaults.add("read");
     const { files, status } = await schedule(scene, "1h", 2);
-    await cluster.sleep(5000);
+    await world.sleep(5000);
     const written = files();
-    cluster.targetFaults.clear();
-    await cluster.sleep(20_000);
+    world.targetFaults.clear();
+    await world.sleep(20_000);
     expect(await status()).toMatchObject({ state: "ok", last: { address: `/backups/${written[0]}` } });
     expect(files()).toEqual(written);
   }));
 
 test("retries of a failed write back off, and a corrupt file is deleted", () =>
   inVirtualTime(async (scene) => {
-    const { cluster } = scene;
-    cluster.targetFaults.add("corruption");
+    const { world } = scene;
+    world.targetFaults.add("corruption");
     const { files, status } = await schedule(scene, "1h", 2);
     const starts = new Set<number>();
     for (let second = 0; second < 110; second += 5) {
-      await cluster.sleep(5000);
+      await world.sleep(5000);
       starts.add(Date.parse((await status()).last_run?.at ?? ""));
     }
     const gaps = [...starts].slice(1).map((at, before) => Math.round((at - ([...starts][before] ?? 0)) / 15_000));
@@ -143,39 +145,39 @@ test("retries of a failed write back off, and a corrupt file is deleted", () =>
 
 test("unverified backups are pruned, and the last verified backup stays", () =>
   inVirtualTime(async (scene) => {
-    const { cluster } = scene;
+    const { world } = scene;
     const { files, status } = await schedule(scene, "2s", 2);
-    await cluster.sleep(5000);
-    cluster.targetFaults.add("read");
-    await cluster.sleep(10_000);
-    cluster.kill(scene.leader);
-    await cluster.sleep(10_000);
-    await cluster.until(() => files().length === 3, 3000);
+    await world.sleep(5000);
+    world.targetFaults.add("read");
+    await world.sleep(10_000);
+    world.kill(scene.leader);
+    await world.sleep(10_000);
+    await world.until(() => files().length === 3, 3000);
     expect([files().length, `/backups/${files()[0]}`]).toEqual([3, (await status()).last?.address]);
   }));
 
 test("backups from a clock that was ahead expire like any other", () =>
   inVirtualTime(async (scene) => {
-    const { cluster, leader } = scene;
-    const correct = shiftWallClock(cluster, leader, 40 * 86_400_000);
+    const { world, leader } = scene;
+    const correct = shiftWallClock(world, leader, 40 * 86_400_000);
     const { files } = await schedule(scene, "2s", 2);
-    await cluster.sleep(5000);
+    await world.sleep(5000);
     const early = files();
     correct();
-    await cluster.sleep(10_000);
+    await world.sleep(10_000);
     expect([early.length > 0, files().filter((name) => early.includes(name))]).toEqual([true, []]);
   }));
 
 test("a backup that lacks a space is repeated before the next interval", () =>
   inVirtualTime(async (scene) => {
-    const { cluster, follower, newSession } = scene;
+    const { world, follower, newSession } = scene;
     await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
-    await cluster.sleep(1000);
+    await world.sleep(1000);
     follower.sleep();
     const { files } = await schedule(scene, "24h", 3);
-    expect(await cluster.until(() => files().length > 0, 30_000)).toBe(true);
+    expect(await world.until(() => files().length > 0, 30_000)).toBe(true);
     follower.wakeUp();
-    await cluster.sleep(60_000);
+    await world.sleep(60_000);
     expect(files().map((name) => name.includes(".partial."))).toEqual([true, false]);
   }));
 
@@ -184,7 +186,7 @@ test("a schedule that is turned off and on keeps its interval and retention", ()
     const { admin } = scene.newSession().library;
     const { files, status } = await schedule(scene, "1s", 30);
     await admin.changeSettings({ backup_keep_daily: 7 });
-    await scene.cluster.sleep(40_000);
+    await scene.world.sleep(40_000);
     const retention = { backup_interval: "1s", backup_keep: 30, backup_keep_daily: 7 };
     for (let times = 0; times < 2; times++)
       expect(await admin.changeSettings({ backup_to: "none" })).toMatchObject(retention);
@@ -195,18 +197,18 @@ test("a schedule that is turned off and on keeps its interval and retention", ()
       backup_keep_weekly: 2,
     });
     const [oldest] = files();
-    await scene.cluster.sleep(3000);
+    await scene.world.sleep(3000);
     expect([files().length >= 30, files()[0] === oldest]).toEqual([true, false]);
   }));
 
 /** Turns the schedule off as version 0.3.0 does. */
-async function forgetSchedule({ cluster, leader }: VirtualCluster): Promise<unknown> {
-  const context = cluster.wholeNodeOf(leader)?.service?.context;
+async function forgetSchedule({ world, leader }: Scene): Promise<unknown> {
+  const context = world.wholeNodeOf(leader)?.service?.context;
   const changes = [scheduleRecord, resultRecord].map((name) => ({ name, value: null }));
   return context && changeRecords({ context, caller: ownCaller, deadline: context.clock.now() + 3000 }, changes);
 }
 
-const useOtherTarget = ({ newSession }: VirtualCluster): Promise<unknown> =>
+const useOtherTarget = ({ newSession }: Scene): Promise<unknown> =>
   newSession().library.admin.changeSettings({ backup_to: "/other", backup_keep: 1 });
 
 for (const [cause, leave] of [
@@ -217,30 +219,30 @@ for (const [cause, leave] of [
     inVirtualTime(async (scene) => {
       const { admin } = scene.newSession().library;
       const { files, status } = await schedule(scene, "1s", 100);
-      await scene.cluster.until(() => files().length > 26, 100_000);
+      await scene.world.until(() => files().length > 26, 100_000);
       await leave(scene);
       const earlier = files();
       await admin.changeSettings({ backup_to: "/backups", backup_interval: "1s" });
-      await scene.cluster.sleep(5000);
+      await scene.world.sleep(5000);
       expect(earlier.filter((name) => !files().includes(name))).toEqual([]);
       expect((await status()).unpruned).toContain("backup_keep");
       await admin.changeSettings({ backup_keep: 2 });
-      await scene.cluster.sleep(5000);
+      await scene.world.sleep(5000);
       expect([files().length <= 3, (await status()).unpruned]).toEqual([true, undefined]);
     }));
 }
 
 test("the backups of an earlier cluster with the same id are neither pruned nor counted", () =>
   inVirtualTime(async (scene) => {
-    const { cluster, leader } = scene;
+    const { world, leader } = scene;
     const parts = { cluster: leader.node?.clusterId ?? "", complete: true, encrypted: true };
     const earlier = [2, 20, 21].map((index) => backupName({ ...parts, at: index, index }));
-    for (const name of earlier) cluster.backupsAt("/backups").set(name, new Uint8Array(1));
+    for (const name of earlier) world.backupsAt("/backups").set(name, new Uint8Array(1));
     const { files, status } = await schedule(scene, "1s", 2);
-    await cluster.sleep(20_000);
-    cluster.kill(leader);
-    await cluster.sleep(10_000);
-    await cluster.until(() => files().length === 5, 3000);
+    await world.sleep(20_000);
+    world.kill(leader);
+    await world.sleep(10_000);
+    await world.until(() => files().length === 5, 3000);
     expect([files().slice(0, 3), files().length]).toEqual([earlier, 5]);
     expect((await status()).unpruned).toContain("same id");
   }));

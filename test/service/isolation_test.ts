@@ -22,8 +22,9 @@ import {
   writeTxnQuery,
 } from "../../src/wire/mod.ts";
 import { bigEndian, concat, handshake, RawClient, webSocketFrame } from "../net/http/wire_bytes.ts";
-import { type ClusterNode, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
+import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const sameId = { "idempotency-key": "1-job", "idempotency-fingerprint": "nightly" };
 const id = { born: 1, session: "job", seq: 1 };
@@ -34,7 +35,7 @@ const readAndWrite = (key: string) => ({
   ],
 });
 
-function txnAs(user: string, { url }: ClusterNode, key: string): ReturnType<typeof send> {
+function txnAs(user: string, { url }: TestNode, key: string): ReturnType<typeof send> {
   return send(url, "POST /v1/txn", { body: readAndWrite(key), headers: { ...basic(user), ...sameId } });
 }
 
@@ -50,7 +51,7 @@ function readInTxn(key: string): Uint8Array {
 
 function frameAs(
   user: string,
-  { service }: ClusterNode,
+  { service }: TestNode,
   frame: Partial<RpcRequest> & { body: Uint8Array },
 ): Promise<RpcOutcome> {
   const connection = new RpcConnection({
@@ -71,12 +72,11 @@ function frameAs(
   return new Promise<RpcOutcome>((resolve) => connection.request(request, resolve)).finally(() => connection.close());
 }
 
-function withUsers(use: (node: ClusterNode) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await cluster.upgrade();
-    await enableUsers(cluster);
-    await send(cluster.one.url, "PUT /v1/kv/secret", { body: "classified", headers: basic("root") });
-    await use(cluster.one);
+function withUsers(use: (node: TestNode) => Promise<void>): Promise<void> {
+  return withSingleNode(async (single) => {
+    await enableUsers(single);
+    await send(single.url, "PUT /v1/kv/secret", { body: "classified", headers: basic("root") });
+    await use(single);
   });
 }
 
@@ -93,9 +93,8 @@ test("request ids are scoped per user", () =>
   }));
 
 test("a request id does not raise the feature level, and below level 4 its second user is rejected", () =>
-  withCluster(3, async (cluster) => {
-    await enableUsers(cluster);
-    const leader = await cluster.leader();
+  inVirtualTime({ level: 0 }, async ({ cluster, leader }) => {
+    await enableUsers(leader, ...cluster.nodes);
     expect((await txnAs("root", leader, "secret")).status).toBe(200);
     expect(errorIn((await txnAs("writer", leader, "app/a")).answer).code).toBe("REQUEST_REUSED");
     const own = { body: readAndWrite("app/a"), headers: { ...basic("writer"), ...sameId, "idempotency-key": "1-own" } };
@@ -199,23 +198,18 @@ test("the leader does not propose a command that a follower would reject", () =>
   }));
 
 test("the total size of a batch response is limited, and the batch's writes still run", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      const { url } = await cluster.leader();
-      await send(url, "PUT /v1/kv/a", { body: "x".repeat(1000) });
-      const ops = [1, 2, 3, 4].flatMap(() => [
-        { op: "get", key: "a" },
-        { op: "put", key: "b", value: "" },
-      ]);
-      const { answer } = await send(url, "POST /v1/batch", { body: { ops } });
-      const codes = (answer["results"] as Record<string, unknown>[]).map((one) =>
-        one["ok"] === true ? "ok" : errorIn(one).code,
-      );
-      expect(codes).toEqual(["ok", "ok", "ok", "ok", "TOO_LARGE", "ok", "TOO_LARGE", "ok"]);
-    },
-    { batchResponseBytesMax: 2500 },
-  ));
+  withSingleNode({ limits: { batchResponseBytesMax: 2500 } }, async ({ url }) => {
+    await send(url, "PUT /v1/kv/a", { body: "x".repeat(1000) });
+    const ops = [1, 2, 3, 4].flatMap(() => [
+      { op: "get", key: "a" },
+      { op: "put", key: "b", value: "" },
+    ]);
+    const { answer } = await send(url, "POST /v1/batch", { body: { ops } });
+    const codes = (answer["results"] as Record<string, unknown>[]).map((one) =>
+      one["ok"] === true ? "ok" : errorIn(one).code,
+    );
+    expect(codes).toEqual(["ok", "ok", "ok", "ok", "TOO_LARGE", "ok", "TOO_LARGE", "ok"]);
+  }));
 
 test("the response size is bounded when one frame replays a large stored response many times", () =>
   withUsers(async ({ url, service }) => {

@@ -1,6 +1,6 @@
 /** Puts above the default limit on values, on whole nodes in virtual time. */
 import { expect, test } from "bun:test";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 test("every node accepts a large value over REST and /rpc, but only if the put says so", () =>
   inVirtualTime(async ({ leader, follower, newSession }) => {

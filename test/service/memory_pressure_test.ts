@@ -1,15 +1,15 @@
 /** What a cluster does when the memory of a member runs short. All times are virtual. */
 import { expect, test } from "bun:test";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const value = "v".repeat(10_000);
 /** Leaves about 300 kB for keys and history. */
 const smallLimitBytes = 1_000_000;
 
 test("overwrites shorten the history to what a follower's memory allows, and a watcher misses none", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
-    cluster.stateOf(follower).memoryLimitBytes = smallLimitBytes;
-    await cluster.sleep(7000);
+  inVirtualTime(async ({ world, follower, newSession }) => {
+    world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await world.sleep(7000);
     const { library } = newSession();
     const { revision } = await library.put("k", value);
     const watched = (async () => {
@@ -26,28 +26,28 @@ test("overwrites shorten the history to what a follower's memory allows, and a w
   }));
 
 test("the memory alarm clears when the host raises the limit", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
+  inVirtualTime(async ({ world, follower, newSession }) => {
     const { library } = newSession();
     await library.put("large", value.repeat(40));
-    cluster.stateOf(follower).memoryLimitBytes = smallLimitBytes;
-    await cluster.sleep(7000);
+    world.stateOf(follower).memoryLimitBytes = smallLimitBytes;
+    await world.sleep(7000);
     expect(await library.put("k", value).catch(String)).toContain("low on memory");
-    cluster.stateOf(follower).memoryLimitBytes = 10 * smallLimitBytes;
-    await cluster.sleep(7000);
+    world.stateOf(follower).memoryLimitBytes = 10 * smallLimitBytes;
+    await world.sleep(7000);
     expect((await library.put("k", value)).revision).toBe(3);
   }));
 
 test("the history of an idle space yields to new keys in another space", () =>
-  inVirtualTime(async ({ cluster, leader, newSession }) => {
+  inVirtualTime(async ({ world, leader, newSession }) => {
     const { library } = newSession();
     await library.admin.createSpace({ name: "s" });
-    for (const host of cluster.hosts) cluster.stateOf(host).memoryLimitBytes = smallLimitBytes;
+    for (const host of world.hosts) world.stateOf(host).memoryLimitBytes = smallLimitBytes;
     for (let count = 0; count < 22; count++) await library.put("k", value);
-    await cluster.sleep(7000);
+    await world.sleep(7000);
     const other = newSession({ space: "s" }).library;
     for (let count = 0; count < 20; count++) {
       await other.put(`k${count}`, value);
-      await cluster.sleep(1000);
+      await world.sleep(1000);
     }
     expect(leader.node.storeOf(0).memory.history).toBeLessThan(100_000);
   }));

@@ -9,12 +9,14 @@ import { exposition } from "../../src/service/metrics/exposition.ts";
 import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
 import { toleratedFailures } from "../../src/service/metrics/space_metrics.ts";
 import { writeDelete } from "../../src/wire/mod.ts";
-import { until as untilTrue } from "../helpers/until.ts";
-import { type ClusterNode, serve, until, withCluster } from "./service_cluster.ts";
+import { until } from "../helpers/until.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
+import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { serve } from "../helpers/runtime.ts";
 
 /** Every line of the answer by its name and labels. */
-async function scrape({ url }: ClusterNode): Promise<ReadonlyMap<string, number>> {
+async function scrape({ url }: TestNode): Promise<ReadonlyMap<string, number>> {
   const response = await fetch(`${url}/metrics`);
   expect([response.status, response.headers.get("content-type")]).toEqual([
     200,
@@ -30,10 +32,8 @@ function valuesOf(text: string): ReadonlyMap<string, number> {
 
 const ofSpace = (name: string, labels = ""): string => `${name}{space="default"${labels}}`;
 
-test("a leader reports write, peer and request metrics, never labelled by a client-supplied path", async () => {
-  await withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const follower = await cluster.follower();
+test("a leader reports write, peer and request metrics, never labelled by a client-supplied path", () =>
+  inVirtualTime(async ({ leader, follower }) => {
     for (const key of ["a", "b"]) await fetch(`${leader.url}/v1/kv/${key}`, { method: "PUT", body: "1" });
     await fetch(`${leader.url}/v1/kv/none`, { method: "HEAD" });
     await fetch(`${leader.url}/v1/a-path-of-a-client`);
@@ -62,12 +62,11 @@ test("a leader reports write, peer and request metrics, never labelled by a clie
     const elsewhere = await scrape(follower);
     expect(elsewhere.get(ofSpace("proa_is_leader"))).toBe(0);
     expect([...elsewhere.keys()].filter((name) => name.startsWith("proa_peer_"))).toEqual([]);
-  });
-});
+  }));
 
-test("a node without a quorum serves metrics that report no leader and its failed writes", async () => {
-  await withCluster(3, async (cluster) => {
-    const { id, node } = await cluster.leader();
+test("a node without a quorum serves metrics that report no leader and its failed writes", () =>
+  inVirtualTime(async ({ cluster, leader }) => {
+    const { id, node } = leader;
     const before = node.metrics(0).counted.leaderChanges;
     const writer = new ByteWriter();
     writeDelete(writer, { key: Uint8Array.of(1), ifRevision: null });
@@ -82,29 +81,26 @@ test("a node without a quorum serves metrics that report no leader and its faile
       0,
     ]);
     expect(alone.get(ofSpace("proa_proposals_failed_total", ',reason="leadership_lost"'))).toBe(1);
-    cluster.network.heal();
-    await cluster.leader();
+    cluster.heal();
+    await cluster.agreedLeader();
     expect((await scrape(cluster.at(id))).get(ofSpace("proa_leader_changes_total"))).toBeGreaterThan(before);
-  });
-});
+  }));
 
-test("/rpc requests are counted by kind and outcome, and an open watch counts as a watcher", async () => {
-  await withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { url } = cluster.one;
+test("/rpc requests are counted by kind and outcome, and an open watch counts as a watcher", () =>
+  withSingleNode(async (single) => {
+    const { url } = single;
     const watch = await fetch(`${url}/v1/watch`);
-    await untilTrue("a watcher", async () => (await scrape(cluster.one)).get(ofSpace("proa_watchers")) === 1);
+    await until("a watcher", async () => (await scrape(single)).get(ofSpace("proa_watchers")) === 1);
     await watch.body?.cancel();
     const { connect } = await import("../../src/mod.ts");
     const client = connect({ endpoints: [url.replace("http://", "")] });
     await client.put("a", "1");
     await client.get("a");
     client.close();
-    const found = await scrape(cluster.one);
+    const found = await scrape(single);
     expect(found.get(ofSpace("proa_rpc_requests_total", ',kind="write",outcome="ok"'))).toBe(1);
     expect(found.get(ofSpace("proa_rpc_requests_total", ',kind="read",outcome="ok"'))).toBe(1);
-  });
-});
+  }));
 
 test("OpenMetrics is served if the client accepts it and does not prefer plain text", () => {
   const prometheus =
@@ -116,10 +112,8 @@ test("OpenMetrics is served if the client accepts it and does not prefer plain t
   for (const accept of [...plain, ...unknown]) expect([accept, acceptedFormat(accept)]).toEqual([accept, "prometheus"]);
 });
 
-test("OpenMetrics output omits _total from family names, adds UNIT and EOF, and has the same values", async () => {
-  await withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { node } = cluster.one;
+test("OpenMetrics output omits _total from family names, adds UNIT and EOF, and has the same values", () =>
+  withSingleNode(async ({ node }) => {
     const requests = new RequestCounts();
     requests.addHttp({ route: "/livez", method: 'BREW"\\\n', code: 200 });
     const readings = {
@@ -133,8 +127,7 @@ test("OpenMetrics output omits _total from family names, adds UNIT and EOF, and 
     expect(valuesOf(open)).toEqual(valuesOf(text));
     expect(text).toContain('proa_node_info{cluster="a \\"b\\"\\\\\\n",node="1"} 1\n');
     expect(text).toContain('route="/livez",method="other",code="200"} 1\n');
-  });
-});
+  }));
 
 test("failure tolerance uses the weaker majority and counts a node that lost data as failed", () => {
   const peer = (id: number, active: boolean, state: "replicate" | "reverted" = "replicate") => ({
@@ -157,12 +150,12 @@ test("a hung disk omits only the disk metrics", async () => {
     process: () => Promise.resolve({ ...figures, openDescriptors: 4, descriptorsMax: null }),
     data: () => new Promise<never>(() => undefined),
   };
-  await withCluster(1, async (cluster) => {
-    const { node } = cluster.one;
+  await withSingleNode(async (single) => {
+    const { node } = single;
     const platform = systemServicePlatform;
     const options = { node, platform, machine, runtime: { serve }, logger: silentLogger, limits: defaultServiceLimits };
     const service = await createService({ ...options, hostname: "127.0.0.1", port: 0 });
-    const found = await scrape({ ...cluster.one, url: `http://127.0.0.1:${service.port}` });
+    const found = await scrape({ ...single, url: `http://127.0.0.1:${service.port}` });
     await service.stop();
     const named = [...found.keys()].filter((name) => /^(process|proa_disk|proa_snapshots_size)/.test(name));
     expect(named).toEqual([

@@ -8,10 +8,10 @@ import { Caller } from "../../src/service/access/caller.ts";
 import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { keyBytes, writeGet } from "../../src/wire/mod.ts";
 import { encoded, PolicyCluster, rules } from "./policy_cluster.ts";
-import { withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, send } from "./users.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
 import { CaTrust } from "../../src/service/access/ca_trust.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
 
 const body = encoded((writer) => writeGet(writer, keyBytes("app/a")));
 
@@ -22,9 +22,9 @@ async function rootToken(access: Access): Promise<string> {
 }
 
 test("disabling and re-enabling authentication invalidates the token of an open connection", () =>
-  withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const { url, service } = cluster.one;
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    const { url, service } = single;
     const authorization = await rootToken(service.context.access);
     const connection = new RpcConnection({
       endpoint: `127.0.0.1:${service.port}`,
@@ -73,13 +73,13 @@ test("a client without a certificate loses access when users are disabled in a c
 });
 
 test("a password check that failed from overload is retried once per request of a connection", () =>
-  withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
+  withSingleNode(async (single) => {
+    await enableUsers(single);
     let now = 0;
     const at = (time: number, callback: () => void) => systemClock.at(systemClock.now() + time - now, callback);
     const access = new Access({
       platform: systemServicePlatform,
-      node: cluster.one.node,
+      node: single.node,
       clock: { ...systemClock, now: () => now, at },
       limits: defaultServiceLimits,
     });

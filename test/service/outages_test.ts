@@ -10,7 +10,7 @@ import { errorOfCall } from "../../src/sim/whole/clients/session.ts";
 import { moveToNewAddress } from "../../src/sim/whole/faults.ts";
 import { transferLeader } from "../../src/sim/faults/leadership_faults.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const put = { method: "PUT", path: "/v1/kv/k", body: "v" } as const;
 const ready = { method: "GET", path: "/readyz" } as const;
@@ -23,7 +23,7 @@ function outcomeOf(call: Promise<unknown>): Promise<string> {
 }
 
 test("requests that were forwarded to a frozen leader end soon after it is replaced", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
     const { ID } = await session.etcd(
       follower,
@@ -38,95 +38,95 @@ test("requests that were forwarded to a frozen leader end soon after it is repla
         ID,
       }),
     ].map(outcomeOf);
-    await cluster.until(() => cluster.leader !== leader, 10_000);
-    const electedAt = cluster.timeline.now;
+    await world.until(() => world.leader !== leader, 10_000);
+    const electedAt = world.timeline.now;
     const [write, , renewal] = await Promise.all(calls);
     expect([write, renewal]).toEqual(["OUTCOME_UNKNOWN, applied: unknown", "ok"]);
-    expect(cluster.timeline.now - electedAt).toBeLessThan(1500);
+    expect(world.timeline.now - electedAt).toBeLessThan(1500);
   }));
 
 test("a follower is ready only while it can reach the service port of the leader", () =>
-  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, other, newSession }) => {
     const session = newSession();
-    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
-    await cluster.sleep(2000);
+    const unblock = world.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
+    await world.sleep(2000);
     const error = await session.http(follower, ready).catch(errorOfCall);
     expect(String(error)).toContain(`cannot forward writes to the leader, node ${leader.id}`);
     expect(await outcomeOf(session.http(other, ready))).toBe("ok");
     unblock();
-    await cluster.sleep(2000);
+    await world.sleep(2000);
     expect(await outcomeOf(session.http(follower, ready))).toBe("ok");
   }));
 
 test("a follower forwards to a leader that has returned at a new address", () =>
-  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, other, newSession }) => {
     const session = newSession();
     for (const host of [follower, other]) await session.http(host, put);
-    moveToNewAddress(cluster, leader, 0);
-    await cluster.sleep(10_000);
-    if (cluster.leader !== null) transferLeader(cluster.leader, leader.id);
-    await cluster.sleep(500);
-    expect(cluster.leader?.id).toBe(leader.id);
+    moveToNewAddress(world, leader, 0);
+    await world.sleep(10_000);
+    if (world.leader !== null) transferLeader(world.leader, leader.id);
+    await world.sleep(500);
+    expect(world.leader?.id).toBe(leader.id);
     for (const host of [follower, other]) expect(await outcomeOf(session.http(host, put, 500))).toBe("ok");
   }));
 
 test("a connection that was opened in the background is not used after the leader has moved", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
-    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
+    const unblock = world.sockets.blocked.add(linksBetween([follower.id], [leader.id]));
     await outcomeOf(session.http(follower, put, 1000)); // ends the open connection
     const write = session.http(follower, put);
-    await cluster.sleep(1030);
+    await world.sleep(1030);
     unblock();
     await write;
-    await cluster.sleep(5000);
+    await world.sleep(5000);
     await session.http(follower, put);
-    moveToNewAddress(cluster, leader, 0);
+    moveToNewAddress(world, leader, 0);
     const lost = outcomeOf(session.http(follower, put));
-    await cluster.until(() => cluster.leader !== null && cluster.leader !== leader, 10_000);
-    await cluster.sleep(100);
-    transferLeader(cluster.leader, leader.id);
+    await world.until(() => world.leader !== null && world.leader !== leader, 10_000);
+    await world.sleep(100);
+    transferLeader(world.leader, leader.id);
     await lost;
-    expect(cluster.leader.id).toBe(leader.id);
+    expect(world.leader.id).toBe(leader.id);
     expect(await outcomeOf(session.http(follower, put, 500))).toBe("ok");
   }));
 
 test("a request with a short timeout does not fail the forwarded writes of other clients", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
     await session.http(follower, put);
     leader.sleep();
     const outcomes = Promise.all([session.http(follower, put, 50), session.http(follower, put)].map(outcomeOf));
-    await cluster.sleep(150);
+    await world.sleep(150);
     leader.wakeUp();
     expect(await outcomes).toEqual(["OUTCOME_UNKNOWN, applied: unknown", "ok"]);
   }));
 
 test("a write to an unreachable leader fails as not applied, whatever its timeout", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
-    const { process } = cluster.wholeNodeOf(leader);
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
+    const { process } = world.wholeNodeOf(leader);
     process.ports.clear();
     for (const connection of process.connections) connection.endOf(process).close();
-    await cluster.sleep(100);
+    await world.sleep(100);
     const session = newSession();
     for (let timeoutMs = 100; timeoutMs < 400; timeoutMs += 7)
       expect(await outcomeOf(session.http(follower, put, timeoutMs))).toBe("NO_LEADER, applied: no");
   }));
 
 test("a change whose result cannot be read is not reported as refused", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
-    cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
+    world.network.cuts.add(linksBetween([follower.id], world.ids));
     const request = { method: "POST", path: "/v1/roles", body: '{"name":"r"}' } as const;
     expect(await outcomeOf(newSession().http(follower, request, 2000))).toBe("OUTCOME_UNKNOWN, applied: unknown");
     expect(leader.node?.rules(0).roles.has("r")).toBe(true);
   }));
 
 test("the library reports a denial although one host is switched off", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
+  inVirtualTime(async ({ world, follower, newSession }) => {
     const { admin } = newSession().library;
     await admin.addUser({ name: "root", password: "root", roles: ["root"] });
     await admin.setAuth(true);
-    cluster.failPermanently(follower);
+    world.failPermanently(follower);
     expect(await outcomeOf(newSession({ timeoutMs: 500 }).library.get("k"))).toBe("UNAUTHORIZED, applied: no");
     expect(await outcomeOf(newSession().library.watch({ key: "k" }, { from: 1 }).next())).toBe(
       "UNAUTHORIZED, applied: no",
@@ -134,79 +134,79 @@ test("the library reports a denial although one host is switched off", () =>
   }));
 
 test("the library reports a denial although one node is cut off and knows no users", () =>
-  inVirtualTime(async ({ cluster, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, follower, other, newSession }) => {
     const { admin } = newSession().library;
     await admin.addUser({ name: "root", password: "root", roles: ["root"] });
-    cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
-    await cluster.until(() => follower.node?.view(0).leader === null, 5000);
-    await newSession().http(cluster.leader, { method: "POST", path: "/v1/auth", body: '{"enabled":true}' });
+    world.network.cuts.add(linksBetween([follower.id], world.ids));
+    await world.until(() => follower.node?.view(0).leader === null, 5000);
+    await newSession().http(world.leader, { method: "POST", path: "/v1/auth", body: '{"enabled":true}' });
     expect(await outcomeOf(newSession().library.get("k"))).toBe("UNAUTHORIZED, applied: no");
-    const { process } = cluster.wholeNodeOf(other);
+    const { process } = world.wholeNodeOf(other);
     process.ports.clear();
     expect(await outcomeOf(newSession().library.get("k"))).toBe("UNAUTHORIZED, applied: no");
   }));
 
 test("a write to a new space waits for a host that is cut off and does not know the space yet", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
-    const heal = cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
+    const heal = world.network.cuts.add(linksBetween([follower.id], world.ids));
     await newSession().http(leader, {
       method: "POST",
       path: "/v1/spaces",
       body: `{"name":"s","voters":[${follower.id}]}`,
     });
     const write = outcomeOf(newSession({ space: "s" }).http(leader, put));
-    await cluster.sleep(3000);
+    await world.sleep(3000);
     heal();
     expect(await write).toBe("ok");
   }));
 
 test("a watch that was refused for a long time still notices a silent connection soon", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
+  inVirtualTime(async ({ world, follower, newSession }) => {
     await newSession().library.admin.createSpace({ name: "s", voters: [follower.id] });
     const [writer, watcher] = [newSession({ space: "s" }), newSession({ space: "s" })];
     await writer.library.put("other", "1");
     const event = watcher.library.watch({ key: "k" }, { from: 3 }).next();
-    await cluster.sleep(1000);
-    const { process } = cluster.clients.at(-1);
-    const unblock = cluster.sockets.blocked.add(linksBetween([follower.id], [...cluster.ids, process.id]));
-    await cluster.sleep(30_000);
+    await world.sleep(1000);
+    const { process } = world.clients.at(-1);
+    const unblock = world.sockets.blocked.add(linksBetween([follower.id], [...world.ids, process.id]));
+    await world.sleep(30_000);
     unblock();
-    await cluster.sleep(2000);
+    await world.sleep(2000);
     for (const connection of process.connections) connection.isSilent = true;
-    const silentSince = cluster.timeline.now;
+    const silentSince = world.timeline.now;
     await writer.library.put("k", "v");
     await event;
-    expect(cluster.timeline.now - silentSince).toBeLessThan(20_000);
+    expect(world.timeline.now - silentSince).toBeLessThan(20_000);
   }));
 
 test("a space is not moved to its leader and a node that has just crashed", () =>
-  inVirtualTime(async ({ cluster, newSession }) => {
+  inVirtualTime(async ({ world, newSession }) => {
     const { admin } = newSession().library;
     await admin.createSpace({ name: "s" });
     const { library } = newSession({ space: "s" });
     await library.put("a", "1");
     const leader = (await admin.space("s")).leader ?? 0;
-    const dead = cluster.hosts.find((host) => host.id !== leader && host !== cluster.leader);
-    cluster.kill(dead, () => cluster.failPermanently(dead));
+    const dead = world.hosts.find((host) => host.id !== leader && host !== world.leader);
+    world.kill(dead, () => world.failPermanently(dead));
     expect((await admin.changeSpace("s", { voters: [leader, dead.id] }, { timeoutMs: 5000 })).moving).toBe(true);
     expect((await library.put("a", "2")).ok).toBe(true);
   }));
 
 test("a follower relays the result of removing the leader, which waits for the spaces", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
     await session.library.admin.createSpace({ name: "s" });
-    await cluster.sleep(5000);
-    cluster.network.conditions = { ...cluster.network.conditions, delayMs: 100 };
+    await world.sleep(5000);
+    world.network.conditions = { ...world.network.conditions, delayMs: 100 };
     const request = { method: "POST", path: "/v1/members", body: JSON.stringify({ remove: leader.id }) } as const;
     expect(await outcomeOf(session.http(follower, request))).toBe("ok");
   }));
 
 test("a lock survives the loss of the leader", () =>
-  inVirtualTime(async ({ cluster, leader, newSession }) => {
+  inVirtualTime(async ({ world, leader, newSession }) => {
     let renewals = 0;
     const lock = await newSession().library.lock("job", { onRenewed: () => renewals++ });
-    cluster.failPermanently(leader);
+    world.failPermanently(leader);
     const rival = newSession().library.lock("job", { timeoutMs: 40_000 });
     expect(await outcomeOf(rival)).toBe("WAIT_TIMEOUT, applied: no");
     lock.check();
@@ -214,11 +214,11 @@ test("a lock survives the loss of the leader", () =>
   }));
 
 test("a partitioned holder loses the lock before the next client acquires it", () =>
-  inVirtualTime(async ({ cluster, newSession }) => {
+  inVirtualTime(async ({ world, newSession }) => {
     const lock = await newSession().library.lock("job", { ttlMs: 2000 });
-    cluster.sockets.blocked.add(linksBetween([cluster.clients[0].process.id], cluster.ids));
+    world.sockets.blocked.add(linksBetween([world.clients.at(-1).process.id], world.ids));
     const next = await newSession().library.lock("job");
-    expect([lock.lost.aborted, lock.heldUntil < cluster.timeline.now, next.token > lock.token]).toEqual([
+    expect([lock.lost.aborted, lock.heldUntil < world.timeline.now, next.token > lock.token]).toEqual([
       true,
       true,
       true,
@@ -229,15 +229,15 @@ test("a partitioned holder loses the lock before the next client acquires it", (
   }));
 
 test("a read that waits for a snapshot names the follower as the cause", () =>
-  inVirtualTime(async ({ cluster, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, newSession }) => {
     const session = newSession();
-    const heal = cluster.network.cuts.add(linksBetween([follower.id], cluster.ids));
-    await cluster.sleep(5000);
+    const heal = world.network.cuts.add(linksBetween([follower.id], world.ids));
+    await world.sleep(5000);
     for (let count = 0; count < 20; count++) await session.library.put(`k${count}`, "v".repeat(500_000));
     leader.node.compactLog(0);
-    await cluster.sleep(1000);
+    await world.sleep(1000);
     heal();
-    await cluster.until(() => follower.node?.isInstallingSnapshot(0) === true, 10_000);
+    await world.until(() => follower.node?.isInstallingSnapshot(0) === true, 10_000);
     const read = session.http(follower, { method: "GET", path: "/v1/kv/k0", headers: { "x-proa-timeout-ms": "20" } });
     expect(await read.catch(String)).toContain(`node ${follower.id} is still installing a snapshot`);
   }));

@@ -7,9 +7,9 @@ import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import type { RpcRequest } from "../../src/wire/mod.ts";
-import { until } from "./service_cluster.ts";
 import { answerOk, answerWith, StubServer } from "./stub_server.ts";
 import type { Behaviour } from "./stub_server.ts";
+import { until } from "../helpers/until.ts";
 
 function request(timeoutMs = 5000, body = Uint8Array.of(1, 2, 3)): Omit<RpcRequest, "requestId"> {
   return { kind: "write", consistency: "linearizable", hops: 0, group: 0, timeoutMs, count: 1, body };

@@ -5,46 +5,41 @@ import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { systemClock } from "../../src/runtime/system_clock.ts";
 import { writeRules } from "../../src/wire/mod.ts";
-import { type ClusterNode, type ServiceCluster, until, withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "./users.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
+import { serverOf } from "../../src/sim/world/incarnation.ts";
+import { type TestNode, withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
+import { until } from "../helpers/until.ts";
 
-const clientOf = (node: ClusterNode, space?: string, user?: string): Client =>
+const clientOf = (node: TestNode, space?: string, user?: string): Client =>
   new Client(
     {
-      endpoints: [`127.0.0.1:${node.service.port}`],
+      endpoints: [node.endpoint],
       ...(space !== undefined && { space }),
       ...(user !== undefined && { credentials: { user, password: user === "root" ? "r00t" : "www" } }),
     },
     systemPlatform,
   );
 
-/** What a call rejects with; null where it does not. */
-const failureOf = (call: Promise<unknown>): Promise<unknown> =>
-  call.then(
-    () => null,
-    (error: unknown) => error,
-  );
-
-/** Makes a space, and waits until its voters have a leader. */
+/** Returns the group of the new space. */
 async function create(
-  cluster: ServiceCluster,
+  { url }: TestNode,
   body: { readonly name: string; readonly voters?: readonly number[]; readonly quota_bytes?: number },
   headers = {},
 ): Promise<number> {
-  const { status, answer } = await send(cluster.one.url, "POST /v1/spaces", { body, headers });
+  const { status, answer } = await send(url, "POST /v1/spaces", { body, headers });
   expect([status, answer["name"]]).toEqual([200, body.name]);
-  const id = Number(answer["id"]);
-  await until(() => cluster.nodes.some(({ node }) => node.hosts(id) && node.view(id).ready));
-  return id;
+  expect((await send(url, `GET /v1/spaces/${body.name}/kv`, { headers })).status).toBe(200); // waits for its leader
+  return Number(answer["id"]);
 }
 
-test("each space has its own keys and revisions, on every node and over both HTTP and RPC", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    await create(cluster, { name: "a" });
-    const everywhere = await create(cluster, { name: "b" });
-    const alone = await create(cluster, { name: "alone", voters: [2] });
+test("each space has its own keys and revisions, on every node and over both HTTP and RPC", () =>
+  inVirtualTime(async ({ cluster }) => {
+    await create(cluster.at(1), { name: "a" });
+    const everywhere = await create(cluster.at(1), { name: "b" });
+    const alone = await create(cluster.at(1), { name: "alone", voters: [2] });
     expect(cluster.nodes.map(({ node }) => [node.hosts(everywhere), node.hosts(alone)])).toEqual([
       [true, false],
       [true, true],
@@ -59,7 +54,7 @@ test("each space has its own keys and revisions, on every node and over both HTT
         await client.put(`rpc${node.id}`, space);
         expect((await client.get(`rpc${node.id}`))?.text).toBe(space);
       }
-      using client = clientOf(cluster.one, space);
+      using client = clientOf(cluster.at(1), space);
       const { items, revision } = await client.range({ prefix: "" });
       expect([space, items.length, revision, new Set(items.map(({ text }) => text))]).toEqual([
         space,
@@ -68,55 +63,46 @@ test("each space has its own keys and revisions, on every node and over both HTT
         new Set([space]),
       ]);
     }
-  });
-}, 30_000);
+  }));
 
-test("removing a node that is an explicit voter of a space is rejected, also in a plan", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    await create(cluster, { name: "alone", voters: [2] });
+test("removing a node that is an explicit voter of a space is rejected, also in a plan", () =>
+  inVirtualTime(async ({ cluster }) => {
+    await create(cluster.at(1), { name: "alone", voters: [2] });
     for (const plan of [true, false]) {
-      const { status, answer } = await send(cluster.one.url, "POST /v1/members", { body: { remove: 2, plan } });
+      const { status, answer } = await send(cluster.at(1).url, "POST /v1/members", { body: { remove: 2, plan } });
       expect([status, errorIn(answer).code]).toEqual([409, "MEMBERSHIP_REFUSED"]);
     }
-  });
-});
+  }));
 
-test("a space's watches and events are relayed through a node that does not host it", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    await create(cluster, { name: "alone", voters: [2] });
-    using client = clientOf(cluster.one, "alone");
-    using other = clientOf(cluster.one);
+test("a space's watches and events are relayed through a node that does not host it", () =>
+  inVirtualTime(async ({ cluster }) => {
+    await create(cluster.at(1), { name: "alone", voters: [2] });
+    using client = clientOf(cluster.at(1), "alone");
+    using other = clientOf(cluster.at(1));
     const changes = client.watch({ prefix: "" }, { from: 2 });
     await other.put("k", "elsewhere");
     await client.put("k", "1");
     const first = await changes.next();
     expect(first.value?.events.map(({ now }) => now?.text)).toEqual(["1"]);
-    const response = await fetch(`${cluster.one.url}/v1/spaces/alone/watch?from=2`);
+    const response = await fetch(`${cluster.at(1).url}/v1/spaces/alone/watch?from=2`);
     const reader = (response.body ?? new ReadableStream<Uint8Array>()).getReader();
     expect(new TextDecoder().decode((await reader.read()).value)).toContain('"value":"1"');
     await reader.cancel();
-    const events = await (await fetch(`${cluster.one.url}/v1/spaces/alone/events?follow=false&kinds=elected`)).text();
+    const events = await (await fetch(`${cluster.at(1).url}/v1/spaces/alone/events?follow=false&kinds=elected`)).text();
     expect(events).toContain('"node":2,"boot":1,"term":1,"space":"alone","kind":"elected"');
     await changes.return();
-  });
-}, 30_000);
+  }));
 
-test("any node reports the role and status of every node in a space", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const id = await create(cluster, { name: "some", voters: [2, 3] });
-    await send(cluster.one.url, "PUT /v1/spaces/some/kv/k", { body: "1" });
+test("any node reports the role and status of every node in a space", () =>
+  inVirtualTime(async ({ cluster }) => {
+    const id = await create(cluster.at(1), { name: "some", voters: [2, 3] });
+    await send(cluster.at(1).url, "PUT /v1/spaces/some/kv/k", { body: "1" });
     await until(() => [2, 3].every((at) => cluster.at(at).node.view(id).revision === 2));
     for (const { id: asked, url } of cluster.nodes) {
       type Replies = readonly { readonly status: Readonly<Record<string, unknown>> | null }[];
-      let nodes: Replies = [];
-      while (nodes.length === 0 || nodes.some(({ status }) => status === null)) {
-        const { answer } = await send(url, "GET /v1/spaces/some/nodes");
-        expect(answer["asked"]).toBe(asked);
-        nodes = answer["nodes"] as Replies; // a node that is busy is left out at first
-      }
+      const { answer } = await send(url, "GET /v1/spaces/some/nodes");
+      expect(answer["asked"]).toBe(asked);
+      const nodes = answer["nodes"] as Replies;
       const { leader } = cluster.at(2).node.view(id);
       expect(
         nodes.map(({ status }) => ["node_id", "group", "role", "key_count"].map((name) => status?.[name])),
@@ -129,32 +115,30 @@ test("any node reports the role and status of every node in a space", async () =
         ]),
       );
     }
-    expect(errorIn((await send(cluster.one.url, "GET /v1/spaces/none/nodes")).answer).code).toBe("NO_SPACE");
-    const { answer } = await send(cluster.one.url, "GET /v1/nodes");
+    expect(errorIn((await send(cluster.at(1).url, "GET /v1/spaces/none/nodes")).answer).code).toBe("NO_SPACE");
+    const { answer } = await send(cluster.at(1).url, "GET /v1/nodes");
     expect(JSON.stringify(answer)).toContain('"group":0,');
-  });
-}, 30_000);
+  }));
 
-test("a node that joins the cluster receives replicas of the spaces", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const id = await create(cluster, { name: "a" });
-    await send(cluster.one.url, "PUT /v1/spaces/a/kv/k", { body: "1" });
+test("a node that joins the cluster receives replicas of the spaces", () =>
+  inVirtualTime({ joiners: 1 }, async ({ cluster }) => {
+    const id = await create(cluster.at(1), { name: "a" });
+    await send(cluster.at(1).url, "PUT /v1/spaces/a/kv/k", { body: "1" });
     const { node } = await cluster.join(4);
     const change = async (body: unknown): Promise<void> => {
-      while ((await send(cluster.one.url, "POST /v1/members", { body })).status !== 200);
+      expect((await send(cluster.at(1).url, "POST /v1/members", { body })).status).toBe(200);
     };
-    await change({ add: cluster.serverOf(4) });
+    await change({ add: serverOf(4) });
     await change({ promote: 4 });
     await until(() => node.hosts(id) && node.status(id).members.voters.join() === "1,2,3,4");
     expect([node.view(id).revision, node.spaces.named("a")?.voters]).toEqual([2, null]);
-    await send(cluster.one.url, "PATCH /v1/spaces/a", { body: { voters: [1, 4] } });
+    await send(cluster.at(1).url, "PATCH /v1/spaces/a", { body: { voters: [1, 4] } });
     await until(() => cluster.nodes.every((one) => one.node.spaces.named("a")?.voters?.length === 2));
-    const { answer } = await send(cluster.one.url, "POST /v1/members", { body: { remove: 4 } });
+    const { answer } = await send(cluster.at(1).url, "POST /v1/members", { body: { remove: 4 } });
     expect(errorIn(answer).message).toBe("Cannot change the members: node 4 is a voter of the space a");
-    await send(cluster.one.url, "PATCH /v1/spaces/a", { body: { voters: null } });
+    await send(cluster.at(1).url, "PATCH /v1/spaces/a", { body: { voters: null } });
     await until(() => cluster.nodes.every((one) => one.node.spaces.named("a")?.voters === null));
-    const most = await send(cluster.one.url, "POST /v1/members", { body: { set: [1, 4] } });
+    const most = await send(cluster.at(1).url, "POST /v1/members", { body: { set: [1, 4] } });
     expect(errorIn(most.answer).message).toBe("Cannot change the members: the space a would lose its majority");
     const leaving = cluster.nodes
       .map((one) => one.node)
@@ -162,20 +146,18 @@ test("a node that joins the cluster receives replicas of the spaces", async () =
     await change({ remove: leaving?.id });
     const leader = cluster.nodes.find((one) => one.id === node.view(0).leader)?.node;
     expect(leader?.status(id).members.voters).toHaveLength(3); // so that the fourth may be stopped at once
-  });
-}, 30_000);
+  }));
 
 test("a space at its quota rejects puts but still serves reads and deletes", async () => {
-  await withCluster(1, async (cluster) => {
-    await cluster.leader();
-    await create(cluster, { name: "small", quota_bytes: 1000 });
-    using client = clientOf(cluster.one, "small");
+  await withSingleNode(async (single) => {
+    await create(single, { name: "small", quota_bytes: 1000 });
+    using client = clientOf(single, "small");
     await client.put("a", "x".repeat(800));
     const refused = client.put("b", "x".repeat(300));
     await expect(refused).rejects.toThrow(
       "Cannot write: it adds 301 bytes, and the space small has 801 of its quota of 1000",
     );
-    expect(await failureOf(refused)).toMatchObject({ code: "QUOTA_EXCEEDED", exit: 3, applied: "no" });
+    expect(await rejection(refused)).toMatchObject({ code: "QUOTA_EXCEEDED", exit: 3, applied: "no" });
     await client.put("a", "y".repeat(900)); // no more than what it replaces, and what is left
     await client.put("a", "x".repeat(800));
     await client.txn({ then: [{ delete: "a" }, { put: "b", value: "y".repeat(900) }] });
@@ -185,19 +167,19 @@ test("a space at its quota rejects puts but still serves reads and deletes", asy
     expect(together.map(({ status }) => status)).toEqual(["rejected", "fulfilled", "fulfilled"]);
     await client.delete("a");
     await add();
-    const full = await send(cluster.one.url, "PUT /v1/spaces/small/kv/c", { body: "x".repeat(900) });
+    const full = await send(single.url, "PUT /v1/spaces/small/kv/c", { body: "x".repeat(900) });
     expect([full.status, errorIn(full.answer).code]).toEqual([507, "QUOTA_EXCEEDED"]);
-    await send(cluster.one.url, "PATCH /v1/spaces/small", { body: { quota_bytes: 0 } });
+    await send(single.url, "PATCH /v1/spaces/small", { body: { quota_bytes: 0 } });
     await client.put("c", "x".repeat(900));
-    expect((await send(cluster.one.url, "GET /v1/spaces/small")).answer).toMatchObject({ keys: 2, bytes: 1202 });
+    expect((await send(single.url, "GET /v1/spaces/small")).answer).toMatchObject({ keys: 2, bytes: 1202 });
   });
 }, 30_000);
 
 test("permissions are granted per space", async () => {
-  await withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const { url } = await cluster.leader();
-    const id = await create(cluster, { name: "a" }, basic("root"));
+  await withSingleNode(async (single) => {
+    await enableUsers(single);
+    const { url } = single;
+    const id = await create(single, { name: "a" }, basic("root"));
     const asked = async (call: string, user: string): Promise<unknown> => {
       const { status } = await send(url, call, { headers: basic(user), ...(call.startsWith("PUT") && { body: "1" }) });
       return status;
@@ -218,12 +200,12 @@ test("permissions are granted per space", async () => {
     expect(errorIn((await send(url, "GET /v1/spaces/b/kv/x")).answer).code).toBe("UNAUTHORIZED"); // and no names
 
     // A lease with keys of others is not theirs to end, in any space.
-    using root = clientOf(cluster.one, "a", "root");
-    using writer = clientOf(cluster.one, "a", "writer");
+    using root = clientOf(single, "a", "root");
+    using writer = clientOf(single, "a", "writer");
     const lease = await root.lease.grant({ ttlMs: 60_000 });
     await writer.put("mine/y", "1", { lease: lease.id });
     await root.put("other", "1", { lease: lease.id });
-    expect(await failureOf(writer.lease.revoke(lease.id))).toMatchObject({ code: "FORBIDDEN" });
+    expect(await rejection(writer.lease.revoke(lease.id))).toMatchObject({ code: "FORBIDDEN" });
     await root.delete("other");
     expect(await writer.lease.revoke(lease.id)).toMatchObject({ deleted: 1 });
 
@@ -252,29 +234,29 @@ test("permissions are granted per space", async () => {
   });
 }, 30_000);
 
-test("a removed space fails with NO_SPACE, also on open connections and streams", async () => {
-  await withCluster(3, async (cluster) => {
-    await cluster.leader();
-    await create(cluster, { name: "a" });
-    using client = clientOf(await cluster.follower(), "a");
+test("a removed space fails with NO_SPACE, also on open connections and streams", () =>
+  inVirtualTime(async ({ cluster, follower }) => {
+    await create(cluster.at(1), { name: "a" });
+    using client = clientOf(follower, "a");
     await client.put("k", "1");
     const streams = await Promise.all(
-      ["watch", "events"].map((name) => fetch(`${cluster.one.url}/v1/spaces/a/${name}`)),
+      ["watch", "events"].map((name) => fetch(`${cluster.at(1).url}/v1/spaces/a/${name}`)),
     );
-    expect((await send(cluster.one.url, "DELETE /v1/spaces/a")).answer).toEqual({ removed: "a" });
+    expect((await send(cluster.at(1).url, "DELETE /v1/spaces/a")).answer).toEqual({ removed: "a" });
     for (const stream of streams) expect(await stream.text()).toMatch(/event: error\ndata: .*"code":"NO_SPACE".*\n\n$/);
-    expect(await failureOf(client.get("k", { timeoutMs: 3000 }))).toMatchObject({ code: "NO_SPACE" });
-    using late = clientOf(cluster.one, "a");
-    await expect(late.get("k", { timeoutMs: 3000 })).rejects.toThrow('Cannot find the space "a": there is default');
-    await create(cluster, { name: "a" });
+    expect(await rejection(client.get("k", { timeoutMs: 3000 }))).toMatchObject({ code: "NO_SPACE" });
+    using late = clientOf(cluster.at(1), "a");
+    expect((await rejection(late.get("k", { timeoutMs: 3000 }))).message).toContain(
+      'Cannot find the space "a": there is default',
+    );
+    await create(cluster.at(1), { name: "a" });
     expect(await client.get("k")).toBeNull();
-  });
-}, 30_000);
+  }));
 
 test("a new space has numbers as its counters before its replicas have caught up", () =>
-  withCluster(3, async (cluster) => {
+  inVirtualTime(async ({ cluster }) => {
     cluster.isolate(3); // so the space cannot elect a leader
-    await cluster.leader([1, 2]);
+    await cluster.agreedLeader([1, 2]);
     const created = await send(cluster.at(1).url, "POST /v1/spaces", { body: { name: "a", voters: [1, 3] } });
     for (const { answer } of [created, await send(cluster.at(1).url, "GET /v1/spaces/a")])
       expect({ ...answer, term: typeof answer.term }).toMatchObject({ term: "number", revision: 1, keys: 0, bytes: 0 });

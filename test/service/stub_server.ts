@@ -2,10 +2,10 @@
 import { ServerResponse } from "../../src/net/http/response.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
-import type { HttpServer, ServerWebSocket } from "../../src/net/http/types.ts";
+import type { HttpServer, ServerWebSocket, ServeOptions } from "../../src/net/http/types.ts";
 import { decodeRequest, writeError, writeResponseHeader } from "../../src/wire/mod.ts";
 import type { RpcRequest, RpcStatus } from "../../src/wire/mod.ts";
-import { serve } from "./service_cluster.ts";
+import { serve } from "../helpers/runtime.ts";
 
 /** What the server does with a request. */
 export type Behaviour = (socket: ServerWebSocket, request: RpcRequest) => void;
@@ -19,39 +19,44 @@ export class StubServer {
   statusMs = 0;
   clusterId = "0";
 
-  private constructor(readonly server: HttpServer) {}
+  /** Null unless it listens on a real port. */
+  server: HttpServer | null = null;
+
+  constructor(private readonly behaviour: Behaviour) {}
+
+  readonly handlers: ServeOptions = {
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: (_request, upgrade) => Promise.resolve(upgrade({}) ?? new ServerResponse(null, { status: 404 })),
+    webSocket: {
+      messageBytesMax: 1_000_000,
+      open: (socket) => {
+        this.opened++;
+        return {
+          message: (data) => {
+            const request = decodeRequest(data);
+            if (request.kind === "status") {
+              if (request.timeoutMs >= this.statusMs) answerStatus(socket, request, this.clusterId);
+              return;
+            }
+            this.requests.push(request);
+            this.behaviour(socket, request);
+          },
+          close: () => undefined,
+        };
+      },
+    },
+  };
 
   static async start(behaviour: Behaviour): Promise<StubServer> {
-    const server = serve({
-      hostname: "127.0.0.1",
-      port: 0,
-      fetch: (_request, upgrade) => Promise.resolve(upgrade({}) ?? new ServerResponse(null, { status: 404 })),
-      webSocket: {
-        messageBytesMax: 1_000_000,
-        open: (socket) => {
-          stub.opened++;
-          return {
-            message: (data) => {
-              const request = decodeRequest(data);
-              if (request.kind === "status") {
-                if (request.timeoutMs >= stub.statusMs) answerStatus(socket, request, stub.clusterId);
-                return;
-              }
-              stub.requests.push(request);
-              behaviour(socket, request);
-            },
-            close: () => undefined,
-          };
-        },
-      },
-    });
-    const stub = new StubServer(server);
-    await server.bound;
+    const stub = new StubServer(behaviour);
+    stub.server = serve(stub.handlers);
+    await stub.server.bound;
     return stub;
   }
 
   get endpoint(): string {
-    return `127.0.0.1:${this.server.port}`;
+    return `127.0.0.1:${this.server?.port}`;
   }
 }
 

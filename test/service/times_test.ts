@@ -1,24 +1,9 @@
 /** Reading by time and retention by age, on whole nodes in virtual time. */
 import { expect, test } from "bun:test";
-import type { Client } from "../../src/client/client.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { shiftWallClock } from "../../src/sim/whole/faults.ts";
 import { wallEpochMs } from "../../src/sim/whole/world/platform.ts";
-import type { WholeCluster } from "../../src/sim/whole/world/whole_cluster.ts";
-import { featureLevels } from "../../src/wire/mod.ts";
-import { inVirtualTime, type VirtualCluster } from "../sim/virtual_cluster.ts";
-
-function withTimes(use: (scene: VirtualCluster & { readonly client: Client }) => Promise<void>): Promise<void> {
-  return inVirtualTime(async (scene) => {
-    const { cluster, newSession } = scene;
-    await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).level === featureLevels.time), 10_000);
-    await use({ ...scene, client: newSession().library });
-  });
-}
-
-function wait({ timeline }: WholeCluster, ms: number): Promise<void> {
-  return new Promise((resolve) => timeline.after(ms, resolve));
-}
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 function failure(call: Promise<unknown>): Promise<string> {
   return call.then(
@@ -28,11 +13,11 @@ function failure(call: Promise<unknown>): Promise<string> {
 }
 
 test("reads take a duration or a timestamp on any node, and an idle cluster writes nothing", () =>
-  withTimes(async ({ cluster, client, leader, follower, newSession }) => {
+  inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
     await client.put("app/a", "1");
-    const first = new Date(wallEpochMs + cluster.timeline.now);
+    const first = new Date(wallEpochMs + world.timeline.now);
     const lastIndex = leader.state.log.lastIndex;
-    await wait(cluster, 10_000);
+    await world.sleep(10_000);
     expect(leader.state.log.lastIndex).toBe(lastIndex);
     await client.put("app/a", "2");
     await client.put("app/b", "3");
@@ -57,7 +42,7 @@ test("reads take a duration or a timestamp on any node, and an idle cluster writ
   }));
 
 test("a user with one permission reads by time in a space, which has its own times", () =>
-  withTimes(async ({ cluster, client, newSession }) => {
+  inVirtualTime(async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     await client.admin.addRole({ name: "app", rights: [{ space: "team", prefix: "app/", access: "readwrite" }] });
     await client.admin.addUser({ name: "alice", password: "alice", roles: ["app"] });
@@ -65,7 +50,7 @@ test("a user with one permission reads by time in a space, which has its own tim
     await client.admin.setAuth(true);
     const alice = newSession({ user: "alice", space: "team" }).library;
     await alice.put("app/a", "1");
-    await wait(cluster, 4000);
+    await world.sleep(4000);
     await alice.put("app/a", "2");
     expect((await alice.get("app/a", { at: "2s" }))?.text).toBe("1");
     expect(await failure(alice.get("other", { at: "2s" }))).toMatch(/^FORBIDDEN/);
@@ -73,18 +58,18 @@ test("a user with one permission reads by time in a space, which has its own tim
   }));
 
 test("history_age retains more than history_revisions, even if the leader's clock jumps ahead", () =>
-  withTimes(async ({ cluster, client, leader }) => {
+  inVirtualTime(async ({ world, client, leader }) => {
     await client.admin.changeSettings({ history_age: "10s", history_revisions: 1 });
     const writeFor = async (seconds: number): Promise<number> => {
       for (let second = 0; second < seconds; second++) {
         await client.put("a", "x".repeat(500));
-        await wait(cluster, 1000);
+        await world.sleep(1000);
       }
       return (await client.history("a")).versions.length;
     };
     expect([10, 11, 12]).toContain(await writeFor(16));
     expect(await client.get("a", { at: "10s" })).not.toBe(null);
-    const undo = shiftWallClock(cluster, leader, 1e10);
+    const undo = shiftWallClock(world, leader, 1e10);
     expect([10, 11, 12]).toContain(await writeFor(3));
     undo();
     await writeFor(1);
@@ -97,15 +82,15 @@ test("history_age retains more than history_revisions, even if the leader's cloc
   }));
 
 test("a new leader keeps the history that is younger than history_age", () =>
-  withTimes(async ({ cluster, client, leader }) => {
+  inVirtualTime(async ({ world, client, leader }) => {
     expect(await failure(client.admin.changeSettings({ history_age: "1M" }))).toMatch(/^INVALID_REQUEST/);
     await client.admin.changeSettings({ history_age: "30s", history_revisions: 1 });
-    for (const ms of [0, 0, 20_000, 0, 0]) await client.put("a", "1").then(() => wait(cluster, ms));
-    cluster.kill(leader);
+    for (const ms of [0, 0, 20_000, 0, 0]) await client.put("a", "1").then(() => world.sleep(ms));
+    world.kill(leader);
     await client.put("a", "1");
-    await wait(cluster, 18_000); // a new leader postpones compaction
+    await world.sleep(18_000); // a new leader postpones compaction
     await client.put("a", "1");
-    await wait(cluster, 100);
+    await world.sleep(100);
     expect((await client.history("a")).compactedRevision).toBe(4);
   }));
 
@@ -124,11 +109,11 @@ const clockFaults: Readonly<Record<string, readonly (number | "write" | "idle" |
 
 for (const [title, steps] of Object.entries(clockFaults)) {
   test(`a read by time is right or rejected after a clock that ${title}`, () =>
-    withTimes(async ({ cluster, client, leader, follower }) => {
-      const nowSecond = (): number => Math.floor((wallEpochMs + cluster.timeline.now) / 1000);
+    inVirtualTime(async ({ world, client, leader, follower }) => {
+      const nowSecond = (): number => Math.floor((wallEpochMs + world.timeline.now) / 1000);
       const written: number[] = [];
       const write = async (): Promise<void> => {
-        await wait(cluster, 1100 - ((wallEpochMs + cluster.timeline.now) % 1000));
+        await world.sleep(1100 - ((wallEpochMs + world.timeline.now) % 1000));
         written.push(nowSecond());
         await client.put("a", "1");
       };
@@ -141,10 +126,10 @@ for (const [title, steps] of Object.entries(clockFaults)) {
       };
       for (const step of ["write", ...steps, "idle"] as const) {
         if (step === "write") await write();
-        else if (step === "kill") cluster.kill(leader);
+        else if (step === "kill") world.kill(leader);
         else if (step === "transfer") await client.admin.transferLeadership(follower.id);
-        else if (step !== "idle") shiftWallClock(cluster, leader, 1000 * step);
-        await wait(cluster, step === "idle" ? 30_000 : 2000);
+        else if (step !== "idle") shiftWallClock(world, leader, 1000 * step);
+        await world.sleep(step === "idle" ? 30_000 : 2000);
       }
       await checkEverySecond();
       for (let count = 0; count < 4; count++) await write();
@@ -154,76 +139,76 @@ for (const [title, steps] of Object.entries(clockFaults)) {
 }
 
 test("a clock that jumps and returns without a write leaves every time readable", () =>
-  withTimes(async ({ cluster, client, leader }) => {
+  inVirtualTime(async ({ world, client, leader }) => {
     await client.put("a", "old");
     for (const offsetMs of [1e10, 0, -1e10, 0]) {
-      shiftWallClock(cluster, leader, offsetMs);
+      shiftWallClock(world, leader, offsetMs);
       await client.delete("missing");
-      await wait(cluster, 2000);
+      await world.sleep(2000);
     }
     await client.put("a", "new");
     for (const at of ["1s", "3s", "5s", "7s"]) expect((await client.get("a", { at }))?.text).toBe("old");
   }));
 
 test("an idle space notices that its leader's clock was set back", () =>
-  withTimes(async ({ cluster, client, newSession }) => {
+  inVirtualTime(async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     const team = newSession({ space: "team" }).library;
     await team.put("a", "old");
-    await wait(cluster, 20_000); // leadership is balanced
-    const undos = cluster.hosts.map((host) => shiftWallClock(cluster, host, 10_000));
+    await world.sleep(20_000); // leadership is balanced
+    const undos = world.hosts.map((host) => shiftWallClock(world, host, 10_000));
     await team.put("a", "new");
-    await wait(cluster, 2000);
+    await world.sleep(2000);
     for (const undo of undos) undo();
-    await wait(cluster, 10_000);
+    await world.sleep(10_000);
     expect(await failure(team.get("a", { at: "8s" }))).toMatch(/^TIME_UNKNOWN .* set back/);
   }));
 
 test("restarts and elections during writes leave the earlier times readable", () =>
-  withTimes(async ({ cluster, client, newSession }) => {
+  inVirtualTime(async ({ world, client, newSession }) => {
     await client.admin.createSpace({ name: "team" });
     const clients = [client, newSession({ space: "team" }).library];
     for (const each of clients) await each.put("a", "old");
-    const at = new Date(wallEpochMs + cluster.timeline.now);
-    await wait(cluster, 2000);
+    const at = new Date(wallEpochMs + world.timeline.now);
+    await world.sleep(2000);
     for (let round = 0; round < 4; round++) {
       const writes = clients.map(async (each) => {
         for (let count = 0; count < 5; count++) await each.put(`k${count}`, "1", { ttlMs: 1000 });
       });
-      await wait(cluster, 3 * round);
-      for (const host of cluster.hosts)
-        if (host.node !== null && (round % 2 === 0 || host === cluster.leader)) cluster.kill(host);
+      await world.sleep(3 * round);
+      for (const host of world.hosts)
+        if (host.node !== null && (round % 2 === 0 || host === world.leader)) world.kill(host);
       await Promise.all(writes);
     }
     for (const each of clients) expect(await each.revision({ at })).toBe(2);
   }));
 
 test("a follower with a wrong clock uses the leader's, and a leader with a wrong clock rejects reads by time", () =>
-  withTimes(async ({ cluster, client, leader, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, client, leader, follower, other, newSession }) => {
     const session = newSession();
     const get = async (host, query: string): Promise<string> =>
       new TextDecoder().decode((await session.http(host, { method: "GET", path: `/v1/kv/a?${query}` })).body);
     const writeBoth = async (): Promise<string> => {
       await client.put("a", "good");
-      await wait(cluster, 15_000);
+      await world.sleep(15_000);
       await client.put("a", "bad");
-      return new Date(wallEpochMs + cluster.timeline.now - 7000).toISOString();
+      return new Date(wallEpochMs + world.timeline.now - 7000).toISOString();
     };
     for (const offsetMs of [-20_000, 3_600_000]) {
-      const undo = shiftWallClock(cluster, follower, offsetMs);
+      const undo = shiftWallClock(world, follower, offsetMs);
       for (const at of [await writeBoth(), "7s"])
-        for (const host of cluster.hosts) expect(await get(host, `at=${at}`)).toBe("good");
+        for (const host of world.hosts) expect(await get(host, `at=${at}`)).toBe("good");
       undo();
     }
     other.sleep();
     expect(await get(leader, `at=${await writeBoth()}`)).toBe("good");
     other.wakeUp();
 
-    shiftWallClock(cluster, leader, -20_000);
+    shiftWallClock(world, leader, -20_000);
     await writeBoth();
     await writeBoth();
     const at = await writeBoth();
-    for (const host of cluster.hosts)
+    for (const host of world.hosts)
       expect(await failure(get(host, `at=${at}`))).toMatch(
         `node ${leader.id}, and of the other reachable nodes differ by 20 s`,
       );

@@ -3,15 +3,15 @@ import { expect, test } from "bun:test";
 import { AuthenticateRequest, AuthenticateResponse } from "../../src/protocols/etcd/proto/auth_messages.ts";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { linksBetween } from "../../src/sim/world/links.ts";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const denied = "etcdserver: invalid auth token";
 
 function withToken(use) {
   return inVirtualTime(async (scene) => {
-    const { cluster, leader, newSession } = scene;
+    const { world, leader, newSession } = scene;
     const root = newSession({ user: "root" });
-    const admin = (method, path, body) => root.http(cluster.leader, { method, path, body: JSON.stringify(body) });
+    const admin = (method, path, body) => root.http(world.leader, { method, path, body: JSON.stringify(body) });
     for (const name of ["root", "alice"]) await admin("POST", "/v1/users", { name, password: name });
     await admin("POST", "/v1/auth", { enabled: true });
     await root.library.lease.grant({ id: 7, ttlMs: 600_000 });
@@ -25,8 +25,8 @@ function withToken(use) {
         (error) => error.message,
       );
     const pass = async (minutes) => {
-      await cluster.sleep(1500);
-      for (const host of cluster.hosts) cluster.stateOf(host).wallOffsetMs += minutes * 60_000;
+      await world.sleep(1500);
+      for (const host of world.hosts) world.stateOf(host).wallOffsetMs += minutes * 60_000;
     };
     const workOn = async (host) => {
       for (let round = 0; round < 3; round++) {
@@ -36,9 +36,9 @@ function withToken(use) {
     };
     const restart = async (...hosts) => {
       for (const host of hosts) host.boot();
-      await cluster.until(() => hosts.every((host) => cluster.wholeNodeOf(host)?.service), 10_000);
+      await world.until(() => hosts.every((host) => world.wholeNodeOf(host)?.service), 10_000);
     };
-    for (const { id } of cluster.hosts) cluster.lost.add(id); // no host restarts by itself
+    for (const { id } of world.hosts) world.lost.add(id); // no host restarts by itself
     await use({ ...scene, admin, renew, pass, workOn, restart });
   });
 }
@@ -60,10 +60,10 @@ test("a member that was down accepts the token as soon as it has started", () =>
   }));
 
 test("a member that is cut off reports an outage instead of a denial, and accepts the token afterwards", () =>
-  withToken(async ({ cluster, leader, follower, other, renew, workOn }) => {
+  withToken(async ({ world, leader, follower, other, renew, workOn }) => {
     expect(await renew(other)).toBe(600);
     const links = linksBetween([other.id], [leader.id, follower.id]);
-    const cuts = [cluster.sockets.blocked.add(links), cluster.network.cuts.add(links)];
+    const cuts = [world.sockets.blocked.add(links), world.network.cuts.add(links)];
     await workOn(follower);
     expect(await renew(other)).toBe("etcdserver: no leader");
     for (const heal of cuts) heal();
@@ -71,21 +71,21 @@ test("a member that is cut off reports an outage instead of a denial, and accept
   }));
 
 test("the token survives a restart of all members", () =>
-  withToken(async ({ cluster, follower, other, renew, workOn, restart }) => {
+  withToken(async ({ world, follower, other, renew, workOn, restart }) => {
     await workOn(follower);
-    for (const host of cluster.hosts) cluster.kill(host);
-    await restart(...cluster.hosts);
+    for (const host of world.hosts) world.kill(host);
+    await restart(...world.hosts);
     expect(await renew(other)).toBe(600);
   }));
 
 test("an idle token expires on every member, and a restart does not revive it", () =>
-  withToken(async ({ cluster, follower, other, renew, workOn, pass, restart }) => {
+  withToken(async ({ world, follower, other, renew, workOn, pass, restart }) => {
     await workOn(follower);
     await pass(21);
-    cluster.kill(other);
+    world.kill(other);
     expect(await renew(follower)).toBe(denied);
     await restart(other);
-    for (const host of cluster.hosts) expect(await renew(host)).toBe(denied);
+    for (const host of world.hosts) expect(await renew(host)).toBe(denied);
   }));
 
 for (const [change, requests] of Object.entries({
@@ -94,9 +94,9 @@ for (const [change, requests] of Object.entries({
   "enabling authentication again": [false, true].map((enabled) => ["POST", "/v1/auth", { enabled }]),
 }))
   test(`${change} ends a token that is in use`, () =>
-    withToken(async ({ cluster, follower, admin, renew, workOn }) => {
+    withToken(async ({ world, follower, admin, renew, workOn }) => {
       await workOn(follower);
       for (const request of requests) await admin(...request);
-      await cluster.sleep(100);
-      for (const host of cluster.hosts) expect(await renew(host)).toBe(denied);
+      await world.sleep(100);
+      for (const host of world.hosts) expect(await renew(host)).toBe(denied);
     }));

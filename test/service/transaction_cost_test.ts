@@ -1,7 +1,7 @@
 /** The leader keeps transactions that would visit too many keys out of the log. All times are virtual. */
 import { expect, test } from "bun:test";
 import { TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
-import { inVirtualTime } from "../sim/virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const times = (count, item) => Array.from({ length: count }, () => item);
 const outcomeOf = (call) =>
@@ -48,14 +48,14 @@ test("every protocol rejects an expensive transaction, and no other call of its 
   }));
 
 test("the verdict waits for earlier puts that are not applied yet", () =>
-  inVirtualTime(async ({ cluster, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, follower, other, newSession }) => {
     const [writer, first, second] = [newSession().library, newSession().library, newSession().library];
     for (const client of [writer, first, second]) await client.put("a", "1");
     for (const host of [follower, other]) host.sleep();
     const puts = fill(writer, 1000);
-    await cluster.sleep(100);
+    await world.sleep(100);
     const calls = [first.txn(comparisons(10)), second.txn(comparisons(10, "unused")), writer.put("a", "2"), puts];
-    await cluster.sleep(100);
+    await world.sleep(100);
     for (const host of [follower, other]) host.wakeUp();
     expect(await Promise.all(calls.map(outcomeOf))).toEqual([tooLarge, "ok", "ok", "ok"]);
   }));

@@ -1,9 +1,10 @@
 /** A cluster with users for tests: root, one that reads, one that writes, and one without a role. */
-import { digestOf } from "../../src/auth/passwords.ts";
+import { digestOf, scryptHasher } from "../../src/auth/passwords.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { featureLevels, type RulesChange, writeLevel, writeRules } from "../../src/wire/mod.ts";
-import { type ServiceCluster, until } from "./service_cluster.ts";
+import type { TestNode } from "../cluster/single_node.ts";
+import { until } from "../helpers/until.ts";
 
 export const passwords = { root: "r00t", reader: "rrr", writer: "www", nobody: "nnn" } as const;
 export type UserName = keyof typeof passwords;
@@ -46,7 +47,7 @@ export function errorIn(answer: Readonly<Record<string, unknown>>): {
 const cost = { log2N: 4, r: 8, p: 1 };
 
 /** The changes that make the users, who may do with the keys under app/ what their names say, and enforce them. */
-export async function usersAndRoles(): Promise<readonly RulesChange[]> {
+export async function usersAndRoles(hasher = scryptHasher): Promise<readonly RulesChange[]> {
   const app = { space: "default", start: bytes("app/"), end: bytes("app0") };
   const changes: RulesChange[] = [
     { kind: "addRole", name: "reading" },
@@ -55,7 +56,11 @@ export async function usersAndRoles(): Promise<readonly RulesChange[]> {
     { kind: "allow", name: "writing", right: { ...app, access: "readwrite" } },
   ];
   for (const [name, password] of Object.entries(passwords))
-    changes.push({ kind: "addUser", name, secret: await digestOf(password, cost) });
+    changes.push({
+      kind: "addUser",
+      name,
+      secret: await (hasher === scryptHasher ? digestOf(password, cost) : hasher.digestOf(password)),
+    });
   return [
     ...changes,
     { kind: "giveRole", name: "root", role: "root" },
@@ -65,15 +70,14 @@ export async function usersAndRoles(): Promise<readonly RulesChange[]> {
   ];
 }
 
-/** Gives the cluster its users, and waits until every node knows them. */
-export async function enableUsers(cluster: ServiceCluster): Promise<void> {
-  const changes = await usersAndRoles();
-  const { node } = await cluster.leader();
+/** Gives the cluster its users, and waits until `followers` know them too. */
+export async function enableUsers({ node, service }: TestNode, ...followers: readonly TestNode[]): Promise<void> {
+  const changes = await usersAndRoles(service.context.platform.passwords);
   const writer = new ByteWriter();
   writeLevel(writer, featureLevels.users);
   writeRules(writer, changes);
   node.write(0, { commands: writer.take(), count: 2 }, () => undefined);
-  await until(() => cluster.nodes.every((one) => one.node.rules(0).enabled));
+  await until(() => [{ node }, ...followers].every((one) => one.node.rules(0).enabled));
 }
 
 function bytes(text: string): Uint8Array {

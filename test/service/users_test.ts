@@ -1,16 +1,17 @@
 /** Users, roles and permissions on real service ports. */
 import { describe, expect, test } from "bun:test";
 import type { AuditLog } from "../../src/auth/audit_log.ts";
-import { withCluster } from "./service_cluster.ts";
 import { basic, enableUsers, errorIn, passwords, send } from "./users.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 const key = (name: string): string => `/v1/kv?key=${encodeURIComponent(name)}`;
 
 describe("a cluster with users", () => {
-  test("authorizes requests by role on any node, and names the missing permission", async () => {
-    await withCluster(3, async (cluster) => {
-      await enableUsers(cluster);
-      const nodes = [await cluster.leader(), await cluster.follower()];
+  test("authorizes requests by role on any node, and names the missing permission", () =>
+    inVirtualTime(async ({ cluster, leader, follower }) => {
+      await enableUsers(leader, ...cluster.nodes);
+      const nodes = [leader, follower];
       for (const { url } of nodes) {
         const ask = (call: string, user: string, body?: unknown) => send(url, call, { headers: basic(user), body });
         expect((await send(url, `GET ${key("app/a")}`)).status).toBe(401);
@@ -30,13 +31,12 @@ describe("a cluster with users", () => {
         expect((await ask(`GET /v1/kv`, "root")).status).toBe(200);
         expect((await ask(`GET /v1/users`, "writer")).status).toBe(403);
       }
-    });
-  });
+    }));
 
   test("suggests granting a missing permission to the user's role, or to a new role if there is none", () =>
-    withCluster(1, async (cluster) => {
-      await enableUsers(cluster);
-      const { url } = await cluster.leader();
+    withSingleNode(async (single) => {
+      await enableUsers(single);
+      const { url } = single;
       const denial = async (user: string) =>
         (await send(url, `PUT ${key("b")}`, { headers: basic(user) })).answer["error"];
       expect(await denial("reader")).toMatchObject({
@@ -51,10 +51,10 @@ describe("a cluster with users", () => {
       });
     }));
 
-  test("shows machine details only to root", async () => {
-    await withCluster(1, async (cluster) => {
-      await enableUsers(cluster);
-      const { url } = await cluster.leader();
+  test("shows machine details only to root", () =>
+    withSingleNode(async (single) => {
+      await enableUsers(single);
+      const { url } = single;
       const seen = async (user: string): Promise<readonly string[]> => {
         const { status, answer } = await send(url, "GET /v1/machine?sync=true", { headers: basic(user) });
         expect(status).toBe(200);
@@ -63,14 +63,13 @@ describe("a cluster with users", () => {
       expect(await seen("nobody")).toEqual(["node_id", "time"]);
       const all = await seen("root");
       for (const name of ["host", "start", "disk", "sync_ms"]) expect(all).toContain(name);
-    });
-  });
+    }));
 
-  test("issues tokens that every node accepts until the password changes", async () => {
-    await withCluster(3, async (cluster) => {
-      await enableUsers(cluster);
-      const { url } = await cluster.follower();
-      const other = (await cluster.leader()).url;
+  test("issues tokens that every node accepts until the password changes", () =>
+    inVirtualTime(async ({ cluster, leader, follower }) => {
+      await enableUsers(leader, ...cluster.nodes);
+      const { url } = follower;
+      const other = leader.url;
       const signed = await send(url, "POST /v1/auth/token", { body: { user: "reader", password: passwords.reader } });
       expect(signed).toMatchObject({
         status: 200,
@@ -86,15 +85,14 @@ describe("a cluster with users", () => {
       expect(
         (await send(url, "PATCH /v1/users/reader", { headers: basic("writer"), body: { password: "x" } })).status,
       ).toBe(403);
-    });
-  });
+    }));
 
-  test("always keeps at least one user with the root role", async () => {
-    await withCluster(1, async (cluster) => {
-      const { url } = await cluster.leader();
+  test("always keeps at least one user with the root role", () =>
+    withSingleNode(async (single) => {
+      const { url } = single;
       const early = await send(url, "POST /v1/auth", { body: { enabled: true } });
       expect(errorIn(early.answer).message).toBe("Cannot enable authentication: no user has the role root");
-      await enableUsers(cluster);
+      await enableUsers(single);
       const headers = basic("root");
       for (const [call, body] of [
         ["DELETE /v1/users/root", undefined],
@@ -111,8 +109,7 @@ describe("a cluster with users", () => {
       );
       expect((await send(url, "POST /v1/auth", { headers, body: { enabled: false } })).status).toBe(200);
       expect((await send(url, "GET /v1/kv")).status).toBe(200);
-    });
-  });
+    }));
 });
 
 test("the audit log records changes and denials with their user, but no values or secrets", async () => {
@@ -122,44 +119,39 @@ test("the audit log records changes and denials with their user, but no values o
     record: (event: string, facts: object) => void lines.push({ event, ...facts }),
     countUnauthenticated: (from: string, facts: object) => void lines.push({ event: "stranger", from, ...facts }),
   } as unknown as AuditLog;
-  await withCluster(
-    1,
-    async (cluster) => {
-      await enableUsers(cluster);
-      const { url } = await cluster.leader();
-      const ask = (call: string, user: string, body?: unknown) => send(url, call, { headers: basic(user), body });
-      await ask("PUT /v1/kv?key=app/a", "writer", "topsecret");
-      await ask("PUT /v1/kv?key=b", "writer", "topsecret");
-      await send(url, "GET /v1/kv", { headers: basic("writer", "topsecret") });
-      await ask("PATCH /v1/users/reader", "root", { password: "topsecret", grant: ["writing"] });
-      await ask("PATCH /v1/settings", "root", { history_revisions: 77 });
-      const who = { user: "root", from: "127.0.0.1" };
-      expect(lines.filter(({ event, user }) => event !== "leader" && user !== null)).toMatchObject([
-        {
-          event: "write",
-          user: "writer",
-          from: "127.0.0.1",
-          space: "default",
-          operations: [{ op: "put", key: "app/a" }],
-          outcome: "ok",
-          revision: 2,
-        },
-        { event: "refused", user: "writer", request: "PUT /v1/kv" },
-        { event: "stranger", from: "127.0.0.1", request: "GET /v1/kv" },
-        {
-          ...who,
-          event: "users",
-          changes: [
-            { change: "giveRole", user: "reader", role: "writing" },
-            { change: "setPassword", user: "reader" },
-          ],
-          outcome: "ok",
-        },
-        { ...who, event: "settings", settings: { history_revisions: 77 }, outcome: "ok" },
-      ]);
-      expect(JSON.stringify(lines)).not.toContain("topsecret");
-    },
-    {},
-    { audit },
-  );
+  await withSingleNode({ audit }, async (single) => {
+    await enableUsers(single);
+    const { url } = single;
+    const ask = (call: string, user: string, body?: unknown) => send(url, call, { headers: basic(user), body });
+    await ask("PUT /v1/kv?key=app/a", "writer", "topsecret");
+    await ask("PUT /v1/kv?key=b", "writer", "topsecret");
+    await send(url, "GET /v1/kv", { headers: basic("writer", "topsecret") });
+    await ask("PATCH /v1/users/reader", "root", { password: "topsecret", grant: ["writing"] });
+    await ask("PATCH /v1/settings", "root", { history_revisions: 77 });
+    const who = { user: "root", from: "127.0.0.1" };
+    expect(lines.filter(({ event, user }) => event !== "leader" && user !== null)).toMatchObject([
+      {
+        event: "write",
+        user: "writer",
+        from: "127.0.0.1",
+        space: "default",
+        operations: [{ op: "put", key: "app/a" }],
+        outcome: "ok",
+        revision: 2,
+      },
+      { event: "refused", user: "writer", request: "PUT /v1/kv" },
+      { event: "stranger", from: "127.0.0.1", request: "GET /v1/kv" },
+      {
+        ...who,
+        event: "users",
+        changes: [
+          { change: "giveRole", user: "reader", role: "writing" },
+          { change: "setPassword", user: "reader" },
+        ],
+        outcome: "ok",
+      },
+      { ...who, event: "settings", settings: { history_revisions: 77 }, outcome: "ok" },
+    ]);
+    expect(JSON.stringify(lines)).not.toContain("topsecret");
+  });
 });

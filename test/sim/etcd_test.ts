@@ -3,11 +3,11 @@ import { expect, test } from "bun:test";
 import { MemberRemoveRequest, MemberRemoveResponse } from "../../src/protocols/etcd/proto/cluster_messages.ts";
 import { PutRequest, PutResponse, TxnRequest, TxnResponse } from "../../src/protocols/etcd/proto/kv_messages.ts";
 import { healthyConditions } from "../../src/sim/world/network.ts";
-import { inVirtualTime } from "./virtual_cluster.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 
 test("a nested transaction whose key keeps changing fails after the request timeout, without effect", () =>
-  inVirtualTime(async ({ cluster, follower, newSession }) => {
-    cluster.network.conditions = healthyConditions(40); // fewer writes fit into the timeout
+  inVirtualTime(async ({ world, follower, newSession }) => {
+    world.network.conditions = healthyConditions(40); // fewer writes fit into the timeout
     const { library } = newSession();
     let isDone = false;
     const writers = [1, 2, 3].map(async () => {
@@ -37,12 +37,12 @@ test("a removal that would lose the quorum fails with unhealthy cluster", () =>
   }));
 
 test("after a crash, the only voter serves no stale read without the writes that it has acknowledged", () =>
-  inVirtualTime(async ({ cluster, leader, follower, other, newSession }) => {
+  inVirtualTime(async ({ world, leader, follower, other, newSession }) => {
     const remove = ["/etcdserverpb.Cluster/MemberRemove", MemberRemoveRequest, MemberRemoveResponse] as const;
     for (const { id } of [follower, other]) await newSession().etcd(leader, remove, { ID: id });
     const key = Buffer.from("k");
     await newSession().etcd(leader, ["/etcdserverpb.KV/Put", PutRequest, PutResponse], { key });
     leader.crash();
-    await cluster.until(() => leader.node?.catchUpOf(0) === "current", 10_000); // it restarts by itself
+    await world.until(() => leader.node?.catchUpOf(0) === "current", 10_000); // it restarts by itself
     expect(leader.node.view(0).revision).toBe(2);
   }));

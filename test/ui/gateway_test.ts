@@ -7,8 +7,12 @@ import type { NodeReport } from "../../src/api/node_status.ts";
 import { plainHttp } from "../../src/client/security.ts";
 import { ServerResponse } from "../../src/net/http/response.ts";
 import { sendRaw } from "../service/raw_client.ts";
-import { serve, withCluster } from "../service/service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "../service/users.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { serve } from "../helpers/runtime.ts";
+import type { ServeOptions } from "../../src/net/http/types.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 
 interface Opened {
   readonly gateway: Gateway;
@@ -17,11 +21,18 @@ interface Opened {
 }
 
 const connect = (url: string, authorization: string | null): Promise<Forwarder> =>
-  Forwarder.connect({ endpoints: [new URL(url).host], security: plainHttp, authorization }, performance.now() + 30_000);
+  Forwarder.connect(
+    { endpoints: [new URL(url).host], security: plainHttp, authorization },
+    systemPlatform.clock.now() + 30_000,
+  );
 
-async function withGateway(forwarder: Forwarder, use: (opened: Opened) => Promise<void>): Promise<void> {
+async function withGateway(
+  forwarder: Forwarder,
+  use: (opened: Opened) => Promise<void>,
+  runtime = { serve },
+): Promise<void> {
   const gateway = await Gateway.start({
-    runtime: { serve },
+    runtime,
     port: 0,
     forwarder,
     demoSecret: null,
@@ -38,10 +49,9 @@ async function signIn({ origin, ticket }: Opened): Promise<Record<string, string
 }
 
 test("a ticket signs in once, and nothing is forwarded without a session", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    await enableUsers(cluster);
-    await withGateway(await connect(cluster.one.url, basic("writer").authorization), async (opened) => {
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    await withGateway(await connect(single.url, basic("writer").authorization), async (opened) => {
       const { gateway, origin, ticket } = opened;
       const statusOf = async (call: string, headers = {}): Promise<number> =>
         (await send(origin, call, { headers })).status;
@@ -72,15 +82,13 @@ test("a ticket signs in once, and nothing is forwarded without a session", () =>
       expect(await statusOf("PUT /v1/kv/app/a", { ...headers, "if-none-match": "*" })).toBe(412);
       expect(await statusOf("PUT /v1/kv/other", headers)).toBe(403);
     });
-    const failure = await connect(cluster.one.url, basic("writer", "wrong").authorization).catch(
-      (error: unknown) => error,
-    );
+    const failure = await connect(single.url, basic("writer", "wrong").authorization).catch((error: unknown) => error);
     expect(failure).toMatchObject({ code: "UNAUTHORIZED" });
   }));
 
 test("the gateway rejects other hosts and origins, even with a session", () =>
-  withCluster(1, async (cluster) => {
-    await withGateway(await connect((await cluster.leader()).url, null), async (opened) => {
+  withSingleNode(async ({ url }) => {
+    await withGateway(await connect(url, null), async (opened) => {
       const { host, port } = new URL(opened.origin);
       const statusOf = async (line: string, ...headers: readonly string[]): Promise<string> => {
         const request = [`${line} HTTP/1.1`, ...headers, "Connection: close", "", ""].join("\r\n");
@@ -110,49 +118,44 @@ test("the gateway rejects other hosts and origins, even with a session", () =>
   }));
 
 test("the gateway fails over to other members, but repeats no write and writes to no other cluster", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const [first, second] = cluster.nodes.filter(({ node }) => node.view(0).leader !== node.id);
-    if (first === undefined || second === undefined) throw new Error("the cluster has no two followers");
-    await withGateway(await connect(first.url, null), async (opened) => {
+  inVirtualTime(async ({ cluster, world, follower: first, other: second }) => {
+    const { process } = world.newClient("gateway");
+    world.sockets.names.set("127.0.0.1", process.address);
+    const serveVirtually = (options: ServeOptions) => {
+      process.ports.set(8000, { options });
+      return { port: 8000, bound: Promise.resolve(), connections: 0, stop: () => Promise.resolve() };
+    };
+    const use = async (opened: Opened): Promise<void> => {
       const headers = await signIn(opened);
       const call = (line: string): ReturnType<typeof send> => send(opened.origin, line, { headers });
       expect((await call("GET /v1/nodes")).answer["asked"]).toBe(first.id);
       expect((await call(`GET /nodes/${second.id}/v1/nodes`)).answer["asked"]).toBe(second.id);
 
-      const { port } = first.service;
-      await first.service.stop();
       let clusterId = first.node.clusterId;
       const writes: string[] = [];
-      const successor = serve({
-        hostname: "127.0.0.1",
-        port,
+      await cluster.setHandlers(first.id, {
+        ...cluster.handlersOf(first.id),
         fetch({ method }) {
           if (method !== "GET") writes.push(clusterId);
           // Without these headers, the response to a write counts as lost.
           const identity = method === "GET" ? { "x-proa-node": "1", "x-proa-cluster": clusterId } : {};
           return Promise.resolve(new ServerResponse("{}", { headers: identity }));
         },
-        webSocket: { messageBytesMax: 0, open: () => ({ message: () => undefined, close: () => undefined }) },
       });
-      try {
-        await successor.bound;
-        expect(errorIn((await call("PUT /v1/kv/lost")).answer).code).toBe("OUTCOME_UNKNOWN");
-        expect((await call("GET /v1/kv/lost")).status).toBe(404);
-        clusterId = "f".repeat(32);
-        expect((await call(`PUT /nodes/${first.id}/v1/kv/a`)).status).toBe(502);
-        expect((await call(`GET /nodes/${first.id}/v1/nodes`)).status).toBe(502);
-        expect(writes).toEqual([first.node.clusterId]);
-      } finally {
-        await successor.stop();
-      }
+      expect(errorIn((await call("PUT /v1/kv/lost")).answer).code).toBe("OUTCOME_UNKNOWN");
+      expect((await call("GET /v1/kv/lost")).status).toBe(404);
+      clusterId = "f".repeat(32);
+      expect((await call(`PUT /nodes/${first.id}/v1/kv/a`)).status).toBe(502);
+      expect((await call(`GET /nodes/${first.id}/v1/nodes`)).status).toBe(502);
+      expect(writes).toEqual([first.node.clusterId]);
+      await cluster.setHandlers(first.id, null);
       expect((await call("PUT /v1/kv/a")).status).toBe(200);
-    });
+    };
+    await withGateway(await connect(first.url, null), use, { serve: serveVirtually });
   }));
 
 test("the gateway asks for a restart once the endpoints belong to another cluster", () =>
-  withCluster(1, async (cluster) => {
-    const { url, service } = await cluster.leader();
+  withSingleNode(async ({ url, service }) => {
     const report = await (await fetch(`${url}/api/status`)).json();
     const reported: string[] = [];
     const connection = { endpoints: [new URL(url).host], security: plainHttp, authorization: null };

@@ -10,7 +10,6 @@ import { ServerResponse } from "../../../src/net/http/response.ts";
 import { TimeSlice } from "../../../src/net/http/time_slice.ts";
 import type { ServeOptions } from "../../../src/net/http/types.ts";
 import { type GrpcMethod, serveHttp2 } from "../../../src/net/http2/mod.ts";
-import { serve, until } from "../../service/service_cluster.ts";
 import { limits } from "../http2/fake_socket.ts";
 import { passDeadline, SlowWork } from "./slow_input.ts";
 import {
@@ -25,6 +24,8 @@ import {
   RawClient,
   webSocketFrame,
 } from "./wire_bytes.ts";
+import { serve } from "../../helpers/runtime.ts";
+import { until } from "../../helpers/until.ts";
 
 const ignore = (): void => undefined;
 

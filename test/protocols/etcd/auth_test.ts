@@ -23,7 +23,7 @@ import {
 } from "../../../src/protocols/etcd/proto/auth_messages.ts";
 import { SnapshotRequest, SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { WatchRequest, WatchResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { bytes, EtcdClient, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
+import { bytes, type EtcdClient, onEtcd, text, withEtcdNode, withEtcdCluster } from "./etcd_cluster.ts";
 import { is, opGet, put, range, txn } from "./kv_calls.ts";
 import { enableUsers } from "./more_calls.ts";
 
@@ -69,7 +69,7 @@ async function ask(client: EtcdClient, method: keyof typeof calls, request: Answ
 async function signIn(client: EtcdClient, name: string, password: string): Promise<EtcdClient> {
   const answer = await ask(client, "Authenticate", { name, password });
   if (typeof answer === "string") throw new Error(answer);
-  return EtcdClient.connect(Number(new URL(client.url).port), { token: String(answer["token"]) });
+  return client.withMetadata({ token: String(answer["token"]) });
 }
 
 const allow = (permType: number, key: string, end = ""): Answers => ({
@@ -155,7 +155,7 @@ test("users authenticate to get a token, and their roles determine their access"
       expect(await ask(ada, "AuthEnable")).toBe(denied);
       expect(await ask(ada, "AuthDisable")).toBe(denied);
 
-      const wrong = await EtcdClient.connect(Number(new URL(client.url).port), { token: "wrong" });
+      const wrong = await client.withMetadata({ token: "wrong" });
       expect(await ask(wrong, "UserList")).toBe("invalid auth token");
       const snapshot = wrong.open("etcdserverpb.Maintenance/Snapshot", [SnapshotRequest, SnapshotResponse]);
       snapshot.send({});
@@ -226,7 +226,7 @@ test("permissions are returned as granted, including a permission on the empty k
   }));
 
 test("invalid password hashes and unknown permission types are rejected", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     expect(await ask(client, "AuthStatus")).toMatchObject({ enabled: false });
     for (const hash of ["$2a", bcryptHash.replace("$04$", "$13$")])
       expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(hash) })).toContain(
@@ -238,7 +238,7 @@ test("invalid password hashes and unknown permission types are rejected", () =>
   }));
 
 test("a user signs in with a hashed password, and cannot with an empty one", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     expect(await ask(client, "UserAdd", { name: "ada", hashedPassword: btoa(bcryptHash) })).toBe(done);
     expect(await ask(client, "UserAdd", { name: "bob", password: "" })).toBe(done);
     await enableUsers(client);
@@ -247,7 +247,7 @@ test("a user signs in with a hashed password, and cannot with an empty one", () 
   }));
 
 test("the role root is listed only between its addition and its deletion", () =>
-  withEtcd(3, async (client, { clients }) => {
+  withEtcdCluster(async (client, { clients }) => {
     const lists = () => Promise.all(clients.map(async (node) => (await ask(node, "RoleList"))["roles"].join()));
     await ask(client, "RoleAdd", { name: "web" });
     expect(await lists()).toEqual(["web", "web", "web"]);

@@ -2,13 +2,13 @@
 import { expect, test } from "bun:test";
 import { Clients } from "../../../src/protocols/etcd/clients.ts";
 import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
-import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers } from "../../service/users.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
 
 test("a token is cached, but an oversized token and a password are not", () =>
-  withCluster(1, async (cluster) => {
-    const { context } = (await cluster.leader()).service;
-    await enableUsers(cluster);
+  withSingleNode(async (single) => {
+    const { context } = single.service;
+    await enableUsers(single);
     const { contextOf } = new Clients(context, { settings: etcdSettings({}) });
     const isCached = (token: string): boolean => {
       const call = { metadata: (name: string) => (name === "token" ? token : null), client: { address: "127.0.0.1" } };

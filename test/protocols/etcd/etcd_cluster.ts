@@ -1,26 +1,33 @@
 /** Nodes with the API of etcd, and a client that calls it as those of etcd do, for the tests in this folder. */
 import process from "node:process";
-import { type EtcdServer, startEtcdServer } from "../../../src/protocols/etcd/mod.ts";
+import { startEtcdServer } from "../../../src/protocols/etcd/mod.ts";
 import { decodeMessage, writeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { DeleteRangeRequest, DeleteRangeResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import type { Fields, MessageOf, MessageType } from "../../../src/protocols/etcd/proto/schema.ts";
 import type { EtcdOptions } from "../../../src/protocols/etcd/settings.ts";
 import { GrpcClient, type GrpcError, type OpenCall } from "../../../src/net/http2/mod.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { silentLogger } from "../../../src/lib/logger.ts";
-import { listen, serve, ServiceCluster } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { type Scene, inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { connectGrpc } from "../../cluster/virtual_network.ts";
+import { serve, listen } from "../../helpers/runtime.ts";
 
 export type Request<Q extends Fields> = Partial<MessageOf<MessageType<Q>>>;
 
 export class EtcdClient {
   private constructor(
     readonly grpc: GrpcClient,
-    /** `http://127.0.0.1:port`. */
     readonly url: string,
+    /** Opens a new connection to the same node that sends `metadata` with every call. */
+    readonly withMetadata: (metadata: Readonly<Record<string, string>>) => Promise<EtcdClient>,
   ) {}
 
-  static async connect(port: number, metadata: Readonly<Record<string, string>> = {}): Promise<EtcdClient> {
-    return new EtcdClient(await GrpcClient.connect({ host: "127.0.0.1", port, metadata }), `http://127.0.0.1:${port}`);
+  static async connect(
+    port: number,
+    { host = "127.0.0.1", metadata = {}, dial = GrpcClient.connect } = {},
+  ): Promise<EtcdClient> {
+    const again = (other: object) => EtcdClient.connect(port, { host, dial, metadata: other });
+    return new EtcdClient(await dial({ host, port, metadata }), `http://${host}:${port}`, again);
   }
 
   /** Rejects with a {@link GrpcError}. */
@@ -37,11 +44,6 @@ export class EtcdClient {
     [request, response]: readonly [MessageType<Q>, MessageType<S>],
   ): EtcdStream<Q, S> {
     return new EtcdStream(this.grpc, `/${path}`, request, response);
-  }
-
-  /** A new connection to the same node that sends `metadata` with every call. */
-  with(metadata: Readonly<Record<string, string>>): Promise<EtcdClient> {
-    return EtcdClient.connect(Number(new URL(this.url).port), metadata);
   }
 
   close(): void {
@@ -115,7 +117,7 @@ const realPort = Number(process.env["REAL_ETCD_PORT"] ?? 0);
 
 /** Runs `use` with a client of one node. */
 export async function onEtcd(use: (client: EtcdClient) => Promise<void>): Promise<void> {
-  if (realPort === 0) return withEtcd(1, use);
+  if (realPort === 0) return withEtcdNode(use);
   const client = await EtcdClient.connect(realPort);
   await client.call("etcdserverpb.KV/DeleteRange", [DeleteRangeRequest, DeleteRangeResponse], {
     key: all,
@@ -127,44 +129,31 @@ export async function onEtcd(use: (client: EtcdClient) => Promise<void>): Promis
 /** With itself as the end it stands for every key. */
 export const all = Uint8Array.of(0);
 
-/** Runs `use` with a client of a node that does not lead, or of the only one; `all` has one for each node. */
-export async function withEtcd(
-  size: number,
-  use: (
-    client: EtcdClient,
-    all: { readonly cluster: ServiceCluster; readonly clients: readonly EtcdClient[] },
-  ) => Promise<void>,
-  settings: EtcdOptions = {},
+type Body<More> = (client: EtcdClient, more: More) => Promise<void>;
+
+/** Runs `use` with a client of a single node, over a real socket. */
+export function withEtcdNode(use: Body<TestNode>, settings: EtcdOptions = {}): Promise<void> {
+  return withSingleNode(async (node) => {
+    const listener = { hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], settings };
+    const server = await startEtcdServer({ ...listener, service: node.service.context, runtime: { serve, listen } });
+    const client = await EtcdClient.connect(server.port);
+    await use(client, node).finally(() => {
+      client.close();
+      return server.stop();
+    });
+  });
+}
+
+/** Runs `use` in virtual time with a client of the follower. `clients` has a client for each node. */
+export function withEtcdCluster(
+  use: Body<Scene & { readonly clients: readonly EtcdClient[] }>,
+  etcd: EtcdOptions = {},
 ): Promise<void> {
-  const cluster = await ServiceCluster.start(size);
-  const servers: EtcdServer[] = [];
-  const clients: EtcdClient[] = [];
-  try {
-    await cluster.upgrade();
-    const leader = await cluster.leader();
-    for (const { service } of cluster.nodes) {
-      const server = await startEtcdServer({
-        ...{
-          service: service.context,
-          runtime: { serve, listen },
-          logger: silentLogger,
-          hostname: "127.0.0.1",
-          port: 0,
-          settings,
-        },
-        ...{ address: "127.0.0.1:2379", allowedHosts: [], spareDescriptors: 1000 },
-      });
-      servers.push(server);
-      clients.push(await EtcdClient.connect(server.port));
-    }
-    const asked = cluster.nodes.findIndex(({ id }) => size === 1 || id !== leader.id);
-    const client = clients[asked];
-    if (client !== undefined) await use(client, { cluster, clients });
-  } finally {
-    for (const client of clients) client.close();
-    await Promise.all(servers.map((server) => server.stop()));
-    await cluster.stop();
-  }
+  return inVirtualTime({ etcd, joiners: 1 }, async (scene) => {
+    const dial = connectGrpc.bind(null, scene.world, scene.world.newClient("etcd"));
+    const clients = await Promise.all(scene.cluster.ids.map((id) => EtcdClient.connect(3, { host: `n${id}`, dial })));
+    await use(clients[scene.follower.id - 1] as EtcdClient, { ...scene, clients });
+  });
 }
 
 export const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();

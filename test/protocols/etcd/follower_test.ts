@@ -1,8 +1,7 @@
 /** A follower can lag behind the changes that were acknowledged. Its responses must include those changes. */
 import { expect, test } from "bun:test";
 import { SnapshotRequest, SnapshotResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
-import { until } from "../../service/service_cluster.ts";
-import { type EtcdClient, text, withEtcd } from "./etcd_cluster.ts";
+import { type EtcdClient, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { put } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 
@@ -17,7 +16,7 @@ async function snapshotOf(client: EtcdClient): Promise<string> {
 }
 
 test("a follower's snapshot includes the write that the follower acknowledged", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     for (let round = 0; round < 10; round++) {
       await put(client, "k", `value ${round}`);
       expect((await snapshotOf(client)).includes(`value ${round}`)).toBe(true);
@@ -25,7 +24,7 @@ test("a follower's snapshot includes the write that the follower acknowledged", 
   }));
 
 test("every node reports the latest revision of the users and roles", () =>
-  withEtcd(3, async (client, { clients }) => {
+  withEtcdCluster(async (client, { clients }) => {
     for (let round = 0; round < 10; round++) {
       await post(client, "auth/role/add", { name: `role${round}` });
       const statuses = await Promise.all(clients.map((one) => post(one, "auth/status")));
@@ -34,9 +33,8 @@ test("every node reports the latest revision of the users and roles", () =>
   }));
 
 test("alarms, the authentication status and snapshots are available without a quorum", () =>
-  withEtcd(3, async (client, { cluster }) => {
-    for (const { id } of cluster.nodes) cluster.isolate(id);
-    await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
+  withEtcdCluster(async (client, { cluster }) => {
+    await cluster.loseLeader(...cluster.ids);
     for (const path of ["maintenance/alarm", "auth/status"])
       expect(Object.keys(await post(client, path))).toContain("header");
     expect(await snapshotOf(client)).not.toBe("");

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { decodeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
 import { ResponseHeader } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { type EtcdClient, onEtcd, withEtcdNode } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { until } from "../../helpers/until.ts";
 
@@ -110,7 +110,7 @@ test("a client that disconnects while waiting for a lock is removed from the que
   }));
 
 test("a slow call sends its headers early and still returns valid JSON", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     const unlock = await holdLock(client);
     const response = await fetch(`${client.url}/v3/lock/lock`, { method: "POST", body: lock });
     expect(await queueLength(client)).toBe(2);
@@ -131,7 +131,7 @@ test("/health, /version and /metrics are compatible with etcd", () =>
   }));
 
 test("a metadata header is accepted with or without the Grpc-Metadata- prefix", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     for (const name of ["proa-space", "Grpc-Metadata-proa-space"])
       expect(await ask(client, "/v3/kv/range", '{"key":"YQ=="}', { headers: { [name]: "none" } })).toBe(
         refused(404, 5, 'etcdserver: there is no space "none": proa space ls'),

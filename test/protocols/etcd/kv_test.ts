@@ -1,8 +1,9 @@
 /** Puts, ranges and deletes over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
 import { sortOrders, sortTargets } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { onEtcd, withEtcdCluster } from "./etcd_cluster.ts";
 import { put, range, remove } from "./kv_calls.ts";
+import { rejection } from "../../helpers/errors.ts";
 
 const zero = "\0";
 const descending = sortOrders.indexOf("DESCEND");
@@ -108,8 +109,10 @@ test(
 );
 
 test("a follower returns the same results as the leader", () =>
-  withEtcd(3, async (client, { clients }) => {
-    await expect(range(client, "a", null, { sort_order: 7 })).rejects.toThrow("etcdserver: invalid sort option");
+  withEtcdCluster(async (client, { clients }) => {
+    expect((await rejection(range(client, "a", null, { sort_order: 7 }))).message).toContain(
+      "etcdserver: invalid sort option",
+    );
     const { revision } = await put(client, "a", "1");
     for (const other of clients)
       expect(await range(other, "a", "b")).toMatchObject({ found: "a=1", count: 1, revision });

@@ -10,10 +10,10 @@ import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
 import { anonymousCaller } from "../../../src/service/access/caller.ts";
 import { jsonInSlices, sortInSlices } from "../../../src/service/slices.ts";
 import { writePut } from "../../../src/wire/mod.ts";
-import type { ServiceCluster } from "../../service/service_cluster.ts";
-import { bytes, withEtcd } from "./etcd_cluster.ts";
+import { bytes, withEtcdNode } from "./etcd_cluster.ts";
 import { is, put, range, txn } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
+import type { TestNode } from "../../cluster/single_node.ts";
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const textOf = (json: string | Uint8Array): string => Buffer.from(json as Uint8Array).toString();
@@ -52,8 +52,8 @@ test("incremental sorting is stable", async () => {
 
 const keyAt = (at: number): string => `k${String(at).padStart(4, "0")}`;
 
-async function storeWithKeys(cluster: ServiceCluster, count: number): Promise<StoreAccess> {
-  const store = new StoreAccess(cluster.one.service.context, anonymousCaller, { revision: 0 });
+async function storeWithKeys({ service }: TestNode, count: number): Promise<StoreAccess> {
+  const store = new StoreAccess(service.context, anonymousCaller, { revision: 0 });
   await store.runAll((writer) => {
     for (const at of numbers(count)) writePut(writer, { key: bytes(keyAt(at)), value: bytes("1"), ifRevision: null });
   }, count);
@@ -61,8 +61,8 @@ async function storeWithKeys(cluster: ServiceCluster, count: number): Promise<St
 }
 
 test("sorting and comparisons cover all pages of a range", () =>
-  withEtcd(1, async (client, { cluster }) => {
-    await storeWithKeys(cluster, 9000);
+  withEtcdNode(async (client, single) => {
+    await storeWithKeys(single, 9000);
     const allAreOne = is("k", "1", "l");
     expect(await txn(client, { if: [allAreOne] })).toBe("then");
     await put(client, keyAt(8500), "2");
@@ -73,8 +73,8 @@ test("sorting and comparisons cover all pages of a range", () =>
   }));
 
 test("a read of the current revision survives a compaction between two of its pages", () =>
-  withEtcd(1, async (client, { cluster }) => {
-    const store = await storeWithKeys(cluster, 5000);
+  withEtcdNode(async (client, single) => {
+    const store = await storeWithKeys(single, 5000);
     let reads = 0;
     const interrupted = Object.create(store) as StoreAccess;
     interrupted.read = async (...args) => {

@@ -1,7 +1,6 @@
 /** Reads that are waiting when a new leader is elected. */
 import { expect, test } from "bun:test";
-import { until } from "../../service/service_cluster.ts";
-import { type EtcdClient, withEtcd } from "./etcd_cluster.ts";
+import { type EtcdClient, withEtcdCluster } from "./etcd_cluster.ts";
 import { opGet, put, range, txn } from "./kv_calls.ts";
 
 /** Reads one key, a streamed range, a filtered range and a transaction. Returns each result or error message. */
@@ -12,18 +11,16 @@ function readAll(client: EtcdClient): Promise<readonly string[]> {
 }
 
 test("a leader change fails the Go client's pending ranges, and all other reads succeed", () =>
-  withEtcd(3, async (client, { cluster }) => {
-    const go = await client.with({ "client-api-version": "3.6" });
+  withEtcdCluster(async (client, { cluster }) => {
+    const go = await client.withMetadata({ "client-api-version": "3.6" });
     await put(client, "k", "1");
     await range(client, "k");
-    for (const { id } of cluster.nodes) cluster.isolate(id);
-    await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
+    await cluster.loseLeader(...cluster.ids);
     const [ofGo, ofOther] = [readAll(go), readAll(client)];
     // A response on the same connection shows that the node has received the earlier calls.
     for (const one of [go, client]) expect((await range(one, "k", null, { serializable: true })).found).toBe("k=1");
-    cluster.network.heal();
+    cluster.heal();
     const changed = "etcdserver: leader changed";
     expect(await ofGo).toEqual([changed, changed, changed, "then, [k=1]/1"]);
     expect(await ofOther).toEqual(["k=1", "k=1", "k=1", "then, [k=1]/1"]);
-    go.close();
   }));

@@ -16,7 +16,7 @@ import {
   StatusRequest,
   StatusResponse,
 } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
-import { type EtcdClient, onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { type EtcdClient, onEtcd, withEtcdCluster } from "./etcd_cluster.ts";
 import { put, range } from "./kv_calls.ts";
 import { post } from "./more_calls.ts";
 
@@ -85,7 +85,7 @@ test("an unstarted learner has no name, cannot be promoted, and can be removed o
   }));
 
 test("a compaction does not change the hash response for its revision on any node", () =>
-  withEtcd(3, async (client, { clients }) => {
+  withEtcdCluster(async (client, { clients }) => {
     const hashOf = async (node: EtcdClient, revision: number) => {
       await range(node, "a");
       const types = [HashKVRequest, HashKVResponse] as const;

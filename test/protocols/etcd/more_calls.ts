@@ -28,7 +28,7 @@ export async function enableUsers(
   await post(client, "auth/enable");
   return async (node, name = "app") => {
     const { token } = await post(node, "auth/authenticate", { name, password: "secret" });
-    return node.with({ token: String(token) });
+    return node.withMetadata({ token: String(token) });
   };
 }
 

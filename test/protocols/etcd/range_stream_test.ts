@@ -1,7 +1,7 @@
 /** `RangeStream` of etcd 3.7. */
 import { expect, test } from "bun:test";
 import { RangeRequest, RangeResponse, RangeStreamResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { type EtcdClient, all, bytes, withEtcd } from "./etcd_cluster.ts";
+import { type EtcdClient, all, bytes, withEtcdCluster, withEtcdNode } from "./etcd_cluster.ts";
 import { put } from "./kv_calls.ts";
 import { enableUsers, post } from "./more_calls.ts";
 
@@ -23,7 +23,7 @@ async function partsOf(
 }
 
 test("the merged messages of a stream equal the range, and only the last has a header and a count", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     const lease = 2n ** 62n;
     await post(client, "lease/grant", { ID: String(lease), TTL: 600 });
     for (let number = 10; number < 30; number++) await put(client, `k${number}`, "v".repeat(200_000), { lease });
@@ -40,7 +40,7 @@ test("the merged messages of a stream equal the range, and only the last has a h
   }));
 
 test("a stream fails for a sort order, a filter, a compacted revision and keys without permission", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     for (const value of ["1", "2"]) await put(client, "a", value);
     await post(client, "kv/compaction", { revision: 3 });
     await expect(partsOf(client, { ...everything, sort_order: 2 })).rejects.toThrow("custom sort orders");

@@ -8,51 +8,38 @@ import {
   WatchResponse,
 } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { grpcCodes } from "../../../src/net/http2/mod.ts";
-import { until } from "../../service/service_cluster.ts";
-import { bytes, EtcdClient, text, withEtcd } from "./etcd_cluster.ts";
+import { bytes, text, withEtcdCluster } from "./etcd_cluster.ts";
 import { opPut, put, range, txn } from "./kv_calls.ts";
+import { rejection } from "../../helpers/errors.ts";
 
 const noWatch = { progress_notify: false, filters: [], prev_kv: false, watch_id: 0, fragment: false };
 
 test("each space has its own keys, leases and revisions, even via a node that does not host it", () =>
-  withEtcd(3, async (_, { cluster, clients }) => {
-    const [home] = cluster.nodes;
-    const created = await fetch(`${home?.url}/v1/spaces`, {
-      method: "POST",
-      body: JSON.stringify({ name: "a", voters: [1] }),
-    });
-    const { id } = (await created.json()) as { id: number };
-    await until(
-      () => cluster.nodes.every(({ node }) => node.spaces.named("a") !== null) && home?.node.hosts(id) === true,
-    );
-    await until(() => home?.node.view(id).ready === true);
-    for (const { url } of clients) {
-      const client = await EtcdClient.connect(Number(new URL(url).port), { "proa-space": "a" });
-      try {
-        const { revision } = await put(client, "k", url);
-        const watch = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
-        watch.send({ create_request: { ...noWatch, key: bytes("k"), range_end: bytes(""), start_revision: 0 } });
-        expect((await watch.next()).created).toBe(true);
-        expect(await txn(client, { then: [opPut("k", "txn", { prev_kv: true })] })).toBe(`then, put over k=${url}`);
-        const { events } = await watch.next();
-        expect(events.map(({ kv }) => [text(kv?.value), kv?.mod_revision])).toEqual([["txn", revision + 1]]);
-        const lease = 2n ** 60n + BigInt(revision);
-        await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], {
-          TTL: 60,
-          ID: lease,
-        });
-        await put(client, "k", "txn", { lease });
-        expect((await watch.next()).events).toMatchObject([{ kv: { lease } }]);
-        await put(client, "unwatched", "");
-        watch.send({ progress_request: {} });
-        expect(await watch.next()).toMatchObject({ watch_id: -1, header: { revision: revision + 3 } });
-        watch.cancel();
-        await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
-        await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 60, ID: 0 });
-        expect((await range(client, "k")).found).toBe("k=txn");
-      } finally {
-        client.close();
-      }
+  withEtcdCluster(async (_, { client: library, clients }) => {
+    await library.admin.createSpace({ name: "a", voters: [1] });
+    for (const { url, withMetadata } of clients) {
+      const client = await withMetadata({ "proa-space": "a" });
+      const { revision } = await put(client, "k", url);
+      const watch = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
+      watch.send({ create_request: { ...noWatch, key: bytes("k"), range_end: bytes(""), start_revision: 0 } });
+      expect((await watch.next()).created).toBe(true);
+      expect(await txn(client, { then: [opPut("k", "txn", { prev_kv: true })] })).toBe(`then, put over k=${url}`);
+      const { events } = await watch.next();
+      expect(events.map(({ kv }) => [text(kv?.value), kv?.mod_revision])).toEqual([["txn", revision + 1]]);
+      const lease = 2n ** 60n + BigInt(revision);
+      await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], {
+        TTL: 60,
+        ID: lease,
+      });
+      await put(client, "k", "txn", { lease });
+      expect((await watch.next()).events).toMatchObject([{ kv: { lease } }]);
+      await put(client, "unwatched", "");
+      watch.send({ progress_request: {} });
+      expect(await watch.next()).toMatchObject({ watch_id: -1, header: { revision: revision + 3 } });
+      watch.cancel();
+      await client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
+      await client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { TTL: 60, ID: 0 });
+      expect((await range(client, "k")).found).toBe("k=txn");
       const gateway = await fetch(`${url}/v3/kv/range`, {
         method: "POST",
         headers: { "proa-space": "a" },
@@ -65,14 +52,10 @@ test("each space has its own keys, leases and revisions, even via a node that do
     const [usual] = clients;
     if (usual === undefined) throw new Error("no client");
     expect(await range(usual, "k")).toMatchObject({ found: "", revision: 1 });
-    const lost = await EtcdClient.connect(Number(new URL(usual.url).port), { "proa-space": "b" });
-    const error = await put(lost, "k", "v").then(
-      () => null,
-      (thrown: unknown) => thrown,
-    );
+    const lost = await usual.withMetadata({ "proa-space": "b" });
+    const error = await rejection(put(lost, "k", "v"));
     expect(error).toMatchObject({
       code: grpcCodes.notFound,
       message: 'etcdserver: there is no space "b": proa space ls',
     });
-    lost.close();
   }));

@@ -13,11 +13,12 @@ import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../src/prot
 import { grpcMethodOf, openObserved, type Sink, streaming, type StreamRpc } from "../../../src/protocols/etcd/rpc.ts";
 import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
 import { watchService } from "../../../src/protocols/etcd/watch_service.ts";
-import { until, withCluster } from "../../service/service_cluster.ts";
 import { enableUsers } from "../../service/users.ts";
 import { passDeadline, SlowWork } from "../../net/http/slow_input.ts";
 import { FakeSocket } from "../../net/http2/fake_socket.ts";
 import { createRequest } from "./more_calls.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { until } from "../../helpers/until.ts";
 
 const context = {
   settings: etcdSettings(undefined),
@@ -177,9 +178,9 @@ test("a server-streaming call ignores extra requests and ends when its client fa
 });
 
 test("a watch stream authorizes one request at a time, and a keep-alive stream pauses at its limit", () =>
-  withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const service = cluster.one.service.context;
+  withSingleNode(async (single) => {
+    await enableUsers(single);
+    const service = single.service.context;
     const clients = new Clients(service, { settings: context.settings });
     const metadata = (): null => null;
     const anonymous = clients.contextOf({ client: new PlainClient(() => "127.0.0.1"), metadata });

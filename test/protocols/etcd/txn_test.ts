@@ -1,6 +1,6 @@
 /** Transactions over the etcd API. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
-import { onEtcd, withEtcd } from "./etcd_cluster.ts";
+import { onEtcd, withEtcdNode } from "./etcd_cluster.ts";
 import { is, opDelete, opGet, opPut, opTxn, put, range, txn } from "./kv_calls.ts";
 
 test("a branch runs in one revision, and each operation sees the earlier operations", () =>
@@ -87,7 +87,7 @@ test("a range comparison also selects the branch of a transaction that writes", 
   }));
 
 test("a nested transaction cannot delete a key that another nested transaction has put", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     const inner = [opTxn({ then: [opPut("a", "1")] }), opTxn({ then: [opDelete("a")], if: [is("b", 0)] })];
     await expect(txn(client, { then: inner })).rejects.toThrow("etcdserver: duplicate key given in txn request");
     await put(client, "b", "1");
@@ -95,7 +95,7 @@ test("a nested transaction cannot delete a key that another nested transaction h
   }));
 
 test("nested transactions are limited to 64 times the operation limit in total", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
     const nested = (count: number) =>
       times(count, opTxn({ else: times(count, opTxn({ else: times(count, opGet("a")) })) }));
@@ -158,7 +158,7 @@ test("a create that races with a delete never reports a conflict with a missing 
   }));
 
 test("a request with too many elements is rejected before it is fully decoded", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     // Each request is malformed at its end, so a full decoding would report another error.
     const tooMany = "etcdserver: too many operations in txn request";
     const repeated = (...field: number[]) =>
@@ -181,7 +181,7 @@ test("a request with too many elements is rejected before it is fully decoded", 
   }));
 
 test("the largest nested transaction is accepted over gRPC and as JSON", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     const times = <T>(count: number, item: T): T[] => Array.from({ length: count }, () => item);
     const inner = opTxn({
       if: times(64, is("a", "1")),

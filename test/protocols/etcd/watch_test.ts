@@ -7,9 +7,18 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../../src/protocols/etcd/proto/kv_messages.ts";
-import { all, bytes, type EtcdClient, type EtcdStream, onEtcd, text, withEtcd } from "./etcd_cluster.ts";
+import {
+  all,
+  bytes,
+  type EtcdClient,
+  type EtcdStream,
+  onEtcd,
+  text,
+  withEtcdCluster,
+  withEtcdNode,
+} from "./etcd_cluster.ts";
 import { put, remove, range } from "./kv_calls.ts";
-import { until } from "../../service/service_cluster.ts";
+import { until } from "../../helpers/until.ts";
 
 type Stream = EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
 
@@ -95,24 +104,19 @@ test("a watch that starts before the compact revision is cancelled and reports t
   }));
 
 test("a progress response is sent once all watches of the stream have caught up", () =>
-  withEtcd(3, async (client, { clients }) => {
+  withEtcdCluster(async (client) => {
     const stream = watches(client);
     watch(stream, { key: bytes("x"), range_end: new Uint8Array(0) });
     await next(stream);
     const { revision } = await put(client, "y", "1");
-    for (let at = 0; at < revision;) {
-      stream.send({ progress_request: {} });
-      const { watch_id, header, events } = await stream.next();
-      expect([watch_id, events]).toEqual([-1, []]);
-      at = header?.revision ?? 0;
-    }
-    expect(clients.length).toBe(3);
+    stream.send({ progress_request: {} });
+    expect(await stream.next()).toMatchObject({ watch_id: -1, events: [], header: { revision } });
   }));
 
 test(
   "all events of a revision arrive in one response, or in flagged fragments",
   () =>
-    withEtcd(1, async (client, { cluster }) => {
+    withEtcdNode(async (client, { service }) => {
       const value = "v".repeat(600_000);
       for (const key of ["a", "b", "c", "d"]) await put(client, key, value);
       const stream = watches(client);
@@ -129,7 +133,7 @@ test(
       expect(parts(1).length).toBeGreaterThan(1);
       expect(parts(1).at(-1)).toMatch(/false$/);
       client.close();
-      await until(() => cluster.one.service.context.watches.count === 0);
+      await until(() => service.context.watches.count === 0);
     }),
   60_000,
 );
@@ -138,7 +142,7 @@ const compact = (client: EtcdClient, revision: number): Promise<unknown> =>
   client.call("etcdserverpb.KV/Compact", [CompactionRequest, CompactionResponse], { revision });
 
 test("a watch that starts at the compact revision receives the deletes of that revision", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     await put(client, "a", "1");
     await remove(client, "a");
     await put(client, "b", "2");
@@ -152,18 +156,17 @@ test("a watch that starts at the compact revision receives the deletes of that r
   }));
 
 test("a synced watch survives a compaction that its node applies together with the changes", () =>
-  withEtcd(3, async (client, { cluster, clients }) => {
-    await until(() => cluster.nodes.every(({ node }) => node.records.list("etcd/").length === 3));
+  withEtcdCluster(async (client, { cluster, leader, clients }) => {
     const stream = watches(client);
     watch(stream, { key: bytes("a"), range_end: bytes("b") });
     watch(stream, { key: bytes("idle"), range_end: bytes("") });
     await next(stream);
     await next(stream);
-    const leader = clients[(await cluster.leader()).id - 1] ?? client;
+    const atLeader = clients[leader.id - 1] ?? client;
     cluster.isolate(clients.indexOf(client) + 1);
-    for (const key of ["a1", "a2", "x", "y"]) await put(leader, key, "1");
-    await compact(leader, 5);
-    cluster.network.heal();
+    for (const key of ["a1", "a2", "x", "y"]) await put(atLeader, key, "1");
+    await compact(atLeader, 5);
+    cluster.heal();
     await range(client, "a");
     stream.send({ progress_request: {} });
     const seen: string[] = [];
@@ -174,8 +177,7 @@ test("a synced watch survives a compaction that its node applies together with t
   }));
 
 test("progress notifications are periodic and never precede the start revision", () =>
-  withEtcd(
-    1,
+  withEtcdNode(
     async (client) => {
       const stream = watches(client);
       watch(stream, { start_revision: 3, progress_notify: true });
@@ -192,7 +194,7 @@ test("progress notifications are periodic and never precede the start revision",
   ));
 
 test("under load, a progress response follows all earlier events and precedes all later events", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     const stream = watches(client);
     const value = "v".repeat(20_000); // Enough to fill the flow-control window, so that events are queued.
     const received = Array.from({ length: 8 }, () => 1);
@@ -213,7 +215,7 @@ test("under load, a progress response follows all earlier events and precedes al
   }));
 
 test("past events arrive in responses of up to 1,000 revisions", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     await Promise.all(Array.from({ length: 1010 }, () => put(client, "k", "v".repeat(3000))));
     const stream = watches(client);
     watch(stream, { start_revision: 1 });
@@ -222,7 +224,7 @@ test("past events arrive in responses of up to 1,000 revisions", () =>
   }));
 
 test("12,000 watches receive a change", () =>
-  withEtcd(1, async (client) => {
+  withEtcdNode(async (client) => {
     const stream = watches(client);
     for (let id = 0; id < 12_000; id++) watch(stream);
     for (let id = 0; id < 12_000; id++) await stream.next();

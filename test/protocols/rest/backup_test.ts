@@ -2,8 +2,8 @@
 import { expect, test } from "bun:test";
 import { CorruptError } from "../../../src/lib/errors.ts";
 import { BackupFile, type RandomAccessFile, SavedSnapshot } from "../../../src/storage/mod.ts";
-import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers, send } from "../../service/users.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 
 function fileOf(bytes: Uint8Array): RandomAccessFile {
   return {
@@ -16,15 +16,14 @@ function fileOf(bytes: Uint8Array): RandomAccessFile {
   };
 }
 
-test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces without a quorum", async () => {
-  await withCluster(3, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces without a quorum", () =>
+  inVirtualTime(async ({ cluster, world, leader }) => {
+    const { url } = cluster.at(1);
     for (const body of [{ name: "far", voters: [2, 3] }, { name: "near" }]) {
-      while ((await send(url, "POST /v1/spaces", { body })).status >= 500);
-      while ((await send(url, `PUT /v1/spaces/${body.name}/kv/k`, { body: "v" })).status >= 500);
+      expect((await send(url, "POST /v1/spaces", { body })).status).toBe(200);
+      expect((await send(url, `PUT /v1/spaces/${body.name}/kv/k`, { body: "v" })).status).toBe(200);
     }
-    await enableUsers(cluster);
+    await enableUsers(leader, ...cluster.nodes);
     const download = async (path: string, headers = {}) => {
       const response = await fetch(url + path, { headers: { ...basic("root"), ...headers } });
       const bytes = new Uint8Array(await response.arrayBuffer());
@@ -50,10 +49,10 @@ test("GET /v1/snapshot includes spaces hosted on any node, and lists spaces with
     expect((await download("/v1/snapshot?consistency=stale", timeout)).contents).toEqual([{}, "far,near"]);
 
     cluster.isolate(3);
-    while ((await send(url, "PUT /v1/spaces/near/kv/k", { body: "v", headers: basic("root") })).status >= 500);
+    await world.sleep(5000); // nodes 1 and 2 elect leaders where they can
+    expect((await send(url, "PUT /v1/spaces/near/kv/k", { body: "v", headers: basic("root") })).status).toBe(200);
     const partial = await download("/v1/snapshot", timeout);
     expect(partial.contents).toEqual([{ near: 1 }, "far"]);
     expect(partial.backup.missing.map(({ space }) => space)).toEqual(["far"]);
     expect((await download("/v1/snapshot?consistency=stale")).contents).toEqual([{ far: 1, near: 1 }, null]);
-  });
-}, 30_000);
+  }));

@@ -1,9 +1,10 @@
 /** `POST /v1/batch`. */
 import { expect, test } from "bun:test";
-import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
-function post({ url }: ClusterNode, body: unknown, query = ""): Promise<Response> {
+function post({ url }: TestNode, body: unknown, query = ""): Promise<Response> {
   return fetch(`${url}/v1/batch${query}`, {
     method: "POST",
     body: typeof body === "string" ? body : JSON.stringify(body),
@@ -11,8 +12,7 @@ function post({ url }: ClusterNode, body: unknown, query = ""): Promise<Response
 }
 
 test("a batch runs its operations in order on any node and returns a result for each", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
+  inVirtualTime(async ({ follower }) => {
     const ops = [
       { op: "put", key: "a", value: "1" },
       { op: "put", key: "a", value: "2", if_absent: true },
@@ -24,7 +24,7 @@ test("a batch runs its operations in order on any node and returns a result for 
       { op: "get", key: "a" },
       { op: "del", start: "" },
     ];
-    const response = await post(await cluster.follower(), { ops });
+    const response = await post(follower, { ops });
     expect(response.status).toBe(200);
     const { results } = (await response.json()) as { results: unknown };
     const stamps = { version: 1, lease: 0 };
@@ -62,38 +62,32 @@ test("a batch runs its operations in order on any node and returns a result for 
   }));
 
 test("an invalid batch is rejected without running any operation", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      await cluster.leader();
-      const put = { op: "put", key: "a", value: "1" };
-      for (const [body, status, message] of [
-        ["{", 400, 'Cannot run the batch: the body is not {"ops":[…]}'],
-        [{ ops: [put], more: 1 }, 400, 'Cannot run the batch: the body is not {"ops":[…]}'],
-        [{ ops: [] }, 400, "Cannot run the batch: it holds no operation"],
-        [{ ops: [put, put, put, put] }, 413, "Cannot run the batch: it holds 4 operations, the limit is 3"],
-        [
-          { ops: [put, { op: "get" }] },
-          400,
-          "Cannot read the operation: key is missing (operation 2 of the batch; nothing was run)",
-        ],
-        ["x".repeat(1001), 413, "Cannot run the batch: the body has 1001 bytes, the limit is 1000"],
-      ] as const) {
-        const response = await post(cluster.one, body);
-        expect(response.status).toBe(status);
-        expect((await errorOf(response))["message"]).toBe(message);
-      }
-      expect((await post(cluster.one, { ops: [put] }, "?x=1")).status).toBe(400);
-      expect(cluster.one.node.view(0).revision).toBe(1);
-    },
-    { batchBytesMax: 1000, queriesMax: 3 },
-  ));
+  withSingleNode({ limits: { batchBytesMax: 1000, queriesMax: 3 } }, async (single) => {
+    const put = { op: "put", key: "a", value: "1" };
+    for (const [body, status, message] of [
+      ["{", 400, 'Cannot run the batch: the body is not {"ops":[…]}'],
+      [{ ops: [put], more: 1 }, 400, 'Cannot run the batch: the body is not {"ops":[…]}'],
+      [{ ops: [] }, 400, "Cannot run the batch: it holds no operation"],
+      [{ ops: [put, put, put, put] }, 413, "Cannot run the batch: it holds 4 operations, the limit is 3"],
+      [
+        { ops: [put, { op: "get" }] },
+        400,
+        "Cannot read the operation: key is missing (operation 2 of the batch; nothing was run)",
+      ],
+      ["x".repeat(1001), 413, "Cannot run the batch: the body has 1001 bytes, the limit is 1000"],
+    ] as const) {
+      const response = await post(single, body);
+      expect(response.status).toBe(status);
+      expect((await errorOf(response))["message"]).toBe(message);
+    }
+    expect((await post(single, { ops: [put] }, "?x=1")).status).toBe(400);
+    expect(single.node.view(0).revision).toBe(1);
+  }));
 
 test("without a leader, every operation of a batch fails as not applied", () =>
-  withCluster(3, async (cluster) => {
-    const { id } = await cluster.follower();
-    cluster.isolate(id);
-    await until(() => cluster.at(id).node.view(0).leader === null);
+  inVirtualTime(async ({ cluster, follower }) => {
+    const { id } = follower;
+    await cluster.loseLeader(id);
     const response = await fetch(`${cluster.at(id).url}/v1/batch`, {
       method: "POST",
       body: JSON.stringify({

@@ -1,10 +1,12 @@
 /** The node and cluster routes, and requests that a node forwards or queues. */
 import { expect, test } from "bun:test";
 import { expectFields } from "../../service/expect_fields.ts";
-import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime, beforeFirstElection } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
 
-function put({ url }: ClusterNode, key: string, value: string, timeoutMs = 5000): Promise<Response> {
+function put({ url }: TestNode, key: string, value: string, timeoutMs = 5000): Promise<Response> {
   return fetch(`${url}/v1/kv/${key}`, {
     method: "PUT",
     body: value,
@@ -12,36 +14,35 @@ function put({ url }: ClusterNode, key: string, value: string, timeoutMs = 5000)
   });
 }
 
-function get({ url }: ClusterNode, key: string, query = "", timeoutMs = 5000): Promise<Response> {
+function get({ url }: TestNode, key: string, query = "", timeoutMs = 5000): Promise<Response> {
   return fetch(`${url}/v1/kv/${key}${query}`, { headers: { "X-Proa-Timeout-Ms": String(timeoutMs) } });
 }
 
-function transfer({ url }: ClusterNode, body: string): Promise<Response> {
+function transfer({ url }: TestNode, body: string): Promise<Response> {
   return fetch(`${url}/v1/leader/transfer`, { method: "POST", body });
 }
 
 test("status, livez and readyz respond without waiting for a leader", () =>
-  withCluster(3, async (cluster) => {
-    const early = await fetch(`${cluster.one.url}/readyz`);
+  beforeFirstElection(async (cluster) => {
+    const early = await fetch(`${cluster.at(1).url}/readyz`);
     expect(early.status).toBe(503);
     expect(early.headers.get("retry-after")).toBe("1");
     expect(await early.json()).toEqual({ ok: false, reasons: ["no leader is known"] });
-    expect(await (await fetch(`${cluster.one.url}/livez`)).json()).toEqual({ ok: true });
-    await cluster.leader();
-    const ready = await fetch(`${cluster.one.url}/readyz`);
+    expect(await (await fetch(`${cluster.at(1).url}/livez`)).json()).toEqual({ ok: true });
+    await cluster.agreedLeader();
+    const ready = await fetch(`${cluster.at(1).url}/readyz`);
     expect(ready.status).toBe(200);
     expect(await ready.json()).toEqual({ ok: true });
-    expectFields(await (await fetch(`${cluster.one.url}/api/status`)).json(), {
+    expectFields(await (await fetch(`${cluster.at(1).url}/api/status`)).json(), {
       node_id: 1,
-      cluster: "test",
+      cluster: "sim",
       revision: 1,
       key_count: 0,
     });
   }));
 
 test("an unknown route or method gets an error that lists the supported routes or methods", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
+  withSingleNode(async ({ url }) => {
     const nowhere = await fetch(`${url}/v1/keys`);
     expect(nowhere.status).toBe(404);
     const refusal = await errorOf(nowhere);
@@ -65,22 +66,20 @@ test("an unknown route or method gets an error that lists the supported routes o
   }));
 
 test("HEAD responds like GET, without the body", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    await put(cluster.one, "k", "12345");
-    const head = await fetch(`${cluster.one.url}/v1/kv/k`, { method: "HEAD" });
+  withSingleNode(async (single) => {
+    await put(single, "k", "12345");
+    const head = await fetch(`${single.url}/v1/kv/k`, { method: "HEAD" });
     expect(head.status).toBe(200);
     expect(head.headers.get("content-length")).toBe("5");
     expect(head.headers.get("etag")).toBe('"2"');
     expect(await head.text()).toBe("");
-    expect((await fetch(`${cluster.one.url}/v1/kv/missing`, { method: "HEAD" })).status).toBe(404);
-    expect((await fetch(`${cluster.one.url}/livez`, { method: "HEAD" })).status).toBe(200);
-    expect((await fetch(`${cluster.one.url}/v1/leader/transfer`, { method: "HEAD" })).status).toBe(405);
+    expect((await fetch(`${single.url}/v1/kv/missing`, { method: "HEAD" })).status).toBe(404);
+    expect((await fetch(`${single.url}/livez`, { method: "HEAD" })).status).toBe(200);
+    expect((await fetch(`${single.url}/v1/leader/transfer`, { method: "HEAD" })).status).toBe(405);
   }));
 
 test("any node serves writes and linearizable reads", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
+  inVirtualTime(async ({ cluster, follower }) => {
     for (const node of cluster.nodes) {
       const written = await put(node, `from-${node.id}`, "v");
       expect(written.status).toBe(200);
@@ -93,7 +92,7 @@ test("any node serves writes and linearizable reads", () =>
     }
     expectFields(
       await errorOf(
-        await fetch(`${(await cluster.follower()).url}/v1/kv/from-1`, {
+        await fetch(`${follower.url}/v1/kv/from-1`, {
           method: "PUT",
           body: "v",
           headers: { "If-Match": '"9"' },
@@ -107,7 +106,7 @@ test("any node serves writes and linearizable reads", () =>
   }));
 
 test("a request that arrives before the first election waits for a leader", () =>
-  withCluster(3, async (cluster) => {
+  beforeFirstElection(async (cluster) => {
     const answers = await Promise.all(
       cluster.nodes.flatMap((node) => [put(node, `early-${node.id}`, "v"), get(node, "nothing")]),
     );
@@ -116,11 +115,8 @@ test("a request that arrives before the first election waits for a leader", () =
   }));
 
 test("without a leader, a request fails with NO_LEADER and is not applied", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const lone = await cluster.follower();
-    cluster.isolate(lone.id);
-    await until(() => lone.node.view(0).leader === null);
+  inVirtualTime(async ({ cluster, follower: lone }) => {
+    await cluster.loseLeader(lone.id);
     const write = await put(lone, "k", "v", 500);
     expect(write.status).toBe(503);
     expect(write.headers.get("retry-after")).toBe("1");
@@ -129,14 +125,13 @@ test("without a leader, a request fails with NO_LEADER and is not applied", () =
     expect(error["message"]).toMatch(/^Cannot write: no leader was found within \d+ ms$/);
     expectFields(await errorOf(await get(lone, "k", "", 200)), { code: "NO_LEADER", applied: "no" });
     expect((await get(lone, "k", "?consistency=stale", 200)).status).toBe(404);
-    cluster.network.heal();
-    await cluster.leader();
-    expect((await get(cluster.one, "k")).status).toBe(404);
+    cluster.heal();
+    await cluster.agreedLeader();
+    expect((await get(cluster.at(1), "k")).status).toBe(404);
   }));
 
 test("on a partitioned leader, a write fails with OUTCOME_UNKNOWN and a read with NO_QUORUM", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     cluster.isolate(leader.id);
     const [write, read] = await Promise.all([put(leader, "k", "v", 100), get(leader, "k", "", 100)]);
     expect(write.status).toBe(504);
@@ -148,40 +143,28 @@ test("on a partitioned leader, a write fails with OUTCOME_UNKNOWN and a read wit
   }));
 
 test("a write proposed by a leader that is then deposed is applied at most once", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     cluster.isolate(leader.id);
     const write = put(leader, "k", "v", 10_000);
-    const others = cluster.nodes.map(({ id }) => id).filter((id) => id !== leader.id);
-    await until(() =>
-      others.every(
-        (id) => cluster.at(id).node.view(0).term > leader.node.view(0).term && cluster.at(id).node.view(0).ready,
-      ),
-    );
-    cluster.network.heal();
-    // Another entry took its place, which is definite, so it may be tried again; or the wait was given up before that was known.
-    const answer = await write;
-    expect([200, 504]).toContain(answer.status);
-    await cluster.leader();
-    const read = await get(cluster.one, "k");
-    expect(read.status).toBe(answer.status === 200 ? 200 : 404);
-    if (read.status === 200) expect(read.headers.get("x-proa-version")).toBe("1");
+    await cluster.agreedLeader(cluster.ids.filter((id) => id !== leader.id));
+    cluster.heal();
+    // Another entry took its place, which proves that it was not applied, so the node sends it to the new leader.
+    expect((await write).status).toBe(200);
+    expect((await get(leader, "k")).headers.get("x-proa-version")).toBe("1");
   }));
 
 test("leadership can be transferred through the leader or any other node", () =>
-  withCluster(3, async (cluster) => {
-    const first = await cluster.leader();
-    const target = await cluster.follower();
+  inVirtualTime(async ({ cluster, leader: first, follower: target }) => {
     const direct = await transfer(first, JSON.stringify({ to: target.id }));
     expect(direct.status).toBe(200);
     const told: unknown = await direct.json();
     const { term } = target.node.view(0);
     expectFields(told, { from: first.id, to: target.id, term_before: term - 1, term });
-    expect((await cluster.leader()).id).toBe(target.id);
-    const through = await transfer(await cluster.follower(), "{}");
+    expect((await cluster.agreedLeader()).id).toBe(target.id);
+    const through = await transfer(first, "{}");
     expect(through.status).toBe(200);
     expectFields(await through.json(), { from: target.id });
-    const now = await cluster.leader();
+    const now = await cluster.agreedLeader();
     expect(now.id === target.id).toBe(false);
     const self = await transfer(now, JSON.stringify({ to: now.id }));
     expect(self.status).toBe(409);
@@ -189,26 +172,25 @@ test("leadership can be transferred through the leader or any other node", () =>
       code: "TRANSFER_REFUSED",
       message: `Cannot transfer leadership: node ${now.id} already leads`,
     });
-    const stranger = await transfer(await cluster.follower(), '{"to":9}');
+    const stranger = await transfer(target, '{"to":9}');
     expect(stranger.status).toBe(409);
     expectFields(await errorOf(stranger), { message: "Cannot transfer leadership: there is no node 9" });
   }));
 
 test("a transfer request with an invalid body is rejected", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async (single) => {
     for (const body of ["{", "[]", "null", '{"to":"2"}', '{"to":0}', '{"to":1.5}', '{"two":2}', "x".repeat(70_000)]) {
-      const response = await transfer(cluster.one, body);
+      const response = await transfer(single, body);
       expect(response.status).toBe(body.length > 65_536 ? 413 : 400);
       expect((await errorOf(response))["applied"]).toBe("no");
     }
-    const response = await fetch(`${cluster.one.url}/v1/leader/transfer?to=2`, { method: "POST", body: "{}" });
+    const response = await fetch(`${single.url}/v1/leader/transfer?to=2`, { method: "POST", body: "{}" });
     expect(response.status).toBe(400);
   }));
 
 test("every camelCase status field is also available in snake_case", () =>
-  withCluster(1, async (cluster) => {
-    const status: unknown = await (await fetch(`${cluster.one.url}/api/status`)).json();
+  withSingleNode(async ({ url }) => {
+    const status: unknown = await (await fetch(`${url}/api/status`)).json();
     const names: string[] = [];
     JSON.stringify(status, (name, value: unknown) => {
       names.push(name);

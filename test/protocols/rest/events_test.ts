@@ -7,8 +7,9 @@ import type { EventKind } from "../../../src/events/mod.ts";
 import { isRecord } from "../../../src/lib/json.ts";
 import { sampleOf } from "../../events/samples.ts";
 import { VirtualClock } from "../../helpers/virtual_clock.ts";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
 /** Reads a stream until `isLast`, or its end. */
 async function read(
@@ -37,13 +38,12 @@ function field(event: ServerEvent | undefined, name: string): unknown {
 
 const never = (): boolean => false;
 
-async function put({ url }: ClusterNode, key: string): Promise<void> {
+async function put({ url }: TestNode, key: string): Promise<void> {
   expect((await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "1" })).status).toBe(200);
 }
 
-test("the event stream returns retained events and resumes after Last-Event-ID", async () => {
-  await withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+test("the event stream returns retained events and resumes after Last-Event-ID", () =>
+  inVirtualTime(async ({ leader }) => {
     const url = `${leader.url}/v1/events`;
     const kept = await read(`${url}?follow=false`, {}, never);
     const kinds = kept.map((event) => field(event, "kind"));
@@ -62,11 +62,10 @@ test("the event stream returns retained events and resumes after Last-Event-ID",
 
     const newest = await read(`${url}?follow=false&last=1&kinds=ELECTION%2CLog`, {}, never);
     expect(newest).toHaveLength(1);
-  });
-});
+  }));
 
-test("events that occur close together are sent in one chunk", async () => {
-  await withCluster(1, async ({ one }) => {
+test("events that occur close together are sent in one chunk", () =>
+  withSingleNode(async (one) => {
     const clock = new VirtualClock();
     const streams = new EventStreams({ node: one.node, clock, limits: defaultServiceLimits });
     const kinds = new Set<EventKind>(["faults-set"]);
@@ -84,23 +83,20 @@ test("events that occur close together are sent in one chunk", async () => {
     clock.advance(100, () => undefined);
     expect(await countOf(next)).toBe(3);
     streams.stop();
-  });
-});
+  }));
 
-test("a client that resumes from before a node restart gets a missed event", async () => {
-  await withCluster(1, async (cluster) => {
-    const { url } = await cluster.leader();
+test("a client that resumes from before a node restart gets a missed event", () =>
+  withSingleNode(async ({ url }) => {
     const [first, second] = await read(`${url}/v1/events?follow=false`, { "last-event-id": "0-99" }, never);
     expect([first?.event, first?.data, field(second, "id")]).toEqual([
       "missed",
       '{"after":"0-99","before":"1-1"}',
       "1-1",
     ]);
-  });
-});
+  }));
 
-test("an unknown event kind, a malformed event id and an invalid count are rejected", async () => {
-  await withCluster(1, async ({ one }) => {
+test("an unknown event kind, a malformed event id and an invalid count are rejected", () =>
+  withSingleNode(async (one) => {
     const refused = async (query: string, headers: HeadersInit = {}): Promise<unknown> => {
       const response = await fetch(`${one.url}/v1/events?${query}`, { headers });
       return [response.status, (await errorOf(response)).message];
@@ -114,16 +110,13 @@ test("an unknown event kind, a malformed event id and an invalid count are rejec
       400,
       'Cannot read the request: the query parameter last is "none", not an integer from 1 to 1000000',
     ]);
-  });
-});
+  }));
 
-test("a stopping node ends the stream with a STOPPING error", async () => {
-  await withCluster(1, async (cluster) => {
-    const { url, service } = await cluster.leader();
+test("a stopping node ends the stream with a STOPPING error", () =>
+  withSingleNode(async ({ url, service }) => {
     const events = await read(`${url}/v1/events`, {}, (event) => {
       void service.stop();
       return event.event === "error";
     });
     expect(events.at(-1)?.data).toContain("STOPPING");
-  });
-});
+  }));

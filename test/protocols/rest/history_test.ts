@@ -1,15 +1,14 @@
 /** Old revisions, histories and settings over HTTP, and the compaction that follows from the settings, on a single node. */
 import { expect, test } from "bun:test";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
 async function json(response: Response): Promise<unknown> {
   return await response.json();
 }
 
 test("a key can be read at past revisions, and its history can be listed", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     for (const body of ["one", "two"]) await fetch(`${url}/v1/kv/k`, { method: "PUT", body });
     await fetch(`${url}/v1/kv/k`, { method: "DELETE" });
     expect(await (await fetch(`${url}/v1/kv/k?revision=2`)).text()).toBe("one");
@@ -43,9 +42,7 @@ test("a key can be read at past revisions, and its history can be listed", () =>
   }));
 
 test("settings can be changed, and the leader compacts according to the new retention", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const defaults = {
       history_revisions: 100_000,
       history_bytes: 256 * 2 ** 20,
@@ -59,11 +56,7 @@ test("settings can be changed, and the leader compacts according to the new rete
     for (const wrong of [{ history_revisions: 0 }, { nothing: 1 }, { history_bytes: "1" }, {}, 7, null])
       expect((await change(wrong)).status).toBe(400);
     for (let i = 0; i < 8; i++) await fetch(`${url}/v1/kv/k`, { method: "PUT", body: String(i) });
-    for (;;) {
-      const old = await fetch(`${url}/v1/kv/k?revision=3`);
-      await old.arrayBuffer();
-      if (old.status === 410) break; // the leader proposes it behind the put that was answered
-    }
+    await change({ history_revisions: 3 }); // follows the compaction in the log
     const error = await errorOf(await fetch(`${url}/v1/kv/k?revision=3`));
     expect(error).toMatchObject({ code: "COMPACTED", exit: 5, applied: "no" });
     expect(await (await fetch(`${url}/v1/kv/k?revision=8`)).text()).toBe("6");

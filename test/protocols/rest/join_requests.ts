@@ -6,8 +6,9 @@ import { caRecord, requireAuthority } from "../../../src/service/join/join_recor
 import { parseJoinToken, fingerprintOf } from "../../../src/auth/join_token.ts";
 import { featureLevels, writeLevel, writeRecordChanges } from "../../../src/wire/mod.ts";
 import type { DescribedApi } from "./described_api.ts";
-import { type ServiceCluster, until } from "../../service/service_cluster.ts";
 import { newAuthority } from "../../../src/net/tls/issue.ts";
+import { until } from "../../helpers/until.ts";
+import type { TestNode } from "../../cluster/single_node.ts";
 
 const token = "a-pre-shared-token-of-sufficient-length";
 export const joinBody = {
@@ -20,8 +21,7 @@ export const joinBody = {
   service: { host: "127.0.0.1", port: 12 },
 };
 
-export async function askJoin(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
-  const { node, url } = await cluster.leader();
+export async function askJoin(api: DescribedApi, { node, url }: TestNode): Promise<void> {
   const ask = async (call: string, status: number, body?: unknown): Promise<void> => {
     expect([call, (await api.ask(url, call, body === undefined ? {} : { body: JSON.stringify(body) })).status]).toEqual(
       [call, status],

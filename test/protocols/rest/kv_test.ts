@@ -2,7 +2,8 @@
 import { expect, test } from "bun:test";
 import { percentEncode } from "../../../src/client/keys/key_text.ts";
 import { expectFields } from "../../service/expect_fields.ts";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
 const utf8 = new TextEncoder();
 
@@ -11,9 +12,7 @@ async function json(response: Response): Promise<unknown> {
 }
 
 test("a key is written, read, overwritten and deleted", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const put = await fetch(`${url}/v1/kv/greeting`, { method: "PUT", body: "hello" });
     expect(put.status).toBe(200);
     expect(await json(put)).toEqual({ revision: 2, mod_revision: 2 });
@@ -43,9 +42,7 @@ test("a key is written, read, overwritten and deleted", () =>
   }));
 
 test("a compressed or partial body is rejected and changes nothing", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     const put = (path: string, headers: Readonly<Record<string, string>>, method = "PUT"): Promise<Response> =>
       fetch(url + path, { method, body: "{}", headers });
     expect((await put("/v1/kv/a", { "content-encoding": "Identity" })).status).toBe(200);
@@ -60,27 +57,23 @@ test("a compressed or partial body is rejected and changes nothing", () =>
       ]);
       expect((await put("/v1/txn", headers, "POST")).status).toBe(400);
     }
-    expect(cluster.one.node.view(0).revision).toBe(2);
+    expect(node.view(0).revision).toBe(2);
   }));
 
 test("every response has headers with the node, leader, term, revision and applied index", () =>
-  withCluster(1, async (cluster) => {
-    const { url, node } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     for (const path of ["/livez", "/nowhere", "/v1/kv/missing", "/v1/kv?bad=1", "/api/status", "/rpc"]) {
       const { headers } = await fetch(`${url}${path}`);
       expect(headers.get("x-proa-node")).toBe("1");
       expect(headers.get("x-proa-leader")).toBe("1");
       expect(headers.get("x-proa-term")).toBe(String(node.view(0).term));
       expect(headers.get("x-proa-revision")).toBe("1");
-      expect(headers.get("x-proa-applied")).toBe("2");
+      expect(headers.get("x-proa-applied")).toBe("3");
     }
   }));
 
 test("a key may contain arbitrary bytes, in the path or in the query", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const keys = [
       "a//b",
       "/",
@@ -126,9 +119,7 @@ test("a key may contain arbitrary bytes, in the path or in the query", () =>
   }));
 
 test("a literal slash is part of the key, and a normalized path never becomes a range", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     await fetch(`${url}/v1/kv/a//b`, { method: "PUT", body: "1" });
     expect(await (await fetch(`${url}/v1/kv?key=a%2F%2Fb`)).text()).toBe("1");
     const empty = await fetch(`${url}/v1/kv/x/..`, { method: "DELETE" }); // clients fold it to /v1/kv/
@@ -140,9 +131,7 @@ test("a literal slash is part of the key, and a normalized path never becomes a 
   }));
 
 test("a key can have an empty value", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     expect((await fetch(`${url}/v1/kv/empty`, { method: "PUT" })).status).toBe(200);
     const get = await fetch(`${url}/v1/kv/empty`);
     expect(get.status).toBe(200);
@@ -150,9 +139,7 @@ test("a key can have an empty value", () =>
   }));
 
 test("conditional headers follow RFC 9110 for every method", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { url } = cluster.one;
+  withSingleNode(async ({ url }) => {
     const ask = async (method: string, key: string, headers: Record<string, string>): Promise<number> =>
       (await fetch(`${url}/v1/kv/${key}`, { method, headers, ...(method === "PUT" && { body: "v" }) })).status;
     await ask("PUT", "a", {}); // revision 2
@@ -191,9 +178,7 @@ test("conditional headers follow RFC 9110 for every method", () =>
   }));
 
 test("If-None-Match and If-Match implement compare-and-set", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const put = (headers: Record<string, string>): Promise<Response> =>
       fetch(`${url}/v1/kv/k`, { method: "PUT", body: "v", headers });
     expect((await put({ "If-Match": '"7"' })).status).toBe(412);
@@ -212,9 +197,7 @@ test("If-None-Match and If-Match implement compare-and-set", () =>
   }));
 
 test("ranges are listed in byte order and paginated", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     for (const key of ["b/1", "a/2", "a/1", "a/%FF"])
       await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: `value of ${key}` });
     await fetch(`${url}/v1/kv/c`, { method: "PUT", body: Uint8Array.of(0xfe) });
@@ -226,7 +209,7 @@ test("ranges are listed in byte order and paginated", () =>
     });
     expect(await json(await fetch(`${url}/v1/kv?prefix=a/`))).toEqual({
       revision: 6,
-      applied: 7,
+      applied: 8,
       kvs: [
         { key: "a/1", value: "value of a/1", ...item(4) },
         { key: "a/2", value: "value of a/2", ...item(3) },
@@ -236,7 +219,7 @@ test("ranges are listed in byte order and paginated", () =>
     });
     expect(await json(await fetch(`${url}/v1/kv?start=b&keys_only=true&limit=1`))).toEqual({
       revision: 6,
-      applied: 7,
+      applied: 8,
       kvs: [{ key: "b/1", ...item(2) }],
       more: true,
       next: "b%2F1%00",
@@ -250,9 +233,7 @@ test("ranges are listed in byte order and paginated", () =>
   }));
 
 test("a range is deleted in one revision", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     for (const key of ["a1", "a2", "b1", "c1"]) await fetch(`${url}/v1/kv/${key}`, { method: "PUT", body: "v" });
     const remove = async (query: string): Promise<unknown> =>
       json(await fetch(`${url}/v1/kv${query}`, { method: "DELETE" }));
@@ -267,9 +248,7 @@ test("a range is deleted in one revision", () =>
   }));
 
 test("an invalid request is rejected with a message that names the mistake", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     const cases: readonly (readonly [string, string, RequestInit?])[] = [
       ["/v1/kv?prefx=a", 'unknown query parameter "prefx"'],
       ["/v1/kv/k?consistency=weak", 'the query parameter consistency is "weak", not linearizable, lease or stale'],
@@ -301,13 +280,11 @@ test("an invalid request is rejected with a message that names the mistake", () 
     }
     const hint = (await errorOf(await fetch(`${url}/v1/kv?prefx=a`)))["hint"];
     expect(hint).toBe("did you mean prefix?");
-    expect(cluster.one.node.view(0).revision).toBe(1);
+    expect(node.view(0).revision).toBe(1);
   }));
 
 test("oversized keys and values fail with TOO_LARGE, and nothing is written", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     const put = (key: string, body: BodyInit): Promise<Response> =>
       fetch(`${url}/v1/kv/${key}`, { method: "PUT", body });
     expect((await put("fits", new Uint8Array(1024 * 1024))).status).toBe(200);
@@ -332,5 +309,5 @@ test("oversized keys and values fail with TOO_LARGE, and nothing is written", ()
     expect(key.status).toBe(413);
     expect((await errorOf(key))["message"]).toBe("Cannot put: the key has 8193 bytes, the limit is 8192");
     expect((await put("k".repeat(8192), "v")).status).toBe(200);
-    expect(cluster.one.node.view(0).revision).toBe(3);
+    expect(node.view(0).revision).toBe(3);
   }));

@@ -1,6 +1,9 @@
 /** The lease routes over HTTP, on any node. The leader tracks the remaining time. */
 import { expect, test } from "bun:test";
-import { errorOf, until, withCluster } from "../../service/service_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
 
 async function fields(response: Promise<Response>): Promise<Record<string, unknown>> {
   const answer = await response;
@@ -17,8 +20,8 @@ function put(url: string, path: string, body = "v"): Promise<Response> {
 }
 
 test("a follower can grant, renew, show, list and revoke leases", () =>
-  withCluster(3, async (cluster) => {
-    const { url } = await cluster.follower();
+  inVirtualTime(async ({ follower }) => {
+    const { url } = follower;
     expect(await fields(grant(url, { ttl: "1h" }))).toEqual({ status: 200, id: 1, ttl_ms: 3_600_000, revision: 1 });
     expect(await fields(grant(url, { ttl: "30s", id: 70 }))).toMatchObject({ status: 200, id: 70 });
     for (const key of ["b", "a", "%FF"]) expect((await put(url, `${key}?lease=70`)).status).toBe(200);
@@ -54,9 +57,7 @@ test("a follower can grant, renew, show, list and revoke leases", () =>
   }));
 
 test("a key with a TTL is deleted on expiry, and a watch reports the delete", () =>
-  withCluster(1, async (cluster) => {
-    const { url, node } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     const written = await fields(put(url, "k?ttl=1s"));
     expect(written).toEqual({ status: 200, revision: 2, mod_revision: 2, lease: 1 });
     const watch = await fetch(`${url}/v1/watch?key=k&only=delete&from=2`);
@@ -70,9 +71,7 @@ test("a key with a TTL is deleted on expiry, and a watch reports the delete", ()
   }));
 
 test("puts in transactions and batches can attach keys to a lease", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     await grant(url, { ttl: "1m", id: 7 });
     const post = (path: string, body: unknown): Promise<Record<string, unknown>> =>
       fields(fetch(`${url}${path}`, { method: "POST", body: JSON.stringify(body) }));
@@ -104,9 +103,7 @@ test("puts in transactions and batches can attach keys to a lease", () =>
   }));
 
 test("invalid lease requests are rejected with a specific message", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     await grant(url, { ttl: "1m", id: 7 });
     const refusals: readonly (readonly [Promise<Response>, number, string])[] = [
       [grant(url, { ttl: "1m", id: 7 }), 409, "Cannot grant a lease: a lease with this id exists"],
@@ -138,9 +135,7 @@ test("invalid lease requests are rejected with a specific message", () =>
   }));
 
 test("a repeated grant with an Idempotency-Key creates only one lease", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const headers = { "Idempotency-Key": "1-once" };
     const body = JSON.stringify({ ttl: "1m" });
     for (let i = 0; i < 3; i++) {
@@ -151,8 +146,7 @@ test("a repeated grant with an Idempotency-Key creates only one lease", () =>
   }));
 
 test("lease queries wait during a leader change and are served by the new leader", () =>
-  withCluster(3, async (cluster) => {
-    const old = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader: old }) => {
     await grant(old.url, { ttl: "1m", id: 7 });
     const others = cluster.nodes.filter(({ id }) => id !== old.id);
     cluster.isolate(old.id);

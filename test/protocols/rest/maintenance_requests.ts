@@ -1,22 +1,22 @@
 /** Exercises backups, moving spaces and alarms for the OpenAPI test. */
+import { expect } from "bun:test";
 import { startNode } from "../../../src/mod.ts";
 import { freePorts } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { until } from "../../helpers/until.ts";
 import type { DescribedApi } from "./described_api.ts";
-import type { ServiceCluster } from "../../service/service_cluster.ts";
+import type { Scene } from "../../cluster/virtual_cluster.ts";
 
 const recipient = "age1tyg7nxz82w3hcg0e29jgsadjknen39uuss2lmhdu8ngfs9aflcjsxr3keg";
 const json = (body: unknown) => ({ body: JSON.stringify(body) });
 
-export async function askMaintenance(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
-  const { id, url } = await cluster.leader();
-  const absent = (await cluster.follower()).id;
+export async function askMaintenance(api: DescribedApi, { cluster, leader, follower }: Scene): Promise<void> {
+  const { id, url } = leader;
   await api.ask(url, "POST /v1/spaces", json({ name: "solo", voters: [id] }));
   await askUntil(api, url, "GET /v1/members?spaces=led", '"spaces":[{');
-  cluster.isolate(absent);
-  const move = { ...json({ voters: [absent] }), headers: { "x-proa-timeout-ms": "1000" } };
-  await askUntil(api, url, "PATCH /v1/spaces/solo", '"moving":true', move);
+  cluster.isolate(follower.id);
+  const move = { ...json({ voters: [follower.id] }), headers: { "x-proa-timeout-ms": "1000" } };
+  expect(await (await api.ask(url, "PATCH /v1/spaces/solo", move)).json()).toMatchObject({ moving: true });
 }
 
 export function askDuringAlarm(api: DescribedApi): Promise<void> {

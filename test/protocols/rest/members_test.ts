@@ -2,19 +2,23 @@
 import { expect, test } from "bun:test";
 import { connect, type WatchedRevision } from "../../../src/mod.ts";
 import { expectFields } from "../../service/expect_fields.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
-import { errorOf, type ServiceCluster, until, withCluster } from "../../service/service_cluster.ts";
+import { serverOf } from "../../../src/sim/world/incarnation.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
+import { send } from "../../service/users.ts";
 
-function post({ url }: ClusterNode, body: unknown): Promise<Response> {
+function post({ url }: TestNode, body: unknown): Promise<Response> {
   return fetch(`${url}/v1/members`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
 }
 
-async function shown({ url }: ClusterNode): Promise<Readonly<Record<string, unknown>>> {
+async function shown({ url }: TestNode): Promise<Readonly<Record<string, unknown>>> {
   return (await (await fetch(`${url}/v1/members`)).json()) as Readonly<Record<string, unknown>>;
 }
 
 /** Status, code and hint of a change that is refused. */
-async function refusal(node: ClusterNode, body: unknown): Promise<readonly unknown[]> {
+async function refusal(node: TestNode, body: unknown): Promise<readonly unknown[]> {
   const response = await post(node, body);
   const { code, message, hint, applied } = await errorOf(response);
   expect(applied).toBe("no");
@@ -22,40 +26,16 @@ async function refusal(node: ClusterNode, body: unknown): Promise<readonly unkno
   return [response.status, code, message];
 }
 
-/** Posts until it is not refused for a reason that passes: on a busy machine nodes that run may seem not to answer. */
-async function done(node: ClusterNode, body: unknown): Promise<unknown> {
-  for (;;) {
-    const response = await post(node, body);
-    const answer = await response.text();
-    if (response.status !== 503 && !answer.includes("not respond, and without")) return JSON.parse(answer);
-  }
-}
-
-/** Waits until one of `ids` leads all of them, not one that is on its way out. */
-async function leaderAmong(cluster: ServiceCluster, ids: readonly number[]): Promise<ClusterNode> {
-  await until(() => ids.some((leader) => ids.every((id) => cluster.at(id).node.view(0).leader === leader)));
-  return cluster.leader(ids);
-}
-
-/** The one of three nodes that is neither of two. */
-function thirdOf(cluster: ServiceCluster, one: ClusterNode, other: ClusterNode): ClusterNode {
-  return cluster.at(6 - one.id - other.id);
-}
-
-/** A voter that was added, and had to catch up. */
-async function grow(cluster: ServiceCluster, id: number): Promise<ClusterNode> {
-  const joined = await cluster.join(id);
-  await done(await cluster.follower(), { add: cluster.serverOf(id) });
-  await done(await cluster.leader([1]), { promote: id });
-  return joined;
+async function done(node: TestNode, body: unknown): Promise<unknown> {
+  const { status, answer } = await send(node.url, "POST /v1/members", { body });
+  expect({ status, answer }).toMatchObject({ status: 200 });
+  return answer;
 }
 
 test("a node can be added, promoted and removed through a follower", () =>
-  withCluster(2, async (cluster) => {
-    const leader = await cluster.leader();
-    const follower = await cluster.follower();
+  inVirtualTime({ nodes: 2, joiners: 1 }, async ({ cluster, leader, follower }) => {
     await cluster.join(3);
-    expect(await done(follower, { add: cluster.serverOf(3) })).toEqual({
+    expect(await done(follower, { add: serverOf(3) })).toEqual({
       changed: true,
       before: { voters: [1, 2], learners: [] },
       after: { voters: [1, 2], learners: [3] },
@@ -65,7 +45,7 @@ test("a node can be added, promoted and removed through a follower", () =>
       before: { voters: [1, 2], learners: [3] },
       after: { voters: [1, 2, 3], learners: [] },
     });
-    await cluster.leader([1, 2, 3]);
+    await cluster.agreedLeader([1, 2, 3]);
     for (const node of cluster.nodes) {
       expect(await shown(node)).toEqual({
         leader: leader.id,
@@ -74,7 +54,7 @@ test("a node can be added, promoted and removed through a follower", () =>
         learners: [],
         learners_next: [],
         retired: [],
-        servers: [1, 2, 3].map((id) => cluster.serverOf(id)),
+        servers: [1, 2, 3].map((id) => serverOf(id)),
       });
     }
     expect(await done(follower, { remove: leader.id })).toEqual({
@@ -82,14 +62,12 @@ test("a node can be added, promoted and removed through a follower", () =>
       before: { voters: [1, 2, 3], learners: [] },
       after: { voters: [1, 2, 3].filter((id) => id !== leader.id), learners: [] },
     });
-    const next = await leaderAmong(cluster, [follower.id, 3]);
+    const next = await cluster.agreedLeader([follower.id, 3]);
     expectFields(await shown(next), { retired: [leader.id], leader: next.id });
   }));
 
 test("a plan reports the resulting membership without changing it", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const follower = await cluster.follower();
+  inVirtualTime(async ({ leader, follower }) => {
     const before = await shown(leader);
     expect(await done(follower, { remove: leader.id, plan: true })).toEqual({
       changed: false,
@@ -102,16 +80,13 @@ test("a plan reports the resulting membership without changing it", () =>
   }));
 
 test("an invalid membership change is rejected with a reason and a hint, with or without --plan", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const gone = await cluster.follower();
+  inVirtualTime(async ({ leader, follower: gone, other: stays }) => {
     await done(leader, { remove: gone.id });
-    const stays = thirdOf(cluster, leader, gone);
     const cannot = "Cannot change the members: ";
-    const address = cluster.serverOf(stays.id);
+    const address = serverOf(stays.id);
     for (const plan of [true, false]) {
       const refused = (body: object): Promise<readonly unknown[]> => refusal(leader, { ...body, plan });
-      expect(await refused({ add: { ...cluster.serverOf(gone.id), id: gone.id } })).toEqual([
+      expect(await refused({ add: { ...serverOf(gone.id), id: gone.id } })).toEqual([
         409,
         "MEMBERSHIP_REFUSED",
         `${cannot}node ${gone.id} has left permanently`,
@@ -138,10 +113,7 @@ test("an invalid membership change is rejected with a reason and a hint, with or
   }));
 
 test("a change that would leave no reachable majority is rejected", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const silent = await cluster.follower();
-    const stays = thirdOf(cluster, leader, silent);
+  inVirtualTime(async ({ cluster, leader, follower: silent, other: stays }) => {
     cluster.isolate(silent.id);
     await until(() => leader.node.status(0).peers.some(({ id, active }) => id === silent.id && !active));
     expect((await post(leader, { remove: stays.id })).headers.get("retry-after")).toBe("1"); // it may come back
@@ -156,7 +128,7 @@ test("a change that would leave no reachable majority is rejected", () =>
     expectFields(await shown(leader), { voters: [1, 2, 3] });
     expectFields(await done(leader, { remove: silent.id }), { changed: true }); // the one that is dead can go
     await done(leader, { remove: stays.id });
-    expect(await refusal(await cluster.leader([leader.id]), { remove: leader.id })).toEqual([
+    expect(await refusal(await cluster.agreedLeader([leader.id]), { remove: leader.id })).toEqual([
       409,
       "MEMBERSHIP_REFUSED",
       "Cannot change the members: no voter would be left",
@@ -164,21 +136,18 @@ test("a change that would leave no reachable majority is rejected", () =>
   }));
 
 test("a change waits briefly for an unresponsive node that the quorum needs", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const silent = await cluster.follower();
-    const body = { remove: thirdOf(cluster, leader, silent).id, plan: true };
+  inVirtualTime(async ({ cluster, leader, follower: silent, other: stays }) => {
+    const body = { remove: stays.id, plan: true };
     cluster.isolate(silent.id);
     await until(() => leader.node.status(0).peers.some(({ id, active }) => id === silent.id && !active));
     const answered = post(leader, body);
     await post(leader, { remove: 9 }); // which is asked later, and refused at once
-    cluster.network.heal();
+    cluster.heal();
     expect((await answered).status).toBe(200);
   }));
 
 test("a learner that is down cannot be promoted", () =>
-  withCluster(1, async (cluster) => {
-    const leader = await cluster.leader();
+  withSingleNode(async (leader) => {
     await done(leader, { add: { id: 2, replicate: "h:1", service: "h:2" } });
     expect(await refusal(leader, { promote: 2 })).toEqual([
       503,
@@ -188,8 +157,7 @@ test("a learner that is down cannot be promoted", () =>
   }));
 
 test("a body that is not a valid membership change is rejected", () =>
-  withCluster(1, async (cluster) => {
-    const leader = await cluster.leader();
+  withSingleNode(async (leader) => {
     const server = { id: 2, replicate: "h:1", service: "h:2" };
     for (const body of [
       "",
@@ -221,10 +189,8 @@ test("a body that is not a valid membership change is rejected", () =>
   }));
 
 test("M11 a removed node fails requests immediately with REMOVED and lists the other members", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const gone = await cluster.follower();
-    const others = cluster.nodes.filter((node) => node !== gone).map(({ id }) => cluster.serverOf(id).service);
+  inVirtualTime(async ({ cluster, leader, follower: gone }) => {
+    const others = cluster.nodes.filter((node) => node !== gone).map(({ id }) => serverOf(id).service);
     const watch = await fetch(`${gone.url}/v1/watch?from=2`);
     await done(leader, { remove: gone.id });
     await until(() => gone.node.view(0).removed);
@@ -254,10 +220,8 @@ test("M11 a removed node fails requests immediately with REMOVED and lists the o
   }));
 
 test("M11 a client whose only endpoint was removed discovers the other members through it", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const gone = await cluster.follower();
-    using client = connect({ endpoints: [`127.0.0.1:${gone.service.port}`], timeoutMs: 20_000 });
+  inVirtualTime(async ({ leader, follower: gone }) => {
+    using client = connect({ endpoints: [gone.endpoint], timeoutMs: 20_000 });
     await client.put("before", "1");
     const seen: WatchedRevision[] = [];
     const watching = (async () => {
@@ -273,18 +237,20 @@ test("M11 a client whose only endpoint was removed discovers the other members t
   }));
 
 test("a two-node cluster grows to four nodes and then retires the original two", () =>
-  withCluster(2, async (cluster) => {
-    await cluster.leader();
-    await grow(cluster, 3);
-    const last = await grow(cluster, 4);
+  inVirtualTime({ nodes: 2, joiners: 2 }, async ({ cluster, leader, follower }) => {
+    for (const id of [3, 4]) {
+      await cluster.join(id);
+      await done(follower, { add: serverOf(id) });
+      await done(leader, { promote: id });
+    }
+    const last = cluster.at(4);
     expectFields(await done(last, { set: [3, 4] }), { after: { voters: [3, 4], learners: [] } });
-    await leaderAmong(cluster, [3, 4]);
+    await cluster.agreedLeader([3, 4]);
     expectFields(await shown(last), { voters: [3, 4], retired: [1, 2] });
   }));
 
 test("addresses that a node could not parse are rejected before they reach the log", () =>
-  withCluster(1, async (cluster) => {
-    const { url, node } = await cluster.leader();
+  withSingleNode(async ({ url, node }) => {
     for (const [replicate, service] of [
       ["a:1", "a:1"],
       ["a:01", "a:1"],

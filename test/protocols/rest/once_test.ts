@@ -5,12 +5,12 @@ import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 import { readResult, writeOnce, writePut } from "../../../src/wire/mod.ts";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
 test("a request with an Idempotency-Key is applied once, and retries get the same response", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const applied = (await fetch(`${url}/readyz`)).headers.get("x-proa-applied");
     const send = (key: string, method: string, path: string, body?: string): Promise<Response> =>
       fetch(url + path, { method, headers: { "idempotency-key": key }, ...(body !== undefined && { body }) });
@@ -42,8 +42,7 @@ test("a request with an Idempotency-Key is applied once, and retries get the sam
   }));
 
 test("every node rejects a reused request id with 422, even after a leader change", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     const applied = String(leader.node.view(0).appliedIndex);
     const put = async (url: string, id: string, body: string, path = "/v1/kv/k"): Promise<readonly unknown[]> => {
       const answer = await fetch(url + path, { method: "PUT", headers: { "idempotency-key": id }, body });
@@ -52,7 +51,7 @@ test("every node rejects a reused request id with 422, even after a leader chang
     const done = [200, { revision: 2, mod_revision: 2 }];
     expect(await put(leader.url, `"${applied}-mine"`, "one")).toEqual(done);
     await new Promise((resolve) => leader.node.transferLeader(0, null, resolve));
-    await cluster.leader();
+    await cluster.agreedLeader();
     for (const { url } of cluster.nodes) {
       expect(await put(url, `${applied}-mine`, "one")).toEqual(done);
       expect(await put(url, `"${applied}-mine";a=1`, "one")).toEqual(done);
@@ -66,9 +65,7 @@ test("every node rejects a reused request id with 422, even after a leader chang
   }));
 
 test("an Idempotency-Fingerprint identifies a request regardless of its body", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { url } = cluster.one;
+  withSingleNode(async ({ url }) => {
     const put = async (fingerprint: string, value: string): Promise<readonly unknown[]> => {
       const headers = { "idempotency-key": "1-sum", "idempotency-fingerprint": fingerprint };
       const body = JSON.stringify({ then: [{ op: "put", key: "n", value }] });
@@ -83,9 +80,7 @@ test("an Idempotency-Fingerprint identifies a request regardless of its body", (
   }));
 
 test("the binary protocol deduplicates requests, including those forwarded by an older node", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { service, node } = cluster.one;
+  withSingleNode(async ({ service, node }) => {
     const endpoint = `127.0.0.1:${service.port}`;
     const connection = new RpcConnection({ endpoint, timers: systemClock, connectTimeoutMs: 5000 });
     const born = node.view(0).appliedIndex;

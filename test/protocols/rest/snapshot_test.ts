@@ -8,8 +8,10 @@ import { openRandomAccessFile, SavedSnapshot, type SavedSnapshotMetadata } from 
 import { readRangeResponse, writeRange } from "../../../src/wire/mod.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { read } from "../../store/driver.ts";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime, beforeFirstElection } from "../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../helpers/errors.ts";
+import { until } from "../../helpers/until.ts";
 
 /** The keys and values of a store. */
 function contentOf(store: Store): Readonly<Record<string, string>> {
@@ -46,12 +48,11 @@ async function bytesOf(response: Response): Promise<Uint8Array> {
   return new Uint8Array(await response.arrayBuffer());
 }
 
-const put = ({ url }: ClusterNode, key: string, body: string): Promise<Response> =>
+const put = ({ url }: TestNode, key: string, body: string): Promise<Response> =>
   fetch(`${url}/v1/kv/${key}`, { method: "PUT", body });
 
 test("every node serves a point-in-time snapshot that later writes do not affect", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     const big = "v".repeat(300_000);
     for (const key of ["a", "b", "c", "d"]) await put(leader, key, big);
     await put(leader, "a", "second");
@@ -60,14 +61,14 @@ test("every node serves a point-in-time snapshot that later writes do not affect
       expect([head.status, head.headers.get("content-type")]).toEqual([200, "application/octet-stream"]);
       const response = await fetch(`${node.url}/v1/snapshot`);
       const revision = Number(response.headers.get("x-proa-revision"));
-      expect(response.headers.get("content-disposition")).toBe(`attachment; filename="test-${revision}.snapshot"`);
+      expect(response.headers.get("content-disposition")).toBe(`attachment; filename="sim-${revision}.snapshot"`);
       await put(leader, "b", `changed for ${node.id}`);
       await fetch(`${leader.url}/v1/kv/c`, { method: "DELETE" });
       const { store, facts } = await restored(await bytesOf(response));
       expect([store.revision, facts.revision, facts.keys]).toEqual([revision, revision, 4]);
       expect(String(facts.index)).toBe(response.headers.get("x-proa-applied") ?? "");
       const { cluster: name, nodeId, clusterId } = facts;
-      expect([name, nodeId, clusterId]).toEqual(["test", node.id, "0123456789abcdef0123456789abcdef"]);
+      expect([name, nodeId, clusterId]).toEqual(["sim", node.id, node.node.clusterId]);
       const content = contentOf(store);
       expect(Object.keys(content)).toEqual(["a", "b", "c", "d"]);
       expect([content["a"], content["d"]]).toEqual(["second", "v".repeat(20)]);
@@ -77,8 +78,7 @@ test("every node serves a point-in-time snapshot that later writes do not affect
   }));
 
 test("a node without a quorum serves a snapshot only with consistency=stale", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     await put(leader, "a", "1");
     cluster.isolate(leader.id);
     const refused = await fetch(`${leader.url}/v1/snapshot`, { headers: { "x-proa-timeout-ms": "100" } });
@@ -90,53 +90,48 @@ test("a node without a quorum serves a snapshot only with consistency=stale", ()
   }));
 
 test("a node that has applied nothing yet rejects a snapshot request", () =>
-  withCluster(3, async (cluster) => {
+  beforeFirstElection(async (cluster) => {
     cluster.isolate(1);
-    const refused = await fetch(`${cluster.one.url}/v1/snapshot?consistency=stale`);
+    const refused = await fetch(`${cluster.at(1).url}/v1/snapshot?consistency=stale`);
     expect([refused.status, (await errorOf(refused))["code"]]).toEqual([503, "NO_LEADER"]);
   }));
 
 test("concurrent snapshots are limited, and a cancelled or stalled download frees its slot", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      await cluster.leader();
-      const { url } = cluster.one;
-      const value = "v".repeat(1 << 20);
-      for (let i = 0; i < 12; i++) await put(cluster.one, `k${i}`, value);
-      const first = await fetch(`${url}/v1/snapshot`);
-      const second = await fetch(`${url}/v1/snapshot`);
-      const third = await fetch(`${url}/v1/snapshot`);
-      expect([first.status, second.status, third.status]).toEqual([200, 200, 503]);
-      expect((await errorOf(third))["code"]).toBe("OVERLOADED");
-      await second.body?.cancel();
-      const admitted = async (): Promise<boolean> => {
-        const response = await fetch(`${url}/v1/snapshot`);
-        await response.body?.cancel();
-        return response.status === 200;
-      };
-      while (!(await admitted()));
-      await bytesOf(first).then(
-        (bytes) => restored(bytes).then(({ store }) => expect(store.keyCount).toBe(12)), // it was read fast enough
-        () => undefined,
-      );
-      // Nobody reads these two, and still there is room in the end.
-      const unread = [await fetch(`${url}/v1/snapshot`), await fetch(`${url}/v1/snapshot`)];
-      while (!(await admitted()));
-      expect(unread.length).toBe(2);
-    },
-    { snapshotsMax: 2, snapshotPauseMsMax: 300 },
-  ));
+  withSingleNode({ limits: { snapshotsMax: 2, snapshotPauseMsMax: 300 } }, async (single) => {
+    const { url } = single;
+    const value = "v".repeat(1 << 20);
+    for (let i = 0; i < 12; i++) await put(single, `k${i}`, value);
+    const first = await fetch(`${url}/v1/snapshot`);
+    const second = await fetch(`${url}/v1/snapshot`);
+    const third = await fetch(`${url}/v1/snapshot`);
+    expect([first.status, second.status, third.status]).toEqual([200, 200, 503]);
+    expect((await errorOf(third))["code"]).toBe("OVERLOADED");
+    await second.body?.cancel();
+    const admitted = async (): Promise<boolean> => {
+      const response = await fetch(`${url}/v1/snapshot`);
+      if (response.ok) await response.body?.cancel();
+      else expect((await errorOf(response))["code"]).toBe("OVERLOADED");
+      return response.ok;
+    };
+    await until(admitted);
+    await bytesOf(first).then(
+      (bytes) => restored(bytes).then(({ store }) => expect(store.keyCount).toBe(12)), // it was read fast enough
+      () => undefined,
+    );
+    // Nobody reads these two, and still there is room in the end.
+    const unread = [await fetch(`${url}/v1/snapshot`), await fetch(`${url}/v1/snapshot`)];
+    await until(admitted);
+    expect(unread.length).toBe(2);
+  }));
 
 test("a stopping node aborts a snapshot download so that it cannot appear complete", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async (single) => {
     const value = "v".repeat(1 << 20);
-    for (let i = 0; i < 12; i++) await put(cluster.one, `k${i}`, value);
-    const response = await fetch(`${cluster.one.url}/v1/snapshot`);
+    for (let i = 0; i < 12; i++) await put(single, `k${i}`, value);
+    const response = await fetch(`${single.url}/v1/snapshot`);
     const reader = response.body?.getReader();
     await reader?.read();
-    const stopped = cluster.one.service.stop();
+    const stopped = single.service.stop();
     let broke = false;
     try {
       for (let done = false; !done;) done = (await reader?.read())?.done ?? true;

@@ -1,11 +1,10 @@
 /** `POST /v1/txn` over HTTP, on a single node. */
 import { expect, test } from "bun:test";
-import { errorOf, withCluster } from "../../service/service_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { errorOf } from "../../helpers/errors.ts";
 
 test("a transaction takes one of its branches, and returns the result of each operation", () =>
-  withCluster(1, async (cluster) => {
-    const { url } = cluster.one;
-    await cluster.leader();
+  withSingleNode(async ({ url }) => {
     const run = (body: unknown): Promise<Response> =>
       fetch(`${url}/v1/txn`, { method: "POST", body: typeof body === "string" ? body : JSON.stringify(body) });
     const json = async (body: unknown): Promise<unknown> => await (await run(body)).json();

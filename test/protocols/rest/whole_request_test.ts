@@ -1,13 +1,13 @@
 /** A REST request needs the permissions of all its parts, whichever of them would run. */
 import { expect, test } from "bun:test";
-import { withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers, errorIn, send } from "../../service/users.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
 
 test("transactions, conditional writes and batches deny a forbidden operation even on a missing key", () =>
-  withCluster(1, async (cluster) => {
-    const { url, node } = await cluster.leader();
+  withSingleNode(async (single) => {
+    const { url, node } = single;
     for (const key of ["app/a", "other"]) await send(url, `PUT /v1/kv/${key}`, { body: "1" });
-    await enableUsers(cluster);
+    await enableUsers(single);
     const { revision } = node.view(0);
     const headers = basic("reader");
     for (const key of ["app/a", "app/missing", "other", "missing"]) {

@@ -5,8 +5,8 @@ import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { systemClock } from "../../../src/runtime/system_clock.ts";
 import { readResult, writeOnce } from "../../../src/wire/mod.ts";
 import { type Encode, encoded, put } from "../../service/policy_cluster.ts";
-import { type ClusterNode, withCluster } from "../../service/service_cluster.ts";
 import { basic, enableUsers, send } from "../../service/users.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
 
 const count = 40_000;
 const puts: Encode = (writer) => {
@@ -15,10 +15,10 @@ const puts: Encode = (writer) => {
 
 type Write = (count: number, ...commands: Encode[]) => Promise<RpcOutcome>;
 
-function withWriter(use: (write: Write, node: ClusterNode) => Promise<void>, space = "default"): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
-    const { service, url } = cluster.one;
+function withWriter(use: (write: Write, node: TestNode) => Promise<void>, space = "default"): Promise<void> {
+  return withSingleNode(async (single) => {
+    await enableUsers(single);
+    const { service, url } = single;
     if (space !== "default") {
       await send(url, "POST /v1/spaces", { headers: basic("root"), body: { name: space, quota_bytes: 200_000 } });
       const grant = [{ access: "write", space, prefix: "" }];
@@ -35,7 +35,7 @@ function withWriter(use: (write: Write, node: ClusterNode) => Promise<void>, spa
     const frame = { kind: "write", consistency: "linearizable", hops: 0, group: 0, timeoutMs: 50_000 } as const;
     const write: Write = (count, ...commands) =>
       new Promise((resolve) => connection.request({ ...frame, count, body: encoded(...commands) }, resolve));
-    await use(write, cluster.one).finally(() => connection.close());
+    await use(write, single).finally(() => connection.close());
   });
 }
 

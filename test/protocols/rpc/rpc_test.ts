@@ -7,7 +7,6 @@ import { assert } from "../../../src/lib/assert.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { systemClock } from "../../../src/runtime/system_clock.ts";
 import {
   decodeResponse,
   readGetResponse,
@@ -21,8 +20,10 @@ import {
 } from "../../../src/wire/mod.ts";
 import type { RpcRequest, RpcRequestHeader } from "../../../src/wire/mod.ts";
 import { deafSocket } from "../../service/raw_client.ts";
-import { until, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode } from "../../service/service_cluster.ts";
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { until } from "../../helpers/until.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 const utf8 = new TextEncoder();
 
@@ -48,8 +49,8 @@ function gets(keys: readonly string[], consistency: Request["consistency"] = "li
   return { kind: "read", consistency, hops: 0, group: 0, timeoutMs: 5000, count: keys.length, body: writer.take() };
 }
 
-function connect({ service }: ClusterNode): RpcConnection {
-  return new RpcConnection({ endpoint: `127.0.0.1:${service.port}`, timers: systemClock, connectTimeoutMs: 5000 });
+function connect({ endpoint }: TestNode): RpcConnection {
+  return new RpcConnection({ endpoint, timers: systemPlatform.clock, connectTimeoutMs: 5000 });
 }
 
 function ask(connection: RpcConnection, request: Request): Promise<RpcOutcome> {
@@ -64,7 +65,7 @@ function refusal(outcome: RpcOutcome): readonly unknown[] {
   return [outcome.response.status, code, applied, message];
 }
 
-async function withConnection(node: ClusterNode, use: (connection: RpcConnection) => Promise<void>): Promise<void> {
+async function withConnection(node: TestNode, use: (connection: RpcConnection) => Promise<void>): Promise<void> {
   const connection = connect(node);
   try {
     await use(connection);
@@ -76,7 +77,7 @@ async function withConnection(node: ClusterNode, use: (connection: RpcConnection
 /** A WebSocket without a client library: what it received, and how it was closed. */
 async function rawSocket({
   service,
-}: ClusterNode): Promise<{ socket: WebSocket; received: Uint8Array[]; closed: Promise<number> }> {
+}: TestNode): Promise<{ socket: WebSocket; received: Uint8Array[]; closed: Promise<number> }> {
   const socket = new WebSocket(`ws://127.0.0.1:${service.port}/rpc`);
   socket.binaryType = "arraybuffer";
   const received: Uint8Array[] = [];
@@ -102,8 +103,7 @@ function frame(request: Request, header: Partial<RpcRequestHeader> = {}): Uint8A
 }
 
 test("batches are written and read on any node, with one result for each command", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     for (const node of cluster.nodes) {
       await withConnection(node, async (connection) => {
         const written = await ask(connection, puts(["a", "b", "c"]));
@@ -119,15 +119,14 @@ test("batches are written and read on any node, with one result for each command
         const answers = new ByteReader(read.response.body);
         expect(readGetResponse(answers).state?.modRevision).toBe(3 * node.id);
         expect(readGetResponse(answers).state).toBeNull();
-        expect(read.response.leader).toBe((await cluster.leader()).id);
+        expect(read.response.leader).toBe(leader.id);
       });
     }
   }));
 
 test("concurrent requests on one connection each get their own response", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
-    await withConnection(await cluster.follower(), async (connection) => {
+  inVirtualTime(async ({ follower }) => {
+    await withConnection(follower, async (connection) => {
       const timeoutMs = 30_000; // the last request waits for all others
       const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`);
       const outcomes = await Promise.all(keys.map((key) => ask(connection, { ...puts([key], key), timeoutMs })));
@@ -148,9 +147,8 @@ test("concurrent requests on one connection each get their own response", () =>
   }));
 
 test("an invalid request is rejected, and the connection stays open", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    await withConnection(cluster.one, async (connection) => {
+  withSingleNode(async (single) => {
+    await withConnection(single, async (connection) => {
       const bad = async (request: Request): Promise<readonly unknown[]> => refusal(await ask(connection, request));
       expect(await bad({ ...puts(["k"]), group: 3 })).toEqual([
         "invalid",
@@ -184,9 +182,7 @@ test("an invalid request is rejected, and the connection stays open", () =>
   }));
 
 test("a request that has reached the hop limit is not forwarded again", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const follower = await cluster.follower();
+  inVirtualTime(async ({ cluster, follower }) => {
     await withConnection(follower, async (connection) => {
       expect((await ask(connection, { ...puts(["k"]), hops: 1 })).kind).toBe("done");
       expect(refusal(await ask(connection, { ...puts(["k"]), hops: 2 })).slice(0, 3)).toEqual([
@@ -194,8 +190,7 @@ test("a request that has reached the hop limit is not forwarded again", () =>
         "TOO_MANY_HOPS",
         "no",
       ]);
-      cluster.isolate(follower.id);
-      await until(() => follower.node.view(0).leader === null);
+      await cluster.loseLeader(follower.id);
       // Only the first node on a request's path waits for a leader. Waiting here would time the test out.
       expect(refusal(await ask(connection, { ...puts(["k"]), hops: 1, timeoutMs: 60_000 })).slice(0, 3)).toEqual([
         "notApplied",
@@ -206,8 +201,7 @@ test("a request that has reached the hop limit is not forwarded again", () =>
   }));
 
 test("a write that may have been committed fails with OUTCOME_UNKNOWN", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
+  inVirtualTime(async ({ cluster, leader }) => {
     cluster.isolate(leader.id);
     await withConnection(leader, async (connection) => {
       const outcome = await ask(connection, { ...puts(["k"]), timeoutMs: 500 });
@@ -217,44 +211,34 @@ test("a write that may have been committed fails with OUTCOME_UNKNOWN", () =>
   }));
 
 test("a request beyond the limit of waiting requests fails with OVERLOADED", () =>
-  withCluster(
-    3,
-    async (cluster) => {
-      await cluster.leader();
-      const lone = await cluster.follower();
-      cluster.isolate(lone.id);
-      await until(() => lone.node.view(0).leader === null);
-      await withConnection(lone, async (connection) => {
-        const waiting = [ask(connection, puts(["a"])), ask(connection, puts(["b"]))];
-        expect(refusal(await ask(connection, puts(["c"]))).slice(0, 3)).toEqual(["notApplied", "OVERLOADED", "no"]);
-        cluster.network.heal();
-        expect((await Promise.all(waiting)).map(({ kind }) => kind)).toEqual(["done", "done"]);
-        expect((await ask(connection, puts(["c"]))).kind).toBe("done");
-      });
-    },
-    { heldRequestsMax: 2 },
-  ));
+  inVirtualTime({ limits: { heldRequestsMax: 2 } }, async ({ cluster, follower: lone }) => {
+    await cluster.loseLeader(lone.id);
+    await withConnection(lone, async (connection) => {
+      const waiting = [ask(connection, puts(["a"])), ask(connection, puts(["b"]))];
+      expect(refusal(await ask(connection, puts(["c"]))).slice(0, 3)).toEqual(["notApplied", "OVERLOADED", "no"]);
+      cluster.heal();
+      expect((await Promise.all(waiting)).map(({ kind }) => kind)).toEqual(["done", "done"]);
+      expect((await ask(connection, puts(["c"]))).kind).toBe("done");
+    });
+  }));
 
 test("a stopping node responds to every waiting request", () =>
-  withCluster(3, async (cluster) => {
-    await cluster.leader();
-    const lone = await cluster.follower();
-    cluster.isolate(lone.id);
-    await until(() => lone.node.view(0).leader === null);
+  inVirtualTime(async ({ cluster, follower: lone }) => {
+    await cluster.loseLeader(lone.id);
     await withConnection(lone, async (connection) => {
       const waiting = ask(connection, puts(["k"]));
       await ask(connection, gets(["k"], "stale")); // answered in the order of arrival: now the write waits
       const stopped = lone.service.stop();
       expect(refusal(await waiting).slice(0, 3)).toEqual(["notApplied", "STOPPING", "no"]);
       await stopped;
-      expect(["notSent", "lost"]).toContain((await ask(connection, puts(["k"]))).kind);
+      cluster.kill(lone.id);
+      expect((await ask(connection, puts(["k"]))).kind).toBe("lost");
     });
   }));
 
 test("a malformed frame gets an error if its id is readable, and otherwise closes the connection", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { socket, received, closed } = await rawSocket(cluster.one);
+  withSingleNode(async (single) => {
+    const { socket, received, closed } = await rawSocket(single);
     const broken = frame(gets(["k"]));
     broken[0] = 9;
     socket.send(broken);
@@ -264,30 +248,25 @@ test("a malformed frame gets an error if its id is readable, and otherwise close
     expect(new TextDecoder().decode(body)).toContain("Cannot read the frame: unknown version 9");
     socket.send(Uint8Array.of(1, 2, 3));
     expect(await closed).toBe(1007);
-    expect(cluster.one.service.counters.framesCorrupt).toBe(2);
+    expect(single.service.counters.framesCorrupt).toBe(2);
   }));
 
 test("a text message or an oversized message closes the connection", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      const text = await rawSocket(cluster.one);
-      text.socket.send("hello");
-      expect(await text.closed).toBe(1003);
-      const large = await rawSocket(cluster.one);
-      large.socket.send(new Uint8Array(10_001));
-      expect(await large.closed).toBe(1009);
-    },
-    { messageBytesMax: 10_000 },
-  ));
+  withSingleNode({ limits: { messageBytesMax: 10_000 } }, async (single) => {
+    const text = await rawSocket(single);
+    text.socket.send("hello");
+    expect(await text.closed).toBe(1003);
+    const large = await rawSocket(single);
+    large.socket.send(new Uint8Array(10_001));
+    expect(await large.closed).toBe(1009);
+  }));
 
 test("the node keeps serving after randomly corrupted frames", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async (single) => {
     const random = seededRandom(42);
     const good = [frame(puts(["a", "b"])), frame(gets(["a"]))];
     for (let round = 0; round < 20; round++) {
-      const { socket } = await rawSocket(cluster.one);
+      const { socket } = await rawSocket(single);
       for (let i = 0; i < 50 && socket.readyState === WebSocket.OPEN; i++) {
         const damaged = (good[i % 2] ?? new Uint8Array(0)).slice(0, random.integer(0, 60));
         for (let flips = random.integer(0, 3); flips > 0 && damaged.length > 0; flips--)
@@ -296,54 +275,42 @@ test("the node keeps serving after randomly corrupted frames", () =>
       }
       socket.close();
     }
-    await withConnection(cluster.one, async (connection) => {
+    await withConnection(single, async (connection) => {
       expect((await ask(connection, puts(["after"]))).kind).toBe("done");
     });
   }));
 
 test("a client that falls behind is paused, and gets every response when it reads again", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      await cluster.leader();
-      await withConnection(cluster.one, async (connection) => {
-        await ask(connection, puts(["large"], "v".repeat(1024 * 1024)));
-        const slow = await deafSocket(cluster.one.service.port);
-        for (let i = 0; i < 100; i++) slow.send(frame(gets(["large"])));
-        expect((await ask(connection, puts(["meanwhile"]))).kind).toBe("done");
-        await slow.read(100 * 1024 * 1024);
-        slow.destroy();
-        expect(cluster.one.service.counters.slowClientsClosed).toBe(0);
-      });
-    },
-    { unreadBytesMax: 2 * 1024 * 1024 },
-  ));
+  withSingleNode({ limits: { unreadBytesMax: 2 * 1024 * 1024 } }, async (single) => {
+    await withConnection(single, async (connection) => {
+      await ask(connection, puts(["large"], "v".repeat(1024 * 1024)));
+      const slow = await deafSocket(single.service.port);
+      for (let i = 0; i < 100; i++) slow.send(frame(gets(["large"])));
+      expect((await ask(connection, puts(["meanwhile"]))).kind).toBe("done");
+      await slow.read(100 * 1024 * 1024);
+      slow.destroy();
+      expect(single.service.counters.slowClientsClosed).toBe(0);
+    });
+  }));
 
 test("a client is dropped if the unread responses to its writes exceed the limit", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      await cluster.leader();
-      await withConnection(cluster.one, async (connection) => {
-        expect((await ask(connection, puts(["large"], "v".repeat(16 * 1024)))).kind).toBe("done");
-        const writer = new ByteWriter();
-        writeTxnQuery(writer, gets(["large"]).body);
-        writeTxn(writer, { compare: [], then: writer.take(), else: new Uint8Array() });
-        const deaf = await deafSocket(cluster.one.service.port);
-        for (let i = 0; i < 1500; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
-        await until(() => cluster.one.service.counters.slowClientsClosed > 0);
-        deaf.destroy();
-        expect((await ask(connection, puts(["after"]))).kind).toBe("done");
-      });
-    },
-    // Below the backlog at which the node stops reading, so that it does not matter how the frames arrive.
-    { unreadBytesMax: 32 * 1024 },
-  ));
+  withSingleNode({ limits: { unreadBytesMax: 32 * 1024 } }, async (single) => {
+    await withConnection(single, async (connection) => {
+      expect((await ask(connection, puts(["large"], "v".repeat(16 * 1024)))).kind).toBe("done");
+      const writer = new ByteWriter();
+      writeTxnQuery(writer, gets(["large"]).body);
+      writeTxn(writer, { compare: [], then: writer.take(), else: new Uint8Array() });
+      const deaf = await deafSocket(single.service.port);
+      for (let i = 0; i < 1500; i++) deaf.send(frame({ ...puts(["x"]), body: writer.peek() }));
+      await until(() => single.service.counters.slowClientsClosed > 0);
+      deaf.destroy();
+      expect((await ask(connection, puts(["after"]))).kind).toBe("done");
+    });
+  }));
 
 test("a read request can contain a range query", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    await withConnection(cluster.one, async (connection) => {
+  withSingleNode(async (single) => {
+    await withConnection(single, async (connection) => {
       await ask(connection, puts(["a", "b"]));
       const writer = new ByteWriter();
       writeRange(writer, { start: new Uint8Array(0), end: null, limit: null, keysOnly: true });
@@ -352,9 +319,9 @@ test("a read request can contain a range query", () =>
   }));
 
 test("a follower serves a status request, and rejects a status request with a body", () =>
-  withCluster(3, async (cluster) => {
-    const { id } = await cluster.leader();
-    await withConnection(await cluster.follower(), async (connection) => {
+  inVirtualTime(async ({ leader, follower }) => {
+    const { id } = leader;
+    await withConnection(follower, async (connection) => {
       const question = { kind: "status", consistency: "stale", hops: 0, group: 0, timeoutMs: 5000, count: 0 } as const;
       const told = await ask(connection, { ...question, body: new Uint8Array() });
       assert(told.kind === "done", "the status was not told");

@@ -2,40 +2,18 @@
 import { expect, test } from "bun:test";
 import { assert } from "../../../src/lib/assert.ts";
 import { connect, NotAppliedError, UnknownOutcomeError } from "../../../src/mod.ts";
-import type { ConnectOptions } from "../../../src/mod.ts";
 import { Client } from "../../../src/client/client.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../../src/wire/mod.ts";
-import { inVirtualTime } from "../../sim/virtual_cluster.ts";
-import { until, withCluster } from "../../service/service_cluster.ts";
-import type { ClusterNode, ServiceCluster } from "../../service/service_cluster.ts";
 import { StubServer } from "../../service/stub_server.ts";
 import type { Behaviour } from "../../service/stub_server.ts";
 import type { ServerWebSocket } from "../../../src/net/http/types.ts";
 import type { RpcRequest } from "../../../src/wire/mod.ts";
-
-const endpointOf = ({ service }: ClusterNode): string => `127.0.0.1:${service.port}`;
-
-async function withClient(
-  cluster: ServiceCluster,
-  use: (client: Client) => Promise<void>,
-  options: ConnectOptions = {},
-): Promise<void> {
-  await cluster.leader();
-  using client = connect({ endpoints: cluster.nodes.map(endpointOf), timeoutMs: 10_000, ...options });
-  await use(client);
-}
-
-/** What `promise` rejects with; fails where it does not. */
-async function rejection(promise: Promise<unknown>): Promise<unknown> {
-  try {
-    await promise;
-  } catch (error) {
-    return error;
-  }
-  throw new Error("it did not reject");
-}
+import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { until } from "../../helpers/until.ts";
+import { rejection } from "../../helpers/errors.ts";
 
 async function notApplied(promise: Promise<unknown>): Promise<NotAppliedError> {
   const error = await rejection(promise);
@@ -54,162 +32,146 @@ function commandCount(commands: Uint8Array): number {
   let count = 0;
   for (const command = new CommandCursor(commands); command.next(); count++) {
     if (command.kind !== "once") continue;
-    return commandCount(decodeOnce(command.body()).commands) - 1; // without the mark of the request
+    return commandCount(decodeOnce(command.body()).commands);
   }
   return count;
 }
 
 /** The number of commands and queries in each request that reaches the node. */
-function spyOn({ node }: ClusterNode): { readonly writes: number[]; readonly reads: number[] } {
+function spyOn({ service }: TestNode): { readonly writes: number[]; readonly reads: number[] } {
   const seen = { writes: [] as number[], reads: [] as number[] };
-  const write = node.write.bind(node);
-  const read = node.read.bind(node);
-  node.write = (group, request, done) => {
-    seen.writes.push(commandCount(request.commands));
-    write(group, request, done);
-  };
-  node.read = (group, request, done) => {
-    seen.reads.push(request.count);
-    read(group, request, done);
+  const { pipeline } = service.context;
+  const submit = pipeline.submit.bind(pipeline);
+  pipeline.submit = (request, ...rest) => {
+    if (request.kind === "write") seen.writes.push(commandCount(request.body));
+    if (request.kind === "read") seen.reads.push(request.count);
+    return submit(request, ...rest);
   };
   return seen;
 }
 
 test("values, conditions and ranges round-trip unchanged", () =>
-  withCluster(1, (cluster) =>
-    withClient(cluster, async (client) => {
-      expect(await client.get("a")).toBeNull();
-      expect(await client.put("a", "1", { ifAbsent: true })).toEqual({ ok: true, revision: 2 });
-      expect(await client.put("a", "2", { ifAbsent: true })).toEqual({ ok: false, revision: 2, modRevision: 2 });
-      expect(await client.put("a", "2", { ifRevision: 2 })).toEqual({ ok: true, revision: 3 });
-      expect(await client.put("a", "3", { ifRevision: 2 })).toEqual({ ok: false, revision: 3, modRevision: 3 });
-      const found = await client.get("a");
-      assert(found !== null, "the key exists");
-      expect([found.keyText, found.text, found.createRevision, found.modRevision, found.version, found.lease]).toEqual([
-        "a",
-        "2",
-        2,
-        3,
-        2,
-        0,
-      ]);
-      await client.put(Uint8Array.of(0xff, 0), Uint8Array.of(0xfe));
-      const bytes = await client.get(Uint8Array.of(0xff, 0), { consistency: "stale" });
-      expect([...(bytes?.value ?? [])]).toEqual([0xfe]);
-      expect(() => bytes?.text).toThrow("Cannot read the value as text: it is not UTF-8");
-      await client.put("b", '{"x":1}');
-      expect((await client.get("b"))?.json()).toEqual({ x: 1 });
-      const page = await client.range({ start: "a", end: "c" }, { limit: 1, keysOnly: true });
-      expect([page.revision, page.items.map((item) => [item.keyText, item.text]), page.next]).toEqual([
-        5,
-        [["a", ""]],
-        new TextEncoder().encode("a\0"),
-      ]);
-      const all: number[][] = [];
-      for await (const { key } of client.scan({}, { limit: 2 })) all.push([...key]);
-      expect(all).toEqual([[97], [98], [0xff, 0]]);
-      expect(await client.delete("b", { ifRevision: 4 })).toEqual({ ok: false, revision: 5, modRevision: 5 });
-      expect(await client.delete("b")).toEqual({ ok: true, revision: 6, deleted: 1 });
-      expect(await client.delete("b")).toEqual({ ok: true, revision: 6, deleted: 0 });
-      expect(await client.deleteRange({ prefix: Uint8Array.of(0xff) })).toEqual({ ok: true, revision: 7, deleted: 1 });
-    }),
-  ));
+  withSingleNode(async ({ client }) => {
+    expect(await client.get("a")).toBeNull();
+    expect(await client.put("a", "1", { ifAbsent: true })).toEqual({ ok: true, revision: 2 });
+    expect(await client.put("a", "2", { ifAbsent: true })).toEqual({ ok: false, revision: 2, modRevision: 2 });
+    expect(await client.put("a", "2", { ifRevision: 2 })).toEqual({ ok: true, revision: 3 });
+    expect(await client.put("a", "3", { ifRevision: 2 })).toEqual({ ok: false, revision: 3, modRevision: 3 });
+    const found = await client.get("a");
+    assert(found !== null, "the key exists");
+    expect([found.keyText, found.text, found.createRevision, found.modRevision, found.version, found.lease]).toEqual([
+      "a",
+      "2",
+      2,
+      3,
+      2,
+      0,
+    ]);
+    await client.put(Uint8Array.of(0xff, 0), Uint8Array.of(0xfe));
+    const bytes = await client.get(Uint8Array.of(0xff, 0), { consistency: "stale" });
+    expect([...(bytes?.value ?? [])]).toEqual([0xfe]);
+    expect(() => bytes?.text).toThrow("Cannot read the value as text: it is not UTF-8");
+    await client.put("b", '{"x":1}');
+    expect((await client.get("b"))?.json()).toEqual({ x: 1 });
+    const page = await client.range({ start: "a", end: "c" }, { limit: 1, keysOnly: true });
+    expect([page.revision, page.items.map((item) => [item.keyText, item.text]), page.next]).toEqual([
+      5,
+      [["a", ""]],
+      new TextEncoder().encode("a\0"),
+    ]);
+    const all: number[][] = [];
+    for await (const { key } of client.scan({}, { limit: 2 })) all.push([...key]);
+    expect(all).toEqual([[97], [98], [0xff, 0]]);
+    expect(await client.delete("b", { ifRevision: 4 })).toEqual({ ok: false, revision: 5, modRevision: 5 });
+    expect(await client.delete("b")).toEqual({ ok: true, revision: 6, deleted: 1 });
+    expect(await client.delete("b")).toEqual({ ok: true, revision: 6, deleted: 0 });
+    expect(await client.deleteRange({ prefix: Uint8Array.of(0xff) })).toEqual({ ok: true, revision: 7, deleted: 1 });
+  }));
 
 test("key history is paginated and supports lease reads", () =>
-  withCluster(1, (cluster) =>
-    withClient(cluster, async (client) => {
-      await client.put("a", "1");
-      await client.put("a", "2");
-      await client.delete("a");
-      const page = await client.history("a", { limit: 2 });
-      expect([page.revision, page.compactedRevision, page.below]).toEqual([4, 1, 3]);
-      expect(page.versions.map(({ revision, item }) => [revision, item?.text])).toEqual([
-        [4, undefined],
-        [3, "2"],
-      ]);
-      const rest = await client.history("a", { below: 3, consistency: "lease" });
-      expect([rest.below, rest.versions.map(({ item }) => item?.version)]).toEqual([null, [1]]);
-      expect((await client.get("a", { revision: 3, consistency: "lease" }))?.text).toBe("2");
-      expect((await notApplied(client.history("a", { limit: -1 }))).code).toBe("INVALID_REQUEST");
-    }),
-  ));
+  withSingleNode(async ({ client }) => {
+    await client.put("a", "1");
+    await client.put("a", "2");
+    await client.delete("a");
+    const page = await client.history("a", { limit: 2 });
+    expect([page.revision, page.compactedRevision, page.below]).toEqual([4, 1, 3]);
+    expect(page.versions.map(({ revision, item }) => [revision, item?.text])).toEqual([
+      [4, undefined],
+      [3, "2"],
+    ]);
+    const rest = await client.history("a", { below: 3, consistency: "lease" });
+    expect([rest.below, rest.versions.map(({ item }) => item?.version)]).toEqual([null, [1]]);
+    expect((await client.get("a", { revision: 3, consistency: "lease" }))?.text).toBe("2");
+    expect((await notApplied(client.history("a", { limit: -1 }))).code).toBe("INVALID_REQUEST");
+  }));
 
 test("a transaction applies one of its branches in a single revision", () =>
-  withCluster(1, (cluster) =>
-    withClient(cluster, async (client) => {
-      await client.put("a", "1");
-      const done = await client.txn({
-        if: [
-          { key: "a", value: "1" },
-          { key: "b", exists: false },
-          { key: "a", version: 2, is: "<" },
-        ],
-        then: [{ put: "b", value: "2" }, { put: "c", value: "3" }, { delete: "a" }, { get: "b" }, { range: {} }],
-        else: [{ get: "a" }],
-      });
-      expect([done.succeeded, done.revision]).toEqual([true, 3]);
-      const [b, c, a, read, page] = done.results;
-      expect([b, c, a]).toEqual([
-        { kind: "put", modRevision: 3 },
-        { kind: "put", modRevision: 3 },
+  withSingleNode(async ({ client }) => {
+    await client.put("a", "1");
+    const done = await client.txn({
+      if: [
+        { key: "a", value: "1" },
+        { key: "b", exists: false },
+        { key: "a", version: 2, is: "<" },
+      ],
+      then: [{ put: "b", value: "2" }, { put: "c", value: "3" }, { delete: "a" }, { get: "b" }, { range: {} }],
+      else: [{ get: "a" }],
+    });
+    expect([done.succeeded, done.revision]).toEqual([true, 3]);
+    const [b, c, a, read, page] = done.results;
+    expect([b, c, a]).toEqual([
+      { kind: "put", modRevision: 3 },
+      { kind: "put", modRevision: 3 },
+      { kind: "delete", deleted: 1 },
+    ]);
+    expect(read?.kind === "get" && read.item?.text).toBe("2");
+    expect(page?.kind === "range" && page.page.items.map(({ keyText }) => keyText)).toEqual(["b", "c"]);
+    const other = await client.txn({
+      if: [{ key: "b", modRevision: 4 }],
+      else: [{ deleteRange: { prefix: "b" } }, { get: "a" }],
+    });
+    expect(other).toEqual({
+      succeeded: false,
+      revision: 4,
+      results: [
         { kind: "delete", deleted: 1 },
-      ]);
-      expect(read?.kind === "get" && read.item?.text).toBe("2");
-      expect(page?.kind === "range" && page.page.items.map(({ keyText }) => keyText)).toEqual(["b", "c"]);
-      const other = await client.txn({
-        if: [{ key: "b", modRevision: 4 }],
-        else: [{ deleteRange: { prefix: "b" } }, { get: "a" }],
-      });
-      expect(other).toEqual({
-        succeeded: false,
-        revision: 4,
-        results: [
-          { kind: "delete", deleted: 1 },
-          { kind: "get", item: null },
-        ],
-      });
-      const many = { then: Array.from({ length: 129 }, (_, i) => ({ get: `${i}` })) };
-      expect((await notApplied(client.txn(many))).code).toBe("TOO_LARGE");
-    }),
-  ));
+        { kind: "get", item: null },
+      ],
+    });
+    const many = { then: Array.from({ length: 129 }, (_, i) => ({ get: `${i}` })) };
+    expect((await notApplied(client.txn(many))).code).toBe("TOO_LARGE");
+  }));
 
 test("calls in the same tick share one frame, and an invalid call fails alone", () =>
-  withCluster(
-    1,
-    (cluster) =>
-      withClient(cluster, async (client) => {
-        const seen = spyOn(cluster.one);
-        const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
-        const written = await Promise.all(keys.map((key) => client.put(key, key)));
-        expect(seen.writes).toEqual([300]);
-        expect(written.map(({ revision }) => revision)).toEqual(keys.map((_, i) => i + 2));
-        const read = await Promise.all(keys.map((key) => client.get(key)));
-        expect(seen.reads).toEqual([300]);
-        expect(read.map((found) => found?.text)).toEqual(keys);
+  withSingleNode({ limits: { valueBytesMax: 10 } }, async ({ client, ...single }) => {
+    const seen = spyOn(single);
+    const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
+    const written = await Promise.all(keys.map((key) => client.put(key, key)));
+    expect(seen.writes).toEqual([300]);
+    expect(written.map(({ revision }) => revision)).toEqual(keys.map((_, i) => i + 2));
+    const read = await Promise.all(keys.map((key) => client.get(key)));
+    expect(seen.reads).toEqual([300]);
+    expect(read.map((found) => found?.text)).toEqual(keys);
 
-        const [first, tooLarge, last] = await Promise.allSettled([
-          client.put("first", "1"),
-          client.put("large", "v".repeat(11)),
-          client.put("last", "2"),
-        ]);
-        expect([first.status, last.status]).toEqual(["fulfilled", "fulfilled"]);
-        assert(tooLarge.status === "rejected", "the value is over the limit of the node");
-        assert(tooLarge.reason instanceof NotAppliedError, "it did not happen");
-        expect(tooLarge.reason.code).toBe("TOO_LARGE");
-      }),
-    { valueBytesMax: 10 },
-  ));
+    const [first, tooLarge, last] = await Promise.allSettled([
+      client.put("first", "1"),
+      client.put("large", "v".repeat(11)),
+      client.put("last", "2"),
+    ]);
+    expect([first.status, last.status]).toEqual(["fulfilled", "fulfilled"]);
+    assert(tooLarge.status === "rejected", "the value is over the limit of the node");
+    assert(tooLarge.reason instanceof NotAppliedError, "it did not happen");
+    expect(tooLarge.reason.code).toBe("TOO_LARGE");
+  }));
 
 test(
   "reads whose combined responses are too large are served in several parts",
   () =>
-    withCluster(1, (cluster) =>
-      withClient(cluster, async (client) => {
-        await client.put("big", new Uint8Array(1024 * 1024));
-        const read = await Promise.all(Array.from({ length: 70 }, () => client.get("big", { timeoutMs: 60_000 })));
-        expect(read.every((found) => found?.value.length === 1024 * 1024)).toBe(true);
-      }),
-    ),
+    withSingleNode(async ({ client }) => {
+      await client.put("big", new Uint8Array(1024 * 1024));
+      const read = await Promise.all(Array.from({ length: 70 }, () => client.get("big", { timeoutMs: 60_000 })));
+      expect(read.every((found) => found?.value.length === 1024 * 1024)).toBe(true);
+    }),
   60_000,
 );
 
@@ -233,67 +195,50 @@ test("an invalid request is rejected before it is sent", async () => {
 });
 
 test("the client finds the leader from one endpoint, and the next leader after a crash", () =>
-  withCluster(3, async (cluster) => {
-    const leader = await cluster.leader();
-    const follower = await cluster.follower();
-    await withClient(
-      cluster,
-      async (client) => {
-        const seen = spyOn(leader);
-        await client.put("a", "1");
-        expect(seen.writes).toEqual([1]);
-        const seenBefore = spyOn(follower);
-        await client.get("a");
-        expect(seenBefore.reads).toEqual([]); // it went to the leader itself
-        leader.node.stop();
-        await leader.service.stop();
-        expect((await client.get("a", { timeoutMs: 30_000 }))?.text).toBe("1");
-        expect((await client.put("b", "2")).ok).toBe(true);
-        expect((await client.get("b"))?.text).toBe("2");
-      },
-      { endpoints: [endpointOf(follower)] },
-    );
+  inVirtualTime(async ({ cluster, leader, follower }) => {
+    using client = connect({ endpoints: [follower.endpoint] });
+    const seen = spyOn(leader);
+    await client.put("a", "1");
+    expect(seen.writes).toEqual([1]);
+    const seenBefore = spyOn(follower);
+    await client.get("a");
+    expect(seenBefore.reads).toEqual([]); // it went to the leader itself
+    cluster.kill(leader.id);
+    expect((await client.get("a", { timeoutMs: 30_000 }))?.text).toBe("1");
+    expect((await client.put("b", "2")).ok).toBe(true);
+    expect((await client.get("b"))?.text).toBe("2");
   }));
 
 test("the client follows the new leader after a leadership transfer", () =>
-  withCluster(3, (cluster) =>
-    withClient(cluster, async (client) => {
-      const old = await cluster.leader();
-      await client.put("a", "1");
-      const to = cluster.nodes.find(({ id }) => id !== old.id);
-      assert(to !== undefined, "there are three nodes");
-      old.node.transferLeader(0, to.id, () => undefined);
-      await until(() => to.node.view(0).ready && to.node.view(0).role === "leader");
-      const seen = spyOn(to);
-      for (let i = 0; seen.reads.length === 0; i++) {
-        assert(i < 1000, "the client never moved");
-        await client.get("a");
-      }
-      expect((await client.get("a"))?.text).toBe("1");
-    }),
-  ));
+  inVirtualTime(async ({ world, leader: old, follower: to, client }) => {
+    await client.put("a", "1");
+    old.node.transferLeader(0, to.id, () => undefined);
+    await until(() => to.node.view(0).ready && to.node.view(0).role === "leader");
+    await client.get("a"); // the response names the new leader
+    await world.sleep(100);
+    const seen = spyOn(to);
+    expect((await client.get("a"))?.text).toBe("1");
+    expect(seen.reads).toEqual([1]);
+  }));
 
 test("without a reachable node, a write is not applied and the error lists the attempts", () =>
-  inVirtualTime(async ({ cluster }) => {
-    using nobody = new Client({ endpoints: ["n1:9"], timeoutMs: 200 }, cluster.newClient("client").platform);
+  inVirtualTime(async ({ world }) => {
+    using nobody = new Client({ endpoints: ["n1:9"], timeoutMs: 200 }, world.newClient("client").platform);
     const unreachable = await notApplied(nobody.put("a", "1"));
     expect([unreachable.code, unreachable.tried]).toEqual(["UNREACHABLE", ["n1:9: connection refused"]]);
   }));
 
-test("a client leaves a node without a leader, and without a quorum a write is not applied", async () => {
-  await withCluster(3, async (cluster) => {
-    const { id } = await cluster.follower();
-    cluster.isolate(id);
-    await until(() => cluster.at(id).node.view(0).leader === null);
-    using client = connect({ endpoints: [endpointOf(cluster.at(id))], timeoutMs: 10_000 });
+test("a client leaves a node without a leader, and without a quorum a write is not applied", () =>
+  inVirtualTime(async ({ cluster, follower }) => {
+    const { id } = follower;
+    await cluster.loseLeader(id);
+    using client = connect({ endpoints: [cluster.at(id).endpoint], timeoutMs: 10_000 });
     // It learns from the node where the others are.
     expect((await client.put("a", "1")).ok).toBe(true);
-    for (const other of cluster.nodes) cluster.isolate(other.id);
-    await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
+    await cluster.loseLeader(...cluster.ids);
     const refused = await notApplied(client.put("b", "2", { timeoutMs: 1500 }));
     expect(refused.code).toBe("NO_LEADER");
-  });
-});
+  }));
 
 /** Answers puts as a node does. */
 const answerPut: Behaviour = (socket, { requestId, count }) => {

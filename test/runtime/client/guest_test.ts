@@ -2,10 +2,9 @@
 import { expect, test } from "bun:test";
 import { VersionedMap } from "../../../src/client/views/versioned_map.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { connect } from "../../../src/mod.ts";
 import { SlowSteps, timersLeftBy } from "../../helpers/timers.ts";
-import { withCluster } from "../../service/service_cluster.ts";
-import { inVirtualTime } from "../../sim/virtual_cluster.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 
 test("every state of a followed map stays equal to a copy, while it grows and shrinks", () => {
   const random = seededRandom(1);
@@ -43,8 +42,7 @@ test("follow yields ordinary maps at any size, unless they are shared", () =>
   }));
 
 test("a slow consumer of follow, watch and scan leaves time for the event loop", () =>
-  withCluster(1, async (cluster) => {
-    using client = connect({ endpoints: [`127.0.0.1:${cluster.one.service.port}`], timeoutMs: 30_000 });
+  withSingleNode(async ({ client }) => {
     const slow = new SlowSteps();
     const validate = (value: unknown) => (slow.step(), { value });
     const view = client.json({ "~standard": { version: 1, vendor: "test", validate } });
@@ -64,14 +62,14 @@ test("no timer remains after a client was closed while it searched for its clust
 });
 
 test("a waiting campaign outlasts an outage that is longer than its lease and its timeouts", () =>
-  inVirtualTime(async ({ cluster, newSession }) => {
+  inVirtualTime(async ({ world, newSession }) => {
     const [holder, waiter] = [newSession().library, newSession({ timeoutMs: 2000 }).library];
     await holder.lock("leader", { ttlMs: 3000 });
     const campaign = waiter.election("leader").campaign("second", { ttlMs: 3000 });
     const outcome = campaign.then(({ name }) => name, String);
-    await cluster.sleep(1000);
-    for (const host of cluster.hosts) host.sleep();
-    await cluster.sleep(30_000);
-    for (const host of cluster.hosts) host.wakeUp();
+    await world.sleep(1000);
+    for (const host of world.hosts) host.sleep();
+    await world.sleep(30_000);
+    for (const host of world.hosts) host.wakeUp();
     expect(await outcome).toBe("leader");
   }));

@@ -11,12 +11,12 @@ import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import { secureNode } from "../../../src/server/secure_node.ts";
-import { ServiceCluster } from "../../service/service_cluster.ts";
 import { run } from "../../helpers/run.ts";
 import { runFile } from "../../helpers/runtime.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { leftOut } from "../../helpers/tools.ts";
 import { asAuthority, forLoopback, issue, type Issued, lacksOpenssl, withChain } from "../../net/tls/openssl.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
 
 /** A root with two intermediate CAs. `own` is signed by `mid`, and `stranger` by the other CA. */
 type Company = Readonly<Record<"root" | "mid" | "own" | "stranger", Issued>> & { readonly directory: string };
@@ -42,14 +42,7 @@ async function withNode(
   const { service } = secureNode({ ...files, mode: "required", clientCertificates }, silentLogger, {
     hasPeers: () => false,
   });
-  const options = { audit: null, tls: service };
-  const cluster = await ServiceCluster.start(1, {}, options);
-  try {
-    await cluster.leader();
-    await body(cluster.serverOf(1).service);
-  } finally {
-    await cluster.stop();
-  }
+  await withSingleNode({ tls: service }, ({ endpoint }) => body(endpoint));
 }
 
 /** The outcome of one HTTP request: its status, or the reason for which the client rejected the server. */

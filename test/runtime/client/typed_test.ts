@@ -2,15 +2,15 @@
 import { expect, test } from "bun:test";
 import { z } from "zod";
 import { connectFromEnv, type Client } from "../../../src/mod.ts";
-import { withCluster } from "../../service/service_cluster.ts";
 import { enableUsers, passwords } from "../../service/users.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
 
 /** Two clients, connected by the CLI's variables, of a cluster with users. */
 function withClients(user: "root" | "writer", use: (client: Client, other: Client) => Promise<void>): Promise<void> {
-  return withCluster(1, async (cluster) => {
-    await enableUsers(cluster);
+  return withSingleNode(async (single) => {
+    await enableUsers(single);
     const env = {
-      PROA_ENDPOINTS: ` 127.0.0.1:${cluster.one.service.port},`,
+      PROA_ENDPOINTS: ` 127.0.0.1:${single.service.port},`,
       PROA_USER: user,
       PROA_PASSWORD: passwords[user],
       PROA_TIMEOUT: "30s",

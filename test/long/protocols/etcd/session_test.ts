@@ -12,21 +12,21 @@ import {
   WatchRequest,
   WatchResponse,
 } from "../../../../src/protocols/etcd/proto/kv_messages.ts";
-import { until } from "../../../service/service_cluster.ts";
-import { bytes, type EtcdClient, withEtcd } from "../../../protocols/etcd/etcd_cluster.ts";
+import { bytes, type EtcdClient, withEtcdCluster, withEtcdNode } from "../../../protocols/etcd/etcd_cluster.ts";
 import { is, opGet, opPut, put, range, txn, opDelete, opTxn } from "../../../protocols/etcd/kv_calls.ts";
 import { createRequest, enableUsers, post } from "../../../protocols/etcd/more_calls.ts";
+import { rejection } from "../../../helpers/errors.ts";
 
 const grant = (client: EtcdClient, ID: number | bigint, TTL = 60): Promise<unknown> =>
   client.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse], { ID, TTL });
 const keepAlive = ["etcdserverpb.Lease/LeaseKeepAlive", [LeaseKeepAliveRequest, LeaseKeepAliveResponse]] as const;
 
 test("a 64-bit lease ID is the same in every response", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     for (const ID of [2n ** 63n - 1n, -(2n ** 63n), -5, 2 ** 52]) {
       const text = String(ID);
       expect(await grant(client, ID)).toMatchObject({ ID });
-      await expect(grant(client, ID)).rejects.toThrow("lease already exists");
+      expect((await rejection(grant(client, ID))).message).toContain("lease already exists");
       const { revision } = await put(client, "a", "1", { lease: ID });
       expect(
         await client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], { key: bytes("a") }),
@@ -63,18 +63,18 @@ test("a 64-bit lease ID is the same in every response", () =>
   }));
 
 test("renewals on one stream share log entries and get their responses in order", () =>
-  withEtcd(1, async (client, { cluster }) => {
+  withEtcdNode(async (client, { node }) => {
     const ids = Array.from({ length: 600 }, (_, at) => at % 400);
     await Promise.all(ids.slice(1, 300).map((ID) => grant(client, ID)));
-    const before = cluster.one.node.view(0).appliedIndex;
+    const before = node.view(0).appliedIndex;
     const stream = client.open(...keepAlive);
     for (const ID of ids) stream.send({ ID });
     for (const ID of ids) expect(await stream.next()).toMatchObject({ ID, TTL: ID > 0 && ID < 300 ? 60 : 0 });
-    expect(cluster.one.node.view(0).appliedIndex - before).toBeLessThan(60);
+    expect(node.view(0).appliedIndex - before).toBeLessThan(60);
   }));
 
 test("a serializable read on a follower sees the write that the follower just acknowledged", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     for (let round = 0; round < 30; round++) {
       await put(client, "k", String(round));
       expect((await range(client, "k", round % 2 === 0 ? null : "l", { serializable: true })).found).toBe(`k=${round}`);
@@ -82,76 +82,65 @@ test("a serializable read on a follower sees the write that the follower just ac
   }));
 
 test("without a quorum, serializable reads work, calls that require a leader fail, and leases survive", () =>
-  withEtcd(3, async (client, { cluster }) => {
-    const strict = await client.with({ hasleader: "true" });
+  withEtcdCluster(async (client, { cluster }) => {
+    const strict = await client.withMetadata({ hasleader: "true" });
     await grant(client, 5, 3);
     await put(client, "k", "1", { lease: 5 });
     await range(client, "k");
     const open = strict.open(...keepAlive);
     open.send({ ID: 5 });
     await open.next();
-    for (const { id } of cluster.nodes) cluster.isolate(id);
-    await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
+    await cluster.loseLeader(...cluster.ids);
     const then = [opGet("k", "", { serializable: true })];
     for (const compare of [[], [is("k", "1"), is("a", "1", "z")]])
       expect(await txn(client, { if: compare, then })).toBe("then, [k=1]/1");
-    await expect(range(strict, "k", null, { serializable: true })).rejects.toThrow("no leader");
-    await expect(put(strict, "k", "2")).rejects.toThrow("no leader");
+    expect((await rejection(range(strict, "k", null, { serializable: true }))).message).toContain("no leader");
+    expect((await rejection(put(strict, "k", "2"))).message).toContain("no leader");
     expect((await strict.open(...keepAlive).ended())?.message).toBe("etcdserver: no leader");
     expect((await open.ended())?.message).toBe("etcdserver: no leader"); // By now the TTL has passed.
-    cluster.network.heal();
-    await cluster.leader();
+    cluster.heal();
+    await cluster.agreedLeader();
     await put(client, "other", "1");
     expect((await range(client, "k")).found).toBe("k=1");
-    strict.close();
   }));
 
 test("a token stays valid while in use and expires when idle", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client, { world }) => {
     const signIn = await enableUsers(client);
     const [idle, busy] = [await signIn(client), await signIn(client)];
-    const { now } = Date;
-    try {
-      for (let minutes = 0; minutes <= 120; minutes += 40) {
-        Date.now = () => now() + minutes * 60_000;
-        await put(busy, "k", String(minutes));
-      }
-      await expect(range(idle, "k")).rejects.toThrow("invalid auth token");
-    } finally {
-      Date.now = now;
-      idle.close();
-      busy.close();
+    for (let minutes = 0; minutes <= 120; minutes += 40) {
+      for (const host of world.hosts) world.stateOf(host).wallOffsetMs = minutes * 60_000;
+      await put(busy, "k", String(minutes));
     }
+    expect((await rejection(range(idle, "k"))).message).toContain("invalid auth token");
   }));
 
 test("requests of up to 1.5 MiB are accepted by default", () =>
-  withEtcd(3, async (client) => {
+  withEtcdCluster(async (client) => {
     const value = "v".repeat(1.5 * 1024 * 1024 - 50);
     await put(client, "foo1", value);
     expect((await range(client, "foo1")).found.length).toBe(value.length + 5);
-    await expect(put(client, "foo1", value + "v".repeat(50))).rejects.toThrow("request is too large");
-    await expect(txn(client, { then: [opPut("a", value), opPut("b", "v".repeat(100))] })).rejects.toThrow(
-      "request is too large",
-    );
+    expect((await rejection(put(client, "foo1", value + "v".repeat(50)))).message).toContain("request is too large");
+    expect(
+      (await rejection(txn(client, { then: [opPut("a", value), opPut("b", "v".repeat(100))] }))).message,
+    ).toContain("request is too large");
   }));
 
 test("the limits on request size and transaction operations are configurable", () =>
-  withEtcd(
-    3,
+  withEtcdCluster(
     async (client) => {
       await put(client, "large", "v".repeat(7 * 1024 * 1024));
       const keys = Array.from({ length: 1100 }, (_, at) => `k${at}`);
       const then = keys.map((key) => opPut(key, "1", { prev_kv: true }));
       expect(await txn(client, { if: keys.map((key) => is(key, 0)), then })).toMatch(/^then(, put){1100}$/);
       expect(await txn(client, { if: keys.map((key) => is(key, "1")) })).toBe("then");
-      await expect(txn(client, { then: [...then, opGet("a")] })).rejects.toThrow("too many operations");
+      expect((await rejection(txn(client, { then: [...then, opGet("a")] }))).message).toContain("too many operations");
     },
     { requestBytesMax: 7.5 * 1024 * 1024, txnOperationsMax: 1100 },
   ));
 
 test("puts that exceed the quota are rejected until keys are deleted", () =>
-  withEtcd(
-    1,
+  withEtcdNode(
     async (client) => {
       const value = "v".repeat(600);
       await put(client, "a", value);

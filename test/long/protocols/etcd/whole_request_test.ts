@@ -1,7 +1,7 @@
 /** A request needs the permissions of all its parts, whichever of them would run. A denial reveals and changes nothing. */
 import { expect, test } from "bun:test";
 import type { EtcdOptions } from "../../../../src/protocols/etcd/settings.ts";
-import { bytes, type EtcdClient, withEtcd } from "../../../protocols/etcd/etcd_cluster.ts";
+import { bytes, type EtcdClient, withEtcdCluster } from "../../../protocols/etcd/etcd_cluster.ts";
 import { is, opDelete, opGet, opPut, opTxn, put, range, type Txn, txn } from "../../../protocols/etcd/kv_calls.ts";
 import { enableUsers, post } from "../../../protocols/etcd/more_calls.ts";
 
@@ -42,9 +42,9 @@ function withApp(use: (clients: Clients) => Promise<void>, settings: EtcdOptions
       app,
       call: async (path, body) => ((await send(appToken, path, body))["message"] as string | undefined) ?? "ok",
       state: async () => [(await range(root, "a")).revision, (await send(rootToken, "lease/leases", {}))["leases"]],
-    }).finally(() => [root, app].forEach((client) => client.close()));
+    });
   };
-  return withEtcd(2, run, settings);
+  return withEtcdCluster(run, settings);
 }
 
 function outcomeOf(call: Promise<unknown>): Promise<string> {

@@ -6,32 +6,29 @@ import { isObject, type Schema } from "../../../helpers/json_schema.ts";
 import { DescribedApi } from "../../../protocols/rest/described_api.ts";
 import { askJoin, askJoinWithoutLeader, joinBody } from "../../../protocols/rest/join_requests.ts";
 import { askDuringAlarm, askMaintenance } from "../../../protocols/rest/maintenance_requests.ts";
-import {
-  type ClusterNode,
-  type ServiceCluster,
-  errorOf,
-  until,
-  withCluster,
-} from "../../../service/service_cluster.ts";
+import { serverOf } from "../../../../src/sim/world/incarnation.ts";
+import { withSingleNode, type TestNode } from "../../../cluster/single_node.ts";
+import { inVirtualTime, type VirtualCluster, type Scene } from "../../../cluster/virtual_cluster.ts";
+import { errorOf } from "../../../helpers/errors.ts";
+import { until } from "../../../helpers/until.ts";
 
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
 
 test("real responses match the OpenAPI document and cover everything in it", async () => {
   const served: DescribedApi[] = [];
-  await withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const api = new DescribedApi(await documentOf(cluster));
+  await withSingleNode({ level: 0 }, async (single) => {
+    const api = new DescribedApi(await documentOf(single));
     served.push(api);
-    await askOne(api, cluster.one);
+    await askOne(api, single);
   });
   const [api] = served;
   if (api === undefined) throw new Error("there is no document");
-  await withCluster(1, (cluster) => askJoin(api, cluster));
-  await withCluster(3, (cluster) => askMaintenance(api, cluster));
+  await withSingleNode((single) => askJoin(api, single));
+  await inVirtualTime((scene) => askMaintenance(api, scene));
   await askDuringAlarm(api);
-  await withCluster(3, (cluster) => askThree(api, cluster));
-  await withCluster(3, (cluster) => askWithoutMajority(api, cluster));
+  await inVirtualTime({ level: 0, joiners: 1 }, (scene) => askThree(api, scene));
+  await inVirtualTime({ level: 0, joiners: 1 }, ({ cluster }) => askWithoutMajority(api, cluster));
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
   // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
@@ -39,15 +36,15 @@ test("real responses match the OpenAPI document and cover everything in it", asy
   expect(api.unseen().filter((missing) => !elsewhere.test(missing))).toEqual([]);
 }, 60_000);
 
-async function documentOf(cluster: ServiceCluster): Promise<Schema> {
-  const response = await fetch(`${cluster.one.url}/v1/openapi.json`);
+async function documentOf({ url }: TestNode): Promise<Schema> {
+  const response = await fetch(`${url}/v1/openapi.json`);
   const document: unknown = await response.json();
   if (!isObject(document)) throw new Error("the document is no object");
   expect(document["openapi"]).toBe("3.1.0");
   return document;
 }
 
-async function askOne(api: DescribedApi, node: ClusterNode): Promise<void> {
+async function askOne(api: DescribedApi, node: TestNode): Promise<void> {
   const { url } = node;
   const ask = (call: string, init?: Omit<RequestInit, "method">): Promise<Response> => api.ask(url, call, init);
   await askKeys(ask);
@@ -312,14 +309,8 @@ async function askHistory(api: DescribedApi, ask: Ask): Promise<void> {
     expect([call, first.status, other.status, (await once(1, [call, init])).status]).toEqual([call, 200, 200, 409]);
     expect([call, (await once(2, [call, { ...init, ...anotherBody(call) }])).status]).toEqual([call, 422]);
   }
-  for (const call of ["GET /v1/kv/a?revision=2", "GET /v1/kv?prefix=a&revision=2", "GET /v1/watch?from=2"]) {
-    let status = 0;
-    while (status !== 410) {
-      const response = await ask(call);
-      status = response.status;
-      await response.body?.cancel();
-    }
-  }
+  for (const call of ["GET /v1/kv/a?revision=2", "GET /v1/kv?prefix=a&revision=2", "GET /v1/watch?from=2"])
+    expect([call, (await ask(call)).status]).toEqual([call, 410]);
 }
 
 async function askEvents(api: DescribedApi, ask: Ask): Promise<void> {
@@ -359,7 +350,7 @@ async function askCluster(ask: Ask): Promise<void> {
 }
 
 /** `fetch` cannot upgrade. */
-async function openRpc(api: DescribedApi, { url }: ClusterNode): Promise<void> {
+async function openRpc(api: DescribedApi, { url }: TestNode): Promise<void> {
   const socket = new WebSocket(`${url.replace("http", "ws")}/rpc`);
   const opened = await new Promise<boolean>((resolve) => {
     socket.onopen = () => resolve(true);
@@ -385,37 +376,34 @@ async function namesOfParameters(api: DescribedApi, url: string): Promise<void> 
   }
 }
 
-async function askThree(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
-  const leader = await cluster.leader();
-  await api.ask(leader.url, "GET /api/status");
-  await api.ask(leader.url, "GET /v1/nodes");
-  await api.ask(leader.url, "GET /v1/members");
-  const follower = await cluster.follower();
+async function askThree(api: DescribedApi, { cluster, leader, follower, other: third }: Scene): Promise<void> {
+  const post = async (path: string, body: object, status = 200): Promise<void> => {
+    const response = await api.ask(follower.url, `POST ${path}`, json(body));
+    expect([response.status, await response.json()]).toMatchObject([status, {}]);
+  };
   await until(() => leader.node.status(0).peers.every(({ rtt_ms }) => rtt_ms !== null));
-  await settled(() => api.ask(leader.url, "POST /v1/leader/transfer", json({ to: follower.id })), 200);
-  await cluster.leader();
-  const third = cluster.nodes.find(({ id }) => id !== leader.id && id !== follower.id) ?? leader;
-  const undo = [leader.id, third.id].map((id) => cluster.redirect(id, "127.0.0.1:1")); // of which one does not lead
-  await settled(() => api.ask(follower.url, "POST /v1/level", json({ level: 1 })), 409);
-  for (const bring of undo) bring();
+  for (const path of ["/api/status", "/v1/nodes", "/v1/members"]) await api.ask(leader.url, `GET ${path}`);
+  await post("/v1/leader/transfer", { to: follower.id });
+  const handlers = cluster.handlersOf(third.id);
+  await cluster.setHandlers(third.id, null);
+  await post("/v1/level", { level: 1 }, 409);
+  await cluster.setHandlers(third.id, handlers);
   await askWhileBehind(api, await cluster.join(4));
   cluster.isolate(4);
-  await settled(() => api.ask(follower.url, "POST /v1/members", json({ add: cluster.serverOf(4), plan: false })), 200);
-  const moveBack = cluster.redirect(4, "127.0.0.1:9");
-  await settled(() => api.ask(follower.url, "POST /v1/members", json({ move: cluster.serverOf(4), plan: false })), 200);
-  moveBack();
-  while (!(await (await api.ask(follower.url, "GET /v1/nodes")).text()).includes("catching_up"));
-  cluster.network.heal();
-  await settled(() => api.ask(follower.url, "POST /v1/members", json({ promote: 4, plan: false })), 200);
-
-  await settled(() => api.ask(follower.url, "POST /v1/members", json({ remove: third.id, plan: false })), 200);
+  await post("/v1/members", { add: { ...serverOf(4), replicate: "n4:9" }, plan: false });
+  await post("/v1/members", { move: serverOf(4), plan: false });
+  expect(await (await api.ask(follower.url, "GET /v1/nodes")).text()).toContain("catching_up");
+  cluster.heal();
+  await cluster.caughtUp();
+  await post("/v1/members", { promote: 4, plan: false });
+  await post("/v1/members", { remove: third.id, plan: false });
   await until(() => third.node.view(0).removed);
   await api.ask(third.url, "GET /readyz");
   await api.ask(third.url, "GET /v1/members");
 }
 
 /** A node that the cluster has not added yet serves only probes and its own progress. */
-async function askWhileBehind(api: DescribedApi, { url }: ClusterNode): Promise<void> {
+async function askWhileBehind(api: DescribedApi, { url }: TestNode): Promise<void> {
   const calls = api.operations.filter(
     (call) => !call.includes("/v1/spaces/{space}/") && !/\/(rpc|livez|api\/status)$/.test(call),
   );
@@ -441,30 +429,28 @@ const writes: readonly (readonly [call: string, init: Omit<RequestInit, "method"
   ["PATCH /v1/settings", json({ request_answers: 7 })],
   ["POST /v1/level", json({ level: 1 })],
   ["POST /v1/compact", json({ revision: 2 })],
-  ["POST /v1/members", json({ add: { id: 9, replicate: "a:1", service: "a:2" } })],
+  ["POST /v1/members", json({ add: serverOf(4) })],
   ["POST /v1/leader/transfer", json({})],
 ];
 
-async function askWithoutMajority(api: DescribedApi, cluster: ServiceCluster): Promise<void> {
-  await settled(() => api.ask(cluster.one.url, "PUT /v1/kv/b", { body: "1" }), 200); // so that there is something to compact
+async function askWithoutMajority(api: DescribedApi, cluster: VirtualCluster): Promise<void> {
+  const expectAll = async (url: string, calls: typeof writes, status: number): Promise<void> => {
+    const answers = await Promise.all(calls.map(([call, init]) => api.ask(url, call, { ...init, ...quick })));
+    expect(calls.map(([call], at) => [call, answers[at]?.status])).toEqual(calls.map(([call]) => [call, status]));
+  };
+  await expectAll(cluster.at(1).url, writes.slice(0, 1), 200); // so that there is something to compact
   // Cut off while it leads: what it was asked just then may or may not come to be. A transfer lets nothing else in.
   for (const calls of [writes.slice(0, -1), writes.slice(-1)]) {
-    for (let left = calls; left.length > 0;) {
-      cluster.network.heal();
-      const { id, url } = await cluster.leader();
-      cluster.isolate(id);
-      const answers = await Promise.all(left.map(([call, init]) => api.ask(url, call, { ...init, ...quick })));
-      left = left.filter((_, at) => answers[at]?.status !== 504);
-    }
+    cluster.heal();
+    await cluster.caughtUp();
+    const { id, url } = await cluster.agreedLeader();
+    cluster.isolate(id);
+    await expectAll(url, calls, 504);
   }
-  // By now, or soon, a node that is cut off knows no leader.
-  cluster.isolate(1);
-  cluster.isolate(2);
-  cluster.isolate(3);
-  await until(() => cluster.nodes.every(({ node }) => node.view(0).leader === null));
-  const { url } = cluster.one;
+  await cluster.loseLeader(...cluster.ids);
+  const { url } = cluster.at(1);
   await askJoinWithoutLeader(api, url);
-  for (const [call, init] of writes) await settled(() => api.ask(url, call, { ...init, ...quick }), 503);
+  await expectAll(url, writes, 503);
   for (const path of [
     "/v1/kv/a",
     "/v1/kv",
@@ -485,9 +471,4 @@ async function askWithoutMajority(api: DescribedApi, cluster: ServiceCluster): P
   ] as const;
   for (const [call, body] of changes)
     expect([call, (await api.ask(url, call, { ...json(body), ...quick })).status]).toEqual([call, 503]);
-}
-
-/** Repeats a request that depends on the present leader until it ends as expected. */
-async function settled(ask: () => Promise<Response>, status: number): Promise<void> {
-  while ((await ask()).status !== status);
 }

@@ -6,7 +6,6 @@ import { ServerResponse } from "../../../../src/net/http/response.ts";
 import type { ConnectionLimit, HttpServer, ServeOptions } from "../../../../src/net/http/types.ts";
 import { serveHttp2 } from "../../../../src/net/http2/mod.ts";
 import { limits } from "../../../net/http2/fake_socket.ts";
-import { serve, until } from "../../../service/service_cluster.ts";
 import {
   concat,
   handshake,
@@ -17,6 +16,8 @@ import {
   RawClient,
   webSocketFrame,
 } from "../../../net/http/wire_bytes.ts";
+import { serve } from "../../../helpers/runtime.ts";
+import { until } from "../../../helpers/until.ts";
 
 const mebibyte = new Uint8Array(1024 * 1024);
 const ignore = (): void => undefined;

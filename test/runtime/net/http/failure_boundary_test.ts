@@ -5,7 +5,6 @@ import { once } from "node:events";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { crashVariable } from "../../../../src/net/http/failure_boundary.ts";
-import { until } from "../../../service/service_cluster.ts";
 import {
   concat,
   grpcCall,
@@ -16,6 +15,7 @@ import {
   RawClient,
   webSocketFrame,
 } from "../../../net/http/wire_bytes.ts";
+import { until } from "../../../helpers/until.ts";
 
 async function startServer(crash: "0" | "1") {
   const program = fileURLToPath(new URL("./throwing_server.ts", import.meta.url));

@@ -4,7 +4,9 @@ import { expect, test } from "bun:test";
 import { connect, type Socket } from "node:net";
 import type { ServeOptions } from "../../../../src/net/http/types.ts";
 import { sendRaw } from "../../../service/raw_client.ts";
-import { serve, until, withCluster } from "../../../service/service_cluster.ts";
+import { withSingleNode } from "../../../cluster/single_node.ts";
+import { serve } from "../../../helpers/runtime.ts";
+import { until } from "../../../helpers/until.ts";
 
 const utf8 = new TextEncoder();
 const host = "Host: localhost\r\n";
@@ -19,9 +21,8 @@ async function answers(port: number, text: string): Promise<readonly string[]> {
 }
 
 test("pipelined requests each get a response, in order", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service }) => {
+    const { port } = service;
     const put = (value: string): string =>
       `PUT /v1/kv/a HTTP/1.1\r\n${host}Content-Length: ${value.length}\r\n\r\n${value}`;
     const get = `GET /v1/kv/a HTTP/1.1\r\n${host}\r\n`;
@@ -40,9 +41,8 @@ test("pipelined requests each get a response, in order", () =>
   }));
 
 test("a health check needs no Host header, and OPTIONS lists the allowed methods", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service, url }) => {
+    const { port } = service;
     for (const version of ["1.0", "1.1"]) {
       const end = version === "1.0" ? "\r\n" : "Connection: close\r\n\r\n";
       expect(await answers(port, `GET /readyz HTTP/${version}\r\n${end}`)).toEqual(['200 {"ok":true}']);
@@ -50,14 +50,12 @@ test("a health check needs no Host header, and OPTIONS lists the allowed methods
         expect(await answers(port, `OPTIONS ${target} HTTP/${version}\r\n${end}`)).toEqual(["204"]);
       expect((await answers(port, `OPTIONS /nothing HTTP/${version}\r\n${end}`))[0]).toMatch(/^404 /);
     }
-    const allow = (await fetch(`${cluster.one.url}/v1/kv/a`, { method: "OPTIONS" })).headers.get("allow");
+    const allow = (await fetch(`${url}/v1/kv/a`, { method: "OPTIONS" })).headers.get("allow");
     expect(allow).toBe("GET, PUT, DELETE, HEAD");
   }));
 
 test("HEAD returns the same status, Content-Length and Content-Type as GET", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { url } = cluster.one;
+  withSingleNode(async ({ url }) => {
     await fetch(`${url}/v1/kv/a`, { method: "PUT", body: "12345" });
     for (const path of ["/v1/kv/a", "/v1/kv/none", "/v1/kv", "/livez", "/v1/watch", "/v1/snapshot"]) {
       const [head, get] = [await fetch(url + path, { method: "HEAD" }), await fetch(url + path)];
@@ -73,9 +71,8 @@ test("HEAD returns the same status, Content-Length and Content-Type as GET", () 
   }));
 
 test("an ambiguous or malformed request is rejected and closes the connection", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service, node }) => {
+    const { port } = service;
     const put = `PUT /v1/kv/a HTTP/1.1\r\n${host}`;
     const cases: readonly (readonly [string, string])[] = [
       [`GET /livez HTTP/1.1\r\n${host}${host}\r\n`, "400"],
@@ -100,13 +97,12 @@ test("an ambiguous or malformed request is rejected and closes the connection", 
     expect(got.map((statuses, at) => [cases[at]?.[0].slice(0, 200), ...statuses])).toEqual(
       cases.map(([text, status]) => [text.slice(0, 200), status]),
     );
-    expect(cluster.one.node.view(0).revision).toBe(1);
+    expect(node.view(0).revision).toBe(1);
   }));
 
 test("Expect: 100-continue is honored, and a half-closed client still gets its response", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const socket = connect({ port: cluster.one.service.port, host: "127.0.0.1", allowHalfOpen: true });
+  withSingleNode(async ({ service }) => {
+    const socket = connect({ port: service.port, host: "127.0.0.1", allowHalfOpen: true });
     const heard = hear(socket);
     socket.write(`PUT /v1/kv/a HTTP/1.1\r\n${host}Content-Length: 2\r\nExpect: 100-continue\r\n\r\n`);
     await until(() => heard.text === "HTTP/1.1 100 Continue\r\n\r\n");
@@ -116,9 +112,8 @@ test("Expect: 100-continue is honored, and a half-closed client still gets its r
   }));
 
 test("a client that half-closes after its last request gets every response before the connection closes", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service, url }) => {
+    const { port } = service;
     const put = (key: string, length = 1): string =>
       `PUT /v1/kv/${key} HTTP/1.1\r\n${host}Content-Length: ${length}\r\n\r\nx`;
     const cases: readonly (readonly [string, readonly string[]])[] = [
@@ -135,7 +130,7 @@ test("a client that half-closes after its last request gets every response befor
       await until(() => heard.ended);
       expect([...heard.text.matchAll(/HTTP\/1\.1 (\d+)/g)].map(([, status]) => status)).toEqual([...statuses]);
     }
-    const { kvs } = (await (await fetch(`${cluster.one.url}/v1/kv?keys_only=true`)).json()) as {
+    const { kvs } = (await (await fetch(`${url}/v1/kv?keys_only=true`)).json()) as {
       kvs: { key: string }[];
     };
     expect(kvs.map(({ key }) => key)).toEqual(["a", "b", "c", "e"]);

@@ -7,8 +7,10 @@ import { seededRandom } from "../../../../src/lib/random.ts";
 import { ServerResponse } from "../../../../src/net/http/response.ts";
 import type { HttpServer, ServeOptions } from "../../../../src/net/http/types.ts";
 import { sendRaw } from "../../../service/raw_client.ts";
-import { serve, until, withCluster } from "../../../service/service_cluster.ts";
 import { httpRequest, RawClient } from "../../../net/http/wire_bytes.ts";
+import { withSingleNode } from "../../../cluster/single_node.ts";
+import { serve } from "../../../helpers/runtime.ts";
+import { until } from "../../../helpers/until.ts";
 
 const utf8 = new TextEncoder();
 
@@ -105,9 +107,8 @@ test("stopping closes open WebSockets with code 1001", async () => {
 });
 
 test("malformed HTTP and random bytes never harm the node", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service, url, node }) => {
+    const { port } = service;
     const requests = [
       "GET / HTTP/9.9\r\n\r\n",
       "GET /livez HTTP/1.1\r\n\r\n",
@@ -126,14 +127,13 @@ test("malformed HTTP and random bytes never harm the node", () =>
     );
     const sent = [...requests.map((text) => utf8.encode(text)), ...noise];
     await Promise.all(sent.map((bytes) => sendRaw(port, bytes, { ends: true })));
-    expect((await fetch(`${cluster.one.url}/livez`)).status).toBe(200);
-    expect(cluster.one.node.view(0).revision).toBe(1);
+    expect((await fetch(`${url}/livez`)).status).toBe(200);
+    expect(node.view(0).revision).toBe(1);
   }));
 
 test("a path with dot segments is rejected or normalized, and never becomes a different request", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
-    const { port } = cluster.one.service;
+  withSingleNode(async ({ service }) => {
+    const { port } = service;
     for (const path of ["/v1/kv/..", "/v1/kv/.", "/v1/kv/%2e%2E", "/v1/kv/a/%2e%2e"]) {
       const answer = await sendRaw(
         port,
@@ -145,48 +145,35 @@ test("a path with dot segments is rejected or normalized, and never becomes a di
   }));
 
 test("a stalled body is rejected at its deadline, or when another body needs its memory", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      const { url, service } = await cluster.leader();
-      const { budget } = service.context.bodies;
-      const sendSlowly = (timeoutMs: number): Promise<string> => {
-        const head = `PUT /v1/kv/k HTTP/1.1\r\nConnection: close\r\nX-Proa-Timeout-Ms: ${timeoutMs}\r\nContent-Length: 600`;
-        return sendRaw(service.port, utf8.encode(`${head}\r\n\r\n${"a".repeat(599)}`));
-      };
-      expect(await sendSlowly(50)).toContain("Cannot put: the value did not arrive in time");
-      const stalled = sendSlowly(60_000);
-      await until(() => budget.bytesLeft === 401);
-      const writer = await new RawClient(service.port).send(
-        httpRequest("PUT /v1/kv/k", "b".repeat(600)).subarray(0, -1),
-      );
-      expect(await stalled).toMatch(/^HTTP\/1.1 503 .*"OVERLOADED"/s);
-      expect(await (await writer.send("b")).read("\r\n")).toMatch(/^HTTP\/1.1 200 /);
-      expect([await (await fetch(`${url}/v1/kv/k`)).text(), budget.bytesLeft]).toEqual(["b".repeat(600), 1000]);
-    },
-    { receivingBytesMax: 1000 },
-  ));
+  withSingleNode({ limits: { receivingBytesMax: 1000 } }, async ({ url, service }) => {
+    const { budget } = service.context.bodies;
+    const sendSlowly = (timeoutMs: number): Promise<string> => {
+      const head = `PUT /v1/kv/k HTTP/1.1\r\nConnection: close\r\nX-Proa-Timeout-Ms: ${timeoutMs}\r\nContent-Length: 600`;
+      return sendRaw(service.port, utf8.encode(`${head}\r\n\r\n${"a".repeat(599)}`));
+    };
+    expect(await sendSlowly(50)).toContain("Cannot put: the value did not arrive in time");
+    const stalled = sendSlowly(60_000);
+    await until(() => budget.bytesLeft === 401);
+    const writer = await new RawClient(service.port).send(httpRequest("PUT /v1/kv/k", "b".repeat(600)).subarray(0, -1));
+    expect(await stalled).toMatch(/^HTTP\/1.1 503 .*"OVERLOADED"/s);
+    expect(await (await writer.send("b")).read("\r\n")).toMatch(/^HTTP\/1.1 200 /);
+    expect([await (await fetch(`${url}/v1/kv/k`)).text(), budget.bytesLeft]).toEqual(["b".repeat(600), 1000]);
+  }));
 
 test("a body that is declared but not sent reserves no memory from other bodies", () =>
-  withCluster(
-    1,
-    async (cluster) => {
-      const { url, service } = await cluster.leader();
-      const head = "PUT /v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 600\r\n\r\n";
-      const silent = await new RawClient(service.port).send(head);
-      await silent.read("100 Continue");
-      const response = await fetch(`${url}/v1/kv/other`, { method: "PUT", body: new Uint8Array(600) });
-      silent.socket.destroy();
-      expect(response.status).toBe(200);
-    },
-    { receivingBytesMax: 1000 },
-  ));
+  withSingleNode({ limits: { receivingBytesMax: 1000 } }, async ({ url, service }) => {
+    const head = "PUT /v1/kv/k HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 600\r\n\r\n";
+    const silent = await new RawClient(service.port).send(head);
+    await silent.read("100 Continue");
+    const response = await fetch(`${url}/v1/kv/other`, { method: "PUT", body: new Uint8Array(600) });
+    silent.socket.destroy();
+    expect(response.status).toBe(200);
+  }));
 
 test("a client that disconnects mid-request does not affect other clients", () =>
-  withCluster(3, async (cluster) => {
-    const { one } = cluster;
-    await until(() => one.node.view(0).ready);
-    cluster.isolate(one.id); // what it is asked is held
+  withSingleNode(async (one) => {
+    const write = one.node.write.bind(one.node);
+    const arrived = new Promise<Parameters<typeof write>>((resolve) => (one.node.write = (...args) => resolve(args)));
     const gone = new AbortController();
     const held = fetch(`${one.url}/v1/kv/k`, { method: "PUT", body: "v", signal: gone.signal }).catch(() => "aborted");
     const head = "PUT /v1/kv/k HTTP/1.1\r\nHost: localhost\r\n";
@@ -196,21 +183,18 @@ test("a client that disconnects mid-request does not affect other clients", () =
       `${head}Content-Le`,
     ];
     await Promise.all(halves.map((half) => sendRaw(one.service.port, utf8.encode(half), { ends: true })));
+    const heldWrite = await arrived;
     gone.abort();
     expect(await held).toBe("aborted");
-    cluster.network.heal();
-    await cluster.leader();
-    const write = async (): Promise<number> =>
-      (await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status;
-    const status = await write();
-    expect(status === 504 ? await write() : status).toBe(200); // an election that began during the partition may still end
+    one.node.write = write;
+    write(...heldWrite);
+    expect((await fetch(`${one.url}/v1/kv/after`, { method: "PUT", body: "v" })).status).toBe(200);
   }));
 
 test("the WebSocket handshake response reports the current leader", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async ({ service }) => {
     const answer = await sendRaw(
-      cluster.one.service.port,
+      service.port,
       utf8.encode(
         "GET /rpc HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
           "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n" +
@@ -265,18 +249,15 @@ test("messages sent in one turn arrive separately, in order and before the close
 });
 
 test("bare line feeds in chunks, malformed trailers and a whitespace-only header get status 400", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async ({ service, node }) => {
     const bodies = ["1\na\r\n0\r\n\r\n", "1\r\na\n0\r\n\r\n", "1\r\na\r\n0\r\n\n", "0\r\nno field\r\n\r\n"];
     const ends = [
       ...bodies.map((body) => `transfer-encoding: chunked\r\n\r\n${body}`),
       `x:${" ".repeat(60_000)}\x01\r\n\r\n`,
     ];
     for (const end of ends)
-      expect(await sendRaw(cluster.one.service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(
-        /^\S+ 400 /,
-      );
-    expect(cluster.one.node.view(0).revision).toBe(1);
+      expect(await sendRaw(service.port, utf8.encode(`PUT /v1/kv/a HTTP/1.1\r\n${end}`))).toMatch(/^\S+ 400 /);
+    expect(node.view(0).revision).toBe(1);
   }));
 
 test("the address of a client is a string after its connection has closed", async () => {

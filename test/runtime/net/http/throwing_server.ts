@@ -7,15 +7,16 @@ import { ServerResponse } from "../../../../src/net/http/response.ts";
 import { serveHttp2 } from "../../../../src/net/http2/mod.ts";
 import { withFailureBoundary } from "../../../../src/server/node_boundary.ts";
 import { writePut } from "../../../../src/wire/mod.ts";
-import { serve, ServiceCluster } from "../../../service/service_cluster.ts";
 import { limits } from "../../../net/http2/fake_socket.ts";
+import { serve } from "../../../helpers/runtime.ts";
+import { startSingleNode } from "../../../cluster/single_node.ts";
 
 const bug = (where: string) => (): never => {
   throw new Error(`a bug in ${where}`);
 };
 
 containInternalErrors(lineLogger({ minLevel: "error", timestamp: () => "", write: (line) => console.error(line) }));
-const leader = await (await ServiceCluster.start(1)).leader();
+const leader = await startSingleNode();
 const node = withFailureBoundary(leader.node);
 const { clock, watches } = leader.service.context;
 const put = new ByteWriter();

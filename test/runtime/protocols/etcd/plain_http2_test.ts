@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { run } from "../../../helpers/run.ts";
 import { leftOut, missing } from "../../../helpers/tools.ts";
-import { withEtcd } from "../../../protocols/etcd/etcd_cluster.ts";
+import { withEtcdNode } from "../../../protocols/etcd/etcd_cluster.ts";
 
 const reason = missing(["curl"]);
 
@@ -10,7 +10,7 @@ for (const [version, flag] of Object.entries({ "1.1": "--http1.1", "2": "--http2
   test.skipIf(reason !== null)(
     `HTTP/${version} serves health checks, metrics, JSON calls and stream errors${leftOut(reason)}`,
     () =>
-      withEtcd(1, async ({ url }, { cluster }) => {
+      withEtcdNode(async ({ url }, { service }) => {
         const curl = async (status: number, path: string, stdin?: string): Promise<string> => {
           const args = ["-s", "--noproxy", "*", flag, "-w", "%{stderr}%{http_version} %{http_code}", url + path];
           const result = await (stdin === undefined ? run("curl", args) : run("curl", [...args, "-d@-"], { stdin }));
@@ -24,7 +24,7 @@ for (const [version, flag] of Object.entries({ "1.1": "--http1.1", "2": "--http2
         await curl(200, "/v3/kv/put", JSON.stringify({ key: "YQ==", value }));
         expect((await curl(200, "/v3/kv/range", '\ufeff{"key":"YQ=="}')).includes(value)).toBe(true);
         expect(await curl(200, "/v3/lease/keepalive", '{"ID":9007199254740993}')).toContain('"ID":"9007199254740993"');
-        await cluster.one.service.drain();
+        await service.drain();
         expect(JSON.parse(await curl(503, "/v3/lease/keepalive", '{"ID":5}'))).toEqual({
           error: {
             code: 14,

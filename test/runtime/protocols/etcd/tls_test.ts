@@ -5,16 +5,16 @@ import { startEtcdServer } from "../../../../src/protocols/etcd/mod.ts";
 import { GrpcClient, grpcCodes, type GrpcError } from "../../../../src/net/http2/mod.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { listenWithTls } from "../../../../src/net/tls/listener.ts";
-import { listen, serve, withCluster } from "../../../service/service_cluster.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
+import { withSingleNode } from "../../../cluster/single_node.ts";
+import { serve, listen } from "../../../helpers/runtime.ts";
 
 const range = "/etcdserverpb.KV/Range";
 /** A get of the key `a`. */
 const question = Uint8Array.of(0x0a, 1, 0x61);
 
 test("a client with a certificate from the CA is served, and other clients are denied", () =>
-  withCluster(1, async (cluster) => {
-    await cluster.leader();
+  withSingleNode(async ({ service }) => {
     const authority = await TestAuthority.make();
     const node = await authority.issue("node", localNode);
     const ada = await authority.issue("client", { commonName: "ada", hosts: [] });
@@ -27,7 +27,7 @@ test("a client with a certificate from the CA is served, and other clients are d
       ...{ security: plainHttp, acceptsPlain: false, needsCertificate: true },
     };
     const server = await startEtcdServer({
-      ...{ service: cluster.one.service.context, runtime: { serve, listen }, tls, logger: silentLogger },
+      ...{ service: service.context, runtime: { serve, listen }, tls, logger: silentLogger },
       ...{ hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], spareDescriptors: 1000 },
     });
     const { port } = server;

@@ -1,0 +1,82 @@
+/** One node in this process with a real client port and storage in memory. A single node has no election to lose. */
+import { tmpdir } from "node:os";
+import { type Client, connect } from "../../src/connect.ts";
+import { silentLogger as logger } from "../../src/lib/logger.ts";
+import { seededRandom } from "../../src/lib/random.ts";
+import { newMembership, type Server } from "../../src/raft/mod.ts";
+import { machineOf } from "../../src/runtime/host_statistics.ts";
+import { systemClock } from "../../src/runtime/system_clock.ts";
+import { foundAtCurrentLevel } from "../../src/server/founding.ts";
+import { createService, type Service, type ServiceOptions } from "../../src/server/service_port.ts";
+import { defaultServiceLimits, type ServiceLimits } from "../../src/service/limits.ts";
+import { systemServicePlatform } from "../../src/service/platform.ts";
+import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
+import { defaultLimits, Node } from "../../src/store/groups/mod.ts";
+import { Store } from "../../src/store/mod.ts";
+import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { supportedLevel } from "../../src/wire/mod.ts";
+import { serve } from "../helpers/runtime.ts";
+import { until } from "../helpers/until.ts";
+
+/** A node whose internals a test can inspect. */
+export interface TestNode {
+  readonly id: number;
+  readonly node: Node;
+  readonly service: Service;
+  /** `host:port`. */
+  readonly endpoint: string;
+  readonly url: string;
+}
+
+interface Options extends Pick<ServiceOptions, "audit" | "tls"> {
+  readonly limits?: Partial<ServiceLimits>;
+  /** Starts at feature level 0, like a node that was upgraded from 0.1.0. */
+  readonly level?: 0;
+}
+
+type Body = (node: TestNode & { readonly client: Client }) => Promise<void>;
+
+export async function withSingleNode(...args: [Body] | [Options, Body]): Promise<void> {
+  const [options, body] = args.length === 1 ? [{}, ...args] : args;
+  const started = await startSingleNode(options);
+  const client = connect({ endpoints: [started.endpoint], timeoutMs: 20_000 });
+  await body({ ...started, client }).finally(() => {
+    client.close();
+    started.node.stop();
+    return started.service.stop();
+  });
+}
+
+/** Resolves when the node is ready. */
+export async function startSingleNode({ limits, level, ...options }: Options = {}): Promise<TestNode> {
+  const [id, clusterId, random] = [1, "0123456789abcdef0123456789abcdef", seededRandom(1)];
+  const servers: Server[] = [];
+  const node = new Node(
+    {
+      ...{ id, cluster: "test", clusterId, directoryNumber: 1, version: "0.0.0", pid: 1, servers },
+      ...{ bootstrap: newMembership({ voters: [id] }), transportKind: "memory", clusterKey: null },
+      limits: { ...defaultLimits, electionTimeoutMs: 15, heartbeatMs: 5 },
+    },
+    {
+      ...{ clock: systemClock, wallTime: () => Date.now(), random, logger, newMachine: () => new Store() },
+      storage: new MemoryStorage({ autoComplete: true }),
+      snapshots: new MemorySnapshots(),
+      transport: new MemoryNetwork({ random, clusterId, encode: false }).attach(id),
+    },
+  );
+  if (level !== 0) foundAtCurrentLevel(node, new Promise(() => undefined)); // there are no peers to query
+  const service = await createService({
+    ...{ ...options, node, runtime: { serve }, logger, hostname: "127.0.0.1", port: 0 },
+    platform: systemServicePlatform,
+    limits: { ...defaultServiceLimits, ...limits },
+    machine: machineOf({ name: "bun", version: "0.0.0" }, { directory: tmpdir(), snapshots: "." }),
+    start: {
+      ...{ replicate: "127.0.0.1:4001", service: "127.0.0.1:5001", directory: tmpdir(), takes_faults: false },
+      ...{ needs_certificate: false, election_timeout_ms: 15, heartbeat_ms: 5 },
+    },
+  });
+  const endpoint = `127.0.0.1:${service.port}`;
+  servers.push({ id, replicate: "127.0.0.1:1", service: endpoint });
+  await until(() => node.view(0).ready && node.view(0).level === (level ?? supportedLevel));
+  return { id, node, service, endpoint, url: `http://${endpoint}` };
+}
