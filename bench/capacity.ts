@@ -5,7 +5,7 @@
  */
 import { parseArgs } from "node:util";
 import type { BenchJson } from "../cli/commands/bench/report.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { grouped, headOf, tableOf } from "./markdown.ts";
 
 const parts: Readonly<Record<string, () => Promise<void>>> = {
@@ -51,12 +51,12 @@ for (const name of values.only.split(",")) {
 console.log(`${headOf(["bun bench/capacity.ts", ...process.argv.slice(2)].join(" "))}\n`);
 console.log(tableOf(["Workload", "Throughput", "p99", "Rejected", "Unknown outcome"], rows));
 
-async function withCluster(size: number, measure: (cluster: RealCluster) => Promise<void>): Promise<void> {
-  const cluster = await RealCluster.start(size);
+async function withCluster(size: number, measure: (cluster: ProcessCluster) => Promise<void>): Promise<void> {
+  const cluster = await ProcessCluster.start(size);
   await measure(cluster).finally(() => cluster.stop());
 }
 
-async function bench(cluster: RealCluster, options: string): Promise<BenchJson> {
+async function bench(cluster: ProcessCluster, options: string): Promise<BenchJson> {
   const duration = `${values.seconds}s`;
   const args = ["bench", ...options.split(" "), "--duration", duration, "--warmup", duration, "--json"];
   const { stdout, stderr } = await cluster.proa(args);

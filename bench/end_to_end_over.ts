@@ -5,13 +5,13 @@
  *     bun bench/end_to_end_over.ts tcp [test files]
  *
  * Every packet of the other protocol to a replicate port is dropped. Default: all files of test/e2e and test/long that start
- * real nodes as RealCluster does. Ends with the status of the tests.
+ * real nodes as ProcessCluster does. Ends with the status of the tests.
  */
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { onlyProtocol } from "../test/e2e/cluster.ts";
+import { onlyProtocol } from "../test/cluster/process_cluster.ts";
 import { enterNamespaces } from "../test/e2e/namespaces.ts";
 
 const folders = ["e2e", "long"].map((name) => fileURLToPath(new URL(`../test/${name}/`, import.meta.url)));
@@ -33,5 +33,5 @@ function filesWithClusters(): readonly string[] {
   return folders
     .flatMap((folder) => readdirSync(folder).map((name) => join(folder, name)))
     .filter((path) => path.endsWith("_test.ts") && !others.includes(basename(path)))
-    .filter((path) => /RealCluster|withCluster/.test(readFileSync(path, "utf8")));
+    .filter((path) => /ProcessCluster|withCluster/.test(readFileSync(path, "utf8")));
 }

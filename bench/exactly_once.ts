@@ -10,7 +10,7 @@
 import { loadavg } from "node:os";
 import { seededRandom } from "../src/lib/random.ts";
 import { connect } from "../src/mod.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { relaysBefore } from "../test/e2e/relays.ts";
 import { CounterLoad } from "../test/helpers/counter_load.ts";
 
@@ -20,7 +20,7 @@ const load = new CounterLoad();
 let deaths = 0;
 let dying: Promise<void> = Promise.resolve();
 
-const cluster = await RealCluster.start();
+const cluster = await ProcessCluster.start();
 const proxies = await relaysBefore(cluster, { random, cutRate });
 try {
   const endpoints = proxies.map(({ endpoint }) => endpoint);

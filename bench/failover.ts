@@ -6,13 +6,13 @@
  *     bun bench/failover.ts transfer [rounds]  hand leadership over under load; the longest time without an acknowledgement
  */
 import { loadavg } from "node:os";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { until } from "../test/helpers/until.ts";
-import { Load, lostKeys } from "../test/e2e/load.ts";
+import { Load, lostKeys } from "../test/cluster/load.ts";
 
 const [mode = "kill", roundsText = "20"] = process.argv.slice(2);
 const rounds = Number(roundsText);
-const cluster = await RealCluster.start();
+const cluster = await ProcessCluster.start();
 try {
   switch (mode) {
     case "kill":

@@ -22,10 +22,11 @@ import { Worker } from "node:worker_threads";
 import { seededRandom } from "../src/lib/random.ts";
 import type { UdpSocket } from "../src/runtime/runtime.ts";
 import { clusterIdBytes } from "../src/wire/mod.ts";
-import { RealCluster, type StatusView } from "../test/e2e/cluster.ts";
+import type { NodeStatus } from "../test/cluster/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { freePorts } from "../test/helpers/free_port.ts";
 import { until } from "../test/helpers/until.ts";
-import { Load, lostKeys } from "../test/e2e/load.ts";
+import { Load, lostKeys } from "../test/cluster/load.ts";
 import { residentBytes } from "../test/helpers/resident_memory.ts";
 import { openUdp } from "../test/helpers/runtime.ts";
 import type { FromSender, SenderTask, ToSender, Victim } from "./forged_sender.ts";
@@ -53,7 +54,7 @@ const counterNames = [
 
 type Counters = Readonly<Record<(typeof counterNames)[number], number>>;
 
-interface View extends Omit<StatusView, "transport"> {
+interface View extends Omit<NodeStatus, "transport"> {
   readonly pid: number;
   readonly cluster_id: string;
   readonly transport: Counters;
@@ -96,7 +97,7 @@ if (problems.length > 0) process.exitCode = 1;
 async function attack(withKey: boolean): Promise<void> {
   const keyFile = join(process.env["TMPDIR"] ?? "/tmp", `proa-forged-${process.pid}.key`);
   writeFileSync(keyFile, randomBytes(32).toString("hex"), { mode: 0o600 });
-  const cluster = await RealCluster.start(3, [
+  const cluster = await ProcessCluster.start(3, [
     "--transport",
     "udp",
     "--election-timeout",

@@ -9,10 +9,10 @@ import { readFileSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../src/mod.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 
 const [objects = 500_000, limitBytes = 3.5e9] = process.argv.slice(2).map(Number);
-const cluster = await RealCluster.start(3, ["--memory-limit", `${limitBytes}`]);
+const cluster = await ProcessCluster.start(3, ["--memory-limit", `${limitBytes}`]);
 const client = connect({ endpoints: cluster.endpoints.split(","), timeoutMs: 120_000 });
 const value = randomBytes(4096);
 const pids = await Promise.all(cluster.ids.map((id) => cluster.pidOf(id)));
@@ -45,14 +45,14 @@ try {
   const leader = await cluster.leader();
   const follower = (leader % 3) + 1;
   const needed = (await cluster.statusOf(leader)).last_index;
-  cluster.signal(follower, "SIGSTOP");
+  cluster.pause(follower);
   while ((await cluster.statusOf(leader)).first_index <= needed + 100) {
     const end = puts + objects / 10;
     await writeWhile(() => puts < end);
   }
   report("overwritten");
   const target = (await cluster.statusOf(leader)).last_index;
-  cluster.signal(follower, "SIGCONT");
+  cluster.resume(follower);
   let isBehind = true;
   const writing = writeWhile(() => isBehind, 1);
   while (((await cluster.status(follower))?.applied_index ?? 0) < target) await sleep(1000);

@@ -9,9 +9,9 @@
  * what became of the others.
  */
 import { loadavg } from "node:os";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { until } from "../test/helpers/until.ts";
-import { Load, lostKeys } from "../test/e2e/load.ts";
+import { Load, lostKeys } from "../test/cluster/load.ts";
 
 const [mode = "grow", callersText = "16", roundsText = "5"] = process.argv.slice(2);
 const callers = Number(callersText);
@@ -29,13 +29,13 @@ switch (mode) {
 
 /** A cluster, and those who write to its `members`. */
 interface Loaded {
-  readonly cluster: RealCluster;
+  readonly cluster: ProcessCluster;
   readonly load: Load;
   readonly members: Set<number>;
 }
 
 async function withLoad(nodes: number, body: (loaded: Loaded) => Promise<void>): Promise<void> {
-  const cluster = await RealCluster.start(nodes);
+  const cluster = await ProcessCluster.start(nodes);
   try {
     const members = new Set(cluster.ids);
     const load = new Load(cluster, { callers, prefix: "k", targets: () => [...members] });
@@ -112,7 +112,7 @@ async function acknowledgements({ load }: Pick<Loaded, "load">, more: number): P
   await until("writes go on", () => Promise.resolve(load.acknowledgedCount >= goal));
 }
 
-async function proa(cluster: RealCluster, ...args: readonly string[]): Promise<void> {
+async function proa(cluster: ProcessCluster, ...args: readonly string[]): Promise<void> {
   const { status, stderr } = await cluster.proa(args);
   if (status !== 0) throw new Error(`proa ${args.join(" ")} ended with ${status}: ${stderr}`);
 }

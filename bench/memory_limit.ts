@@ -7,11 +7,11 @@
 import { readFileSync } from "node:fs";
 import process from "node:process";
 import { connect, ProaError } from "../src/mod.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 
 const [seconds = 30, valueBytes = 1000, keys = Infinity] = process.argv.slice(2).map(Number);
 const limitBytes = 512e6;
-const cluster = await RealCluster.start(3, ["--memory-limit", `${limitBytes}`]);
+const cluster = await ProcessCluster.start(3, ["--memory-limit", `${limitBytes}`]);
 const client = connect({ endpoints: cluster.endpoints.split(",") });
 const value = new Uint8Array(valueBytes).fill(1);
 const outcomes: Record<string, number> = {};

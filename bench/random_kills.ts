@@ -10,9 +10,9 @@
 import { loadavg } from "node:os";
 import { randomInt } from "node:crypto";
 import { seededRandom } from "../src/lib/random.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { until } from "../test/helpers/until.ts";
-import { Load, lostKeys } from "../test/e2e/load.ts";
+import { Load, lostKeys } from "../test/cluster/load.ts";
 
 const [minutes = 1, callers = 16, nodes = 3, seed = randomInt(2 ** 31)] = process.argv.slice(2).map(Number);
 const random = seededRandom(seed);
@@ -28,7 +28,7 @@ const quietMsMax = 8000;
 const counts = { kills: 0, all_at_once: 0, majorities: 0, while_starting: 0 };
 const problems: string[] = [];
 
-const cluster = await RealCluster.start(nodes, flags);
+const cluster = await ProcessCluster.start(nodes, flags);
 try {
   const load = new Load(cluster, { callers, prefix: "k" });
   const end = performance.now() + minutes * 60_000;

@@ -49,9 +49,9 @@ try {
   if (problems.length > 0) process.exitCode = 1;
 
   function stop(): Heal {
-    cluster.signal(slow, "SIGSTOP");
+    cluster.pause(slow);
     return () => {
-      cluster.signal(slow, "SIGCONT");
+      cluster.resume(slow);
     };
   }
 

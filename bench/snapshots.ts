@@ -11,7 +11,7 @@ import { readdirSync, statSync } from "node:fs";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { connect } from "../src/mod.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 
 const [writes = 100_000, callers = 32, snapshotEntries = 10_000] = process.argv.slice(2).map(Number);
 const keys = 100_000;
@@ -33,7 +33,7 @@ const greatest = new Map<string, number>();
 let running = true;
 let failures = 0;
 
-const cluster = await RealCluster.start(3, ["--snapshot-entries", `${snapshotEntries}`, "--snapshot-size", "16MiB"]);
+const cluster = await ProcessCluster.start(3, ["--snapshot-entries", `${snapshotEntries}`, "--snapshot-size", "16MiB"]);
 try {
   const leader = await cluster.leader();
   const away = cluster.ids.find((id) => id !== leader) ?? 0;

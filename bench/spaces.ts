@@ -7,7 +7,7 @@
  */
 import { loadavg } from "node:os";
 import { connect } from "../src/connect.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { until } from "../test/helpers/until.ts";
 import { residentBytes } from "../test/helpers/resident_memory.ts";
 import { median } from "./markdown.ts";
@@ -23,7 +23,7 @@ const measures: Readonly<Record<string, () => Promise<void>>> = { idle, busy, ki
 const measure = measures[mode];
 if (measure === undefined) throw new Error(`the modes are ${Object.keys(measures).join(", ")}, not ${mode}`);
 
-const cluster = await RealCluster.start();
+const cluster = await ProcessCluster.start();
 const endpoints = cluster.endpoints.split(",");
 try {
   await measure();

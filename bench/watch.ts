@@ -11,7 +11,7 @@ import { loadavg } from "node:os";
 import { seededRandom } from "../src/lib/random.ts";
 import { connect, UnknownOutcomeError } from "../src/mod.ts";
 import type { Client } from "../src/mod.ts";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { relaysBefore } from "../test/e2e/relays.ts";
 
 const [events = 100_000, changes = 100, cutRate = 0.02] = process.argv.slice(2).map(Number);
@@ -24,7 +24,7 @@ interface Seen {
   readonly key: string;
 }
 
-const cluster = await RealCluster.start();
+const cluster = await ProcessCluster.start();
 const random = seededRandom(1);
 const proxies = await relaysBefore(cluster, { random, cutRate });
 const clients: Client[] = [];

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { RealCluster } from "../test/e2e/cluster.ts";
+import { ProcessCluster } from "../test/cluster/process_cluster.ts";
 import { isReleased, releasedBinary, releasedCommits } from "../test/helpers/released_build.ts";
 import { run } from "../test/helpers/run.ts";
 
@@ -23,7 +23,7 @@ const sample = (name: string): string => join(directory, name);
 
 /** Small, so that the nodes have snapshots and a log after them. */
 const flags = ["--cluster", "released", "--snapshot-entries", "30"];
-const cluster = await RealCluster.start(3, flags, { programs: { 1: [program], 2: [program], 3: [program] } });
+const cluster = await ProcessCluster.start(3, flags, { programs: { 1: [program], 2: [program], 3: [program] } });
 try {
   await writeFirst();
   await proa(["snapshot", "save", sample("store.snapshot")]);

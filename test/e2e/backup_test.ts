@@ -12,13 +12,13 @@ import { credentials, withBucket } from "../helpers/s3_server.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster, withCluster, withLogs } from "./cluster.ts";
+import { ProcessCluster, withCluster, withLogs } from "../cluster/process_cluster.ts";
 import { withS3Mock } from "../helpers/s3_mock.ts";
 
 /** A backup with the space team-a, as version 0.2.0 wrote it. */
 const sample = fileURLToPath(new URL("../released/backup_with_spaces.snapshot", import.meta.url));
 
-async function must(cluster: RealCluster, line: string, stdin = ""): Promise<string> {
+async function must(cluster: ProcessCluster, line: string, stdin = ""): Promise<string> {
   const done = await cluster.proa(line.split(" "), { stdin });
   expect(done).toMatchObject({ status: 0 });
   return done.stdout;
@@ -79,7 +79,7 @@ test.skipIf(noEtcdctl !== null)(
   `etcdctl saves all spaces${leftOut(noEtcdctl)}`,
   async () => {
     const port = await freePort();
-    const save = async (cluster: RealCluster): Promise<void> => {
+    const save = async (cluster: ProcessCluster): Promise<void> => {
       const file = join(cluster.directory, "backup");
       for (const line of ["space create a", "kv put k v --space a"]) await must(cluster, line);
       expect(await run("etcdctl", [`--endpoints=127.0.0.1:${port}`, "snapshot", "save", file])).toMatchObject({
@@ -119,7 +119,7 @@ test.skipIf(noWeed !== null)(
     withBucket(async (endpoint) => {
       const address = `s3://backups/my+prod?endpoint=${endpoint}`;
       const variables = Object.entries(credentials).map((pair) => pair.join("="));
-      const cluster = await RealCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
+      const cluster = await ProcessCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
       const snapshot = (line: string, env = credentials) => proa(["snapshot", ...line.split(" ")], { env });
       await withLogs(cluster, async () => {
         const value = randomBytes(450_000).toString("hex");
@@ -155,7 +155,7 @@ test.skipIf(noWeed !== null)(
 test("a node sends its backups through HTTP_PROXY, and gives up a hanging target that was replaced", () =>
   withS3Mock(async (proxy) => {
     const variables = Object.entries({ ...credentials, HTTP_PROXY: proxy.endpoint }).map((pair) => pair.join("="));
-    const cluster = await RealCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
+    const cluster = await ProcessCluster.start(1, [], { programs: { 1: ["env", "-i", ...variables, proaBinary()] } });
     await withLogs(cluster, async () => {
       // The first target hangs, which must not delay the second one.
       proxy.fault = (_, { url = "" }) => url.includes("/hanging/");

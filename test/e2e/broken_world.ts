@@ -3,12 +3,13 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { assert } from "../../src/lib/assert.ts";
 import { connect, type Client } from "../../src/mod.ts";
-import { RealCluster, type StatusView } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { until } from "../helpers/until.ts";
 import type { Journey } from "./network_scenarios.ts";
 import type { Heal } from "./packet_filter.ts";
 import { Recorder } from "./recorder.ts";
 import { RoutedNetwork, type Protocol } from "./routed_network.ts";
+import type { NodeStatus } from "../cluster/cluster.ts";
 
 /** How long one request may take: longer than elections under load, and than systems take to notice a hole. Milliseconds. */
 const patienceMs = 40_000;
@@ -18,7 +19,7 @@ export class BrokenWorld {
   private count = 0;
 
   private constructor(
-    readonly cluster: RealCluster,
+    readonly cluster: ProcessCluster,
     readonly network: RoutedNetwork,
     readonly kind: Protocol,
     /** What sees and can repeat all that the nodes send each other; null if there is nobody. */
@@ -32,7 +33,7 @@ export class BrokenWorld {
     const network = new RoutedNetwork(nodes + 1, kind); // one machine is for a node that comes later
     const recorder = isRecorded ? await Recorder.open(nodes, kind) : null;
     const keyed = isRecorded && kind === "tcp" ? keyFlags() : [];
-    const cluster = await RealCluster.start(nodes, ["--transport", kind, ...flags, ...keyed], {
+    const cluster = await ProcessCluster.start(nodes, ["--transport", kind, ...flags, ...keyed], {
       ...network.place,
       prepare: (ports) => {
         network.silence(ports);
@@ -128,7 +129,7 @@ export class BrokenWorld {
   }
 
   /** A counter of what carries messages, added up over all nodes. */
-  async counted(name: keyof StatusView["transport"]): Promise<number> {
+  async counted(name: keyof NodeStatus["transport"]): Promise<number> {
     const statuses = await this.cluster.statuses();
     return statuses.reduce((sum, status) => sum + (status?.transport[name] ?? 0), 0);
   }

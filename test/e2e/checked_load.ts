@@ -1,6 +1,6 @@
 /** Puts and gets that are recorded and judged, beside writes that are remembered, while somebody counts the leaders. */
-import type { RealCluster } from "./cluster.ts";
-import { Load, lostKeys, type LoadReport } from "./load.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { Load, lostKeys, type LoadReport } from "../cluster/load.ts";
 
 export interface CheckedReport {
   /** What `proa bench --check` says of what it recorded. */
@@ -15,7 +15,7 @@ export interface CheckedReport {
 }
 
 /** Loads `cluster` for so long; `heal` mends what is broken before its nodes are compared. */
-export async function checkedLoad(cluster: RealCluster, seconds: number, heal: () => void): Promise<CheckedReport> {
+export async function checkedLoad(cluster: ProcessCluster, seconds: number, heal: () => void): Promise<CheckedReport> {
   const watch = new LeaderWatch(cluster);
   const load = new Load(cluster, { callers: 4, prefix: "remembered" });
   const words = "bench --op mixed --check --key-count 50 --callers 8 --connections 4 --warmup 1ms";
@@ -40,7 +40,7 @@ class LeaderWatch {
   private running = true;
   private readonly ended: Promise<void>;
 
-  constructor(private readonly cluster: RealCluster) {
+  constructor(private readonly cluster: ProcessCluster) {
     this.ended = this.run();
   }
 

@@ -4,7 +4,7 @@ import { proaBinary } from "../helpers/binary.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { handshake, RawClient } from "../net/http/wire_bytes.ts";
-import { RealCluster, withLogs } from "./cluster.ts";
+import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 
 const reason = missing(["prlimit"]);
 const limited = ["prlimit", "--nofile=100:100", proaBinary()];
@@ -12,7 +12,7 @@ const limited = ["prlimit", "--nofile=100:100", proaBinary()];
 test.skipIf(reason !== null)(
   `a leader at its connection limit accepts forwarded writes, but no client posing as a peer${leftOut(reason)}`,
   async () => {
-    const cluster = await RealCluster.start(2, [], { programs: { 1: limited, 2: limited } });
+    const cluster = await ProcessCluster.start(2, [], { programs: { 1: limited, 2: limited } });
     await withLogs(cluster, async () => {
       const follower = await cluster.leader();
       const leader = 3 - follower;

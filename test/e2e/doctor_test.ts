@@ -11,7 +11,7 @@ import { runFile } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster, withCluster } from "./cluster.ts";
+import { ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { withDemo } from "./local_demo.ts";
 
 const binary = proaBinary();
@@ -31,7 +31,7 @@ interface Diagnosis {
 
 /** What is found, as `check nodes`, and the exit status. */
 async function found(
-  cluster: RealCluster,
+  cluster: ProcessCluster,
 ): Promise<{ readonly list: readonly string[]; readonly status: number | null }> {
   const { stdout, status } = await cluster.proa(["doctor", "--json"]);
   const { findings } = JSON.parse(stdout) as Diagnosis;
@@ -89,7 +89,7 @@ test.skipIf(reason !== null)(
     for (const args of [["ca"], ["node", "127.0.0.1", "--days", "10", "--name", "node"]])
       spawnSync(binary, ["cert", ...args, "--dir", tls]);
     const flags = ["--cert", join(tls, "node.crt"), "--tls", "both"];
-    const cluster = await RealCluster.start(3, flags, { programs, fill });
+    const cluster = await ProcessCluster.start(3, flags, { programs, fill });
     let strace: ChildProcess | null = null;
     try {
       const first = await found(cluster);
@@ -131,7 +131,7 @@ test("doctor detects mismatched transports and cluster keys", async () => {
     const key = join(directory, "key");
     writeFileSync(key, "5ca1ab1e".repeat(8), { mode: 0o600 });
     const other = ["sh", "-c", 'exec "$0" "$@" --transport udp --cluster-key-file "$KEY"', binary];
-    const cluster = await RealCluster.start(3, [], { programs: { 3: ["env", `KEY=${key}`, ...other] } });
+    const cluster = await ProcessCluster.start(3, [], { programs: { 3: ["env", `KEY=${key}`, ...other] } });
     try {
       expect(await found(cluster)).toEqual({ list: ["transports 3", "keys 3", "quorum 3"], status: 7 });
     } finally {
@@ -146,7 +146,7 @@ test("doctor detects exposed unauthenticated ports, and needs credentials once a
     1,
     ["--listen", "0.0.0.0", "--listen-service", "0.0.0.0"],
   );
-  const cluster = await RealCluster.start(1, ["--listen-service", "0.0.0.0"]);
+  const cluster = await ProcessCluster.start(1, ["--listen-service", "0.0.0.0"]);
   try {
     expect(await found(cluster)).toEqual({ list: ["settings 1", "quorum "], status: 7 });
     const added = await cluster.proa(["user", "add", "root"], { stdin: "an-unlikely-password\n" });
@@ -169,7 +169,7 @@ async function slowDisk(pid: number): Promise<ChildProcess> {
   return strace;
 }
 
-async function write(cluster: RealCluster, load: { readonly ends: boolean }): Promise<void> {
+async function write(cluster: ProcessCluster, load: { readonly ends: boolean }): Promise<void> {
   for (let at = 0; !load.ends; at++)
     await (await fetch(`http://${cluster.endpoint(1)}/v1/kv/k${at}`, { method: "PUT", body: "x" })).arrayBuffer();
 }

@@ -5,14 +5,14 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 const hasEtcdctl = spawnSync("etcdctl", ["version"]).status === 0;
 
 /** A node that also speaks etcd's API, as long as `use` takes. */
-async function withNode(use: (cluster: RealCluster, port: number) => Promise<void>): Promise<void> {
+async function withNode(use: (cluster: ProcessCluster, port: number) => Promise<void>): Promise<void> {
   const port = await freePort();
-  const cluster = await RealCluster.start(1, ["--etcd-port", String(port)]);
+  const cluster = await ProcessCluster.start(1, ["--etcd-port", String(port)]);
   await use(cluster, port).finally(() => cluster.stop());
 }
 
@@ -62,7 +62,7 @@ test.skipIf(!hasEtcdctl)("etcdctl works unmodified", () =>
 test("an import from etcd copies its keys and follows changes, also after the source restarts", () =>
   withNode((source, port) =>
     withNode(async (target) => {
-      const proa = (cluster: RealCluster, ...args: readonly string[]) =>
+      const proa = (cluster: ProcessCluster, ...args: readonly string[]) =>
         run(proaBinary(), ["-e", cluster.endpoints, ...args]).then(({ stdout }) => stdout);
       for (const key of ["a/1", "a/2", "b"]) await proa(source, "kv", "put", key, "old");
       for (const key of ["a/0", "a/2/old", "a/3", "c"]) await proa(target, "kv", "put", key, "left behind");

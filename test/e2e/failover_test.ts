@@ -1,8 +1,7 @@
 /** Node crashes: no acknowledged write is lost, and the other nodes keep serving. bench/failover.ts measures the failover times. */
 import { expect, test } from "bun:test";
-import { shareCluster } from "./shared_cluster.ts";
-import { until } from "../helpers/until.ts";
-import { Load, lostKeys } from "./load.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 const onCluster = shareCluster();
 const onStableCluster = shareCluster(3);
@@ -39,30 +38,11 @@ test(
 );
 
 test(
-  "every acknowledged write survives killing all nodes during writes",
-  onCluster(async (cluster) => {
-    const acknowledged: string[] = [];
-    for (let round = 0; round < 2; round++) {
-      const load = new Load(cluster, { callers: 16, prefix: `r${round}` });
-      await until("some writes are acknowledged", () => Promise.resolve(load.acknowledgedCount > 300));
-      await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
-      acknowledged.push(...(await load.stop()).acknowledged);
-      for (const id of cluster.ids) cluster.start(id);
-      await cluster.leader();
-      await cluster.caughtUp();
-    }
-    for (const id of cluster.ids) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
-  }),
-  90_000,
-);
-
-test(
   "no put fails during a leadership transfer under load",
   onStableCluster(async (cluster) => {
     const load = new Load(cluster, { callers: 16, prefix: "t" });
     for (let round = 0; round < 2; round++) {
-      const before = load.acknowledgedCount;
-      await until("writes go on", () => Promise.resolve(load.acknowledgedCount > before + 100));
+      await load.progress(100);
       const from = await cluster.leader();
       const to = cluster.ids.find((id) => id !== from) ?? 0;
       const transfer = await cluster.proa(["leader", "transfer", "--to", `${to}`]);

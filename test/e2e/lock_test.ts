@@ -8,8 +8,8 @@ import type { CuttingProxy } from "../helpers/cutting_proxy.ts";
 import type { Finished } from "../helpers/run.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import type { RealCluster } from "./cluster.ts";
-import { shareCluster } from "./shared_cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { relaysBefore } from "./relays.ts";
@@ -69,7 +69,7 @@ function runningIn(group: number): readonly string[] {
 }
 
 /** How many hold a lock or wait for it. */
-async function queueLength(cluster: RealCluster, name: string): Promise<number> {
+async function queueLength(cluster: ProcessCluster, name: string): Promise<number> {
   const listed = await cluster.proa(["kv", "ls", `/proa/lock/${name}/`, "--json"]);
   assert(listed.status === 0, listed.stderr);
   const { kvs } = JSON.parse(listed.stdout) as { readonly kvs: readonly unknown[] };
@@ -153,7 +153,7 @@ const careless = program('(trap "" TERM; exec sleep 600) & wait');
 class Relays {
   private readonly proxies: CuttingProxy[] = [];
 
-  static async before(cluster: RealCluster): Promise<Relays> {
+  static async before(cluster: ProcessCluster): Promise<Relays> {
     const relays = new Relays();
     relays.proxies.push(...(await relaysBefore(cluster, { random: seededRandom(1), cutRate: 0 })));
     return relays;

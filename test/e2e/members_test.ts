@@ -1,31 +1,31 @@
 /** A cluster grows, shrinks and moves by the commands that an operator types, on the compiled executable, while clients write. */
 import { expect, test } from "bun:test";
-import { withCluster, type RealCluster } from "./cluster.ts";
-import { shareCluster } from "./shared_cluster.ts";
+import { withCluster, type ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
-import { Load, lostKeys } from "./load.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 const onCluster = shareCluster(3);
 
 /** The arguments by which the cluster is told of a node: its id and where it listens. */
-function place(cluster: RealCluster, id: number): readonly string[] {
+function place(cluster: ProcessCluster, id: number): readonly string[] {
   return [`${id}`, ...cluster.addresses(id)];
 }
 
-async function ok(cluster: RealCluster, ...args: readonly string[]): Promise<string> {
+async function ok(cluster: ProcessCluster, ...args: readonly string[]): Promise<string> {
   const { status, stdout, stderr } = await cluster.proa(args);
   expect([args, status, stderr]).toEqual([args, 0, ""]);
   return stdout;
 }
 
 /** The end of a command that fails once its time is over: its exit status and what it says. */
-async function fails(cluster: RealCluster, ...args: readonly string[]): Promise<readonly [number | null, string]> {
+async function fails(cluster: ProcessCluster, ...args: readonly string[]): Promise<readonly [number | null, string]> {
   const { status, stdout, stderr } = await cluster.proa([...args, "--timeout", "2s"]);
   expect([args, stdout]).toEqual([args, ""]);
   return [status, stderr];
 }
 
-async function grow(cluster: RealCluster): Promise<void> {
+async function grow(cluster: ProcessCluster): Promise<void> {
   await cluster.reserve(2);
   expect(await ok(cluster, "cluster", "add", ...place(cluster, 2), "--learner")).toBe("node 2 added as a learner\n");
   const early = await fails(cluster, "cluster", "promote", "2");
@@ -178,14 +178,14 @@ test(
   onCluster(async (cluster) => {
     const leader = await cluster.leader();
     const [paused = 0, leaves = 0] = cluster.ids.filter((id) => id !== leader);
-    cluster.signal(paused, "SIGSTOP");
+    cluster.pause(paused);
     await until("the leader misses it", async () => {
       return (await cluster.status(leader))?.peers.find(({ id }) => id === paused)?.active === false;
     });
     const refused = await fails(cluster, "cluster", "remove", `${leaves}`);
     expect(refused).toEqual([3, expect.stringContaining(`node ${paused} does not respond`)]);
     const removed = ok(cluster, "cluster", "remove", `${leaves}`);
-    cluster.signal(paused, "SIGCONT");
+    cluster.resume(paused);
     expect(await removed).toStartWith(`node ${leaves} removed permanently`);
   }),
   60_000,

@@ -4,7 +4,7 @@ import { spawnSync } from "../helpers/child_process.ts";
 import { metrics } from "../../src/service/metrics/table.ts";
 import { run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 
 const missing = spawnSync("promtool", ["--version"]).error !== undefined;
 

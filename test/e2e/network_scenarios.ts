@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { assert } from "../../src/lib/assert.ts";
 import type { BrokenWorld } from "./broken_world.ts";
 import { checkedLoad } from "./checked_load.ts";
-import type { RealCluster } from "./cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { all, type Heal } from "./packet_filter.ts";
 import type { Protocol } from "./routed_network.ts";
@@ -227,9 +227,9 @@ async function ring(world: BrokenWorld): Promise<void> {
   heal();
   await cluster.caughtUp(); // else only the neighbours of the leader could be elected, and no majority sees them
   const healAgain = network.ring(cluster.ids);
-  cluster.signal(leader, "SIGSTOP");
+  cluster.pause(leader);
   await world.replaces(leader, () => {
-    cluster.signal(leader, "SIGCONT");
+    cluster.resume(leader);
     healAgain();
   });
 }
@@ -248,7 +248,7 @@ async function grow(world: BrokenWorld): Promise<void> {
 }
 
 /** The size of the largest snapshot that a node has. */
-function snapshotBytes(cluster: RealCluster, id: number): number {
+function snapshotBytes(cluster: ProcessCluster, id: number): number {
   const folder = join(cluster.data(id), "snapshots");
   return Math.max(0, ...readdirSync(folder).map((name) => statSync(join(folder, name)).size));
 }

@@ -4,7 +4,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { selfOf } from "../../src/server/addresses.ts";
 import type { NodeSettings } from "../../src/server/settings.ts";
 import { TestCluster } from "../store/groups/cluster.ts";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 
 test(
   "a node that was down while the current leader was added finds that leader",

@@ -4,11 +4,11 @@ import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { RealCluster } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { until } from "../helpers/until.ts";
 
 test("probe survives a leaderless cluster, and Ctrl-C stops it and reports the downtime", async () => {
-  const cluster = await RealCluster.start(1);
+  const cluster = await ProcessCluster.start(1);
   const options = ["--interval", "50ms", "--patience", "200ms"];
   const probe = spawn(proaBinary(), ["probe", "-e", cluster.endpoints, "-o", "jsonl", ...options]);
   let printed = "";

@@ -2,7 +2,7 @@
 import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { connect, createServer, type Server } from "node:net";
-import type { NodePorts } from "./cluster.ts";
+import type { NodePorts } from "../cluster/process_cluster.ts";
 import { divert } from "./packet_filter.ts";
 import { hostOf, type Protocol } from "./routed_network.ts";
 

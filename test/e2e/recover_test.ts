@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { proaBinary } from "../helpers/binary.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { type RealCluster, withCluster } from "./cluster.ts";
-import { Load, lostKeys } from "./load.ts";
+import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 const binary = proaBinary();
 const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "static.md");
@@ -24,7 +24,7 @@ function steps(): readonly string[] {
 }
 
 /** A line of the page with the ports of this cluster in place of 400x and 500x. */
-const placed = (line: string, cluster: RealCluster): string =>
+const placed = (line: string, cluster: ProcessCluster): string =>
   line
     .replace(/([ ,])127\.0\.0\.1:400(\d)/g, (_, before: string, id: string) =>
       cluster
@@ -35,7 +35,7 @@ const placed = (line: string, cluster: RealCluster): string =>
     .replace(/127\.0\.0\.1:500(\d)/g, (_, id: string) => cluster.endpoint(Number(id)));
 
 /** Types a line into a shell, in the directory that holds those of the nodes. A node goes on in the background. */
-function type(line: string, cluster: RealCluster): Promise<Finished> {
+function type(line: string, cluster: ProcessCluster): Promise<Finished> {
   const isNode = line.startsWith("proa node start ");
   return run("/bin/sh", ["-c", isNode ? `${line} >>recovered.log 2>&1 &` : line], {
     cwd: cluster.directory,

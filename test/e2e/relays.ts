@@ -1,11 +1,11 @@
 /** A relay before each node of a cluster, which can break what passes: clients that go there are told of no other way. */
 import type { Random } from "../../src/lib/random.ts";
 import { CuttingProxy } from "../helpers/cutting_proxy.ts";
-import type { RealCluster } from "./cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
 
 /** `cutRate`: the share of what nodes send at which the connection breaks instead. */
 export async function relaysBefore(
-  cluster: RealCluster,
+  cluster: ProcessCluster,
   how: { readonly random: Random; readonly cutRate: number },
 ): Promise<readonly CuttingProxy[]> {
   const renamed = new Map<string, string>();

@@ -4,10 +4,10 @@ import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "no
 import { join } from "node:path";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Finished } from "../helpers/run.ts";
-import type { RealCluster } from "./cluster.ts";
-import { shareCluster } from "./shared_cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
-import { Load, lostKeys } from "./load.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 const onCluster = shareCluster();
 
@@ -19,7 +19,7 @@ interface Facts {
 
 const facts = ({ stdout }: Finished): Facts => JSON.parse(stdout) as Facts;
 
-function restore(cluster: RealCluster, id: number, file: string, data: string): Promise<Finished> {
+function restore(cluster: ProcessCluster, id: number, file: string, data: string): Promise<Finished> {
   const where = ["--id", `${id}`, "--servers", cluster.servers, "--data", data];
   return cluster.proa(["snapshot", "restore", file, ...where, "--json"]);
 }

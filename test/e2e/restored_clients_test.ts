@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import { until } from "../helpers/until.ts";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 
 const ttlMs = 600_000;
 const codeOf = (call) =>
@@ -103,7 +103,7 @@ test("a recovery from a node that missed writes issues none of their numbers aga
     using client = clientOf(cluster);
     await client.put("k", "first");
     await cluster.caughtUp();
-    cluster.signal(3, "SIGSTOP");
+    cluster.pause(3);
     await cluster.leader();
     const old = await work(client);
     for (const id of cluster.ids) await cluster.kill(id);

@@ -5,7 +5,7 @@
  */
 import { writeFileSync } from "node:fs";
 import { programOfNode } from "../helpers/binary.ts";
-import type { NodePorts, Place } from "./cluster.ts";
+import type { NodePorts, Place } from "../cluster/process_cluster.ts";
 import { all, drop, repeat, sometimes, system, type Heal } from "./packet_filter.ts";
 
 export type Protocol = "tcp" | "udp";

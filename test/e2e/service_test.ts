@@ -5,7 +5,7 @@ import { programOfNode } from "../helpers/binary.ts";
 import { NotifySocket } from "../helpers/notify_socket.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 programOfNode(1);
 
@@ -19,7 +19,7 @@ test.skipIf(process.platform !== "linux")(
       const reading = setInterval(() => told.push(...socket.received()), 20); // a socket holds ten datagrams
       const hears = (what: string): Promise<void> => until(what, () => Promise.resolve(told.join("\n").includes(what)));
       const programs = { 1: ["env", `NOTIFY_SOCKET=${path}`, "WATCHDOG_USEC=200000", programOfNode(1)] };
-      const cluster = await RealCluster.start(3, [], { programs });
+      const cluster = await ProcessCluster.start(3, [], { programs });
       try {
         await hears("READY=1");
         await hears("READY=1");

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { until } from "../helpers/until.ts";
-import { Load, lostKeys } from "./load.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 const flags = ["--snapshot-entries", "30", "--snapshot-size", "32KiB"];
 

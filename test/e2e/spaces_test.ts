@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
-import { shareCluster } from "./shared_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 
 const onCluster = shareCluster();
 

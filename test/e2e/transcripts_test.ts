@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { deviations } from "./transcript.ts";
 
 const binary = proaBinary();

@@ -10,7 +10,7 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { programOfNode } from "../helpers/binary.ts";
-import { RealCluster } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { enterNamespaces } from "./namespaces.ts";
 import { system } from "./packet_filter.ts";
 import { hostOf, RoutedNetwork } from "./routed_network.ts";
@@ -39,7 +39,7 @@ for (const id of ids)
 
 const flags = ["--transport", kind, "--listen", "0.0.0.0", "--listen-service", "0.0.0.0"];
 const programs = Object.fromEntries(ids.map((id) => [id, programIn(id)]));
-const cluster = await RealCluster.start(3, flags, { ...place, hostOf: reachedAt, programs });
+const cluster = await ProcessCluster.start(3, flags, { ...place, hostOf: reachedAt, programs });
 try {
   await expectDone(["kv", "put", "greeting", "hello"], "ok rev=2\n");
   await cluster.caughtUp();

@@ -6,7 +6,7 @@ import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { browserIsMissing, type Page, withPage } from "./browser.ts";
-import { withCluster } from "./cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { withNginx } from "./nginx.ts";
 
 const reason = browserIsMissing ?? missing(["nginx"]);

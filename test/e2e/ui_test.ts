@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import type { Page } from "playwright-core";
 import { browserIsMissing, withPage } from "./browser.ts";
-import { RealCluster } from "./cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { type LocalDemo, withDemo } from "./local_demo.ts";
 
 const name = `the dashboard shows what happens, and does what it is told${browserIsMissing === null ? "" : ` (${browserIsMissing})`}`;
@@ -53,7 +53,7 @@ test("only browsers get the page at /, and demo commands require the secret", as
 }, 60_000);
 
 test("a node with --no-ui serves no page", async () => {
-  const cluster = await RealCluster.start(1, ["--no-ui"]);
+  const cluster = await ProcessCluster.start(1, ["--no-ui"]);
   try {
     const answer = await fetch(`http://${cluster.endpoint(1)}/`, { headers: { accept: "text/html" } });
     expect(answer.status).toBe(404);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { shareCluster } from "./shared_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 
 const onCluster = shareCluster();
 const mebibyte = 1024 * 1024;

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, statfs
 import { join } from "node:path";
 import type { HealthStatus } from "../../src/lib/alarms.ts";
 import { entryChecksum } from "../../src/lib/checksum.ts";
-import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePort, freePorts } from "../helpers/free_port.ts";
 import { openSqlite } from "../helpers/runtime.ts";
@@ -14,21 +14,21 @@ import { until } from "../helpers/until.ts";
 import { run } from "../helpers/run.ts";
 
 /** Waits until node `id` lists exactly these alarms, each as `KIND node`. */
-function alarmsAre(cluster: RealCluster, id: number, expected: readonly string[]): Promise<void> {
+function alarmsAre(cluster: ProcessCluster, id: number, expected: readonly string[]): Promise<void> {
   return until(`node ${id} lists [${expected.join()}]`, async () => {
     const status = (await cluster.status(id)) as { readonly health?: HealthStatus } | null;
     return status?.health?.alarms.map(({ kind, node }) => `${kind} ${node}`).join() === expected.join();
   });
 }
 
-async function succeed(cluster: RealCluster, ...args: string[]): Promise<string> {
+async function succeed(cluster: ProcessCluster, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await cluster.proa(args);
   expect([args, status, status === 0 ? "" : stderr]).toEqual([args, 0, ""]);
   return stdout;
 }
 
 /** Writes large values until a put is rejected, and returns the response body. */
-async function fill(cluster: RealCluster): Promise<string> {
+async function fill(cluster: ProcessCluster): Promise<string> {
   const body = new Uint8Array(400_000);
   for (let count = 0; count < 400; count++) {
     const response = await fetch(`http://${cluster.endpoint(1)}/v1/kv/big/${count}`, { method: "PUT", body });
@@ -38,7 +38,7 @@ async function fill(cluster: RealCluster): Promise<string> {
   return "no put was rejected";
 }
 
-async function repair(cluster: RealCluster, id: number): Promise<void> {
+async function repair(cluster: ProcessCluster, id: number): Promise<void> {
   await succeed(cluster, "node", "repair", "--data", cluster.data(id));
   await cluster.exitOf(id);
   cluster.start(id);

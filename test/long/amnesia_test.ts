@@ -6,19 +6,19 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
-import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { until } from "../helpers/until.ts";
-import { Load, lostKeys } from "../e2e/load.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 
 /** Some writes, all of them acknowledged. */
-async function write(cluster: RealCluster, prefix: string, to = cluster.ids): Promise<readonly string[]> {
+async function write(cluster: ProcessCluster, prefix: string, to = cluster.ids): Promise<readonly string[]> {
   const load = new Load(cluster, { callers: 4, prefix, targets: () => to });
   await until("some writes are acknowledged", () => Promise.resolve(load.acknowledgedCount > 100));
   return (await load.stop()).acknowledged;
 }
 
 /** Takes the disk of a node away, starts it with the command that it was started with, and waits until it has ended. */
-async function comeBackEmpty(cluster: RealCluster, id: number): Promise<number | null> {
+async function comeBackEmpty(cluster: ProcessCluster, id: number): Promise<number | null> {
   await cluster.kill(id);
   rmSync(cluster.data(id), { recursive: true });
   cluster.start(id);

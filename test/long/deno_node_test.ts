@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { variants } from "../helpers/all_setups.ts";
 import { denoProgram, hasDeno, moduleProgram } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { RealCluster } from "../e2e/cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 const module = moduleProgram();
 
@@ -11,7 +11,7 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
   test.skipIf(!hasDeno)(
     `a node on Deno follows, leads and serves among nodes on Bun, over ${transport}`,
     async () => {
-      const cluster = await RealCluster.start(3, ["--transport", transport], {
+      const cluster = await ProcessCluster.start(3, ["--transport", transport], {
         programs: { 3: [denoProgram()] },
       });
       try {
@@ -35,7 +35,7 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
 test.skipIf(!hasDeno)(
   "dist/proa.mjs works as both node and client, and can spawn itself",
   async () => {
-    const cluster = await RealCluster.start(1, [], { programs: { 1: [module] } });
+    const cluster = await ProcessCluster.start(1, [], { programs: { 1: [module] } });
     const proa = async (...args: string[]): Promise<string> => {
       const { status, stdout, stderr } = await run(module, [...args, "--endpoints", cluster.endpoints]);
       expect([status, stderr], args.join(" ")).toEqual([0, ""]);

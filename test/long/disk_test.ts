@@ -13,8 +13,8 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import type { RealCluster } from "../e2e/cluster.ts";
-import { shareCluster } from "../e2e/shared_cluster.ts";
+import type { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
@@ -41,14 +41,14 @@ async function inject(pid: number, fault: string): Promise<ChildProcess> {
   return strace;
 }
 
-async function put(cluster: RealCluster, key: string): Promise<void> {
+async function put(cluster: ProcessCluster, key: string): Promise<void> {
   const done = await cluster.proa(["kv", "put", key, key]);
   expect([done.status, done.stderr]).toEqual([0, ""]);
 }
 
 /** What every node has of `keys`, once all have caught up. */
 async function expectEverywhere(
-  cluster: RealCluster,
+  cluster: ProcessCluster,
   keys: readonly string[],
   valueOf = (key: string): string => key,
 ): Promise<void> {

@@ -13,7 +13,7 @@ import { bytes, EtcdClient, text } from "../protocols/etcd/etcd_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
-import { RealCluster, withLogs } from "../e2e/cluster.ts";
+import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 
 const binary = proaBinary();
 const watchesCount = 1000;
@@ -42,10 +42,12 @@ async function insist<T>(attempt: (tries: number) => Promise<T>): Promise<T> {
 }
 
 /** Runs `body` with three nodes that serve the etcd API. `ports` lists their etcd ports in the order of the node ids. */
-async function withEtcdCluster(body: (cluster: RealCluster, ports: readonly number[]) => Promise<void>): Promise<void> {
+async function withEtcdCluster(
+  body: (cluster: ProcessCluster, ports: readonly number[]) => Promise<void>,
+): Promise<void> {
   const ports = await freePorts(3);
   const programs = Object.fromEntries(ports.map((port, at) => [at + 1, ["env", `PROA_ETCD_PORT=${port}`, binary]]));
-  const cluster = await RealCluster.start(3, [], { programs });
+  const cluster = await ProcessCluster.start(3, [], { programs });
   await withLogs(cluster, () => body(cluster, ports)).finally(() => cluster.stop());
 }
 

@@ -8,7 +8,7 @@ import { connect } from "../../src/mod.ts";
 import { variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
-import { withCluster } from "../e2e/cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
 async function statusOf(demo: LocalDemo, line: string): Promise<number | null> {

@@ -10,13 +10,14 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { seededRandom } from "../../src/lib/random.ts";
-import { onlyProtocol, type RealCluster, type StatusView } from "../e2e/cluster.ts";
-import { shareCluster } from "../e2e/shared_cluster.ts";
+import { onlyProtocol, type ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { until } from "../helpers/until.ts";
+import type { NodeStatus } from "../cluster/cluster.ts";
 
 const onCluster = shareCluster(3);
 
-function statusesOf(cluster: RealCluster): Promise<readonly StatusView[]> {
+function statusesOf(cluster: ProcessCluster): Promise<readonly NodeStatus[]> {
   return Promise.all(cluster.ids.map((id) => cluster.statusOf(id)));
 }
 

@@ -13,7 +13,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { startNode } from "../../src/mod.ts";
 import { readSurvivors } from "../../src/recovery/survivor.ts";
 import { bunRuntime } from "../../src/runtime/bun.ts";
-import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -55,7 +55,7 @@ function digestOf(directory: string): string {
 
 /** Returns the number of states on which no node starts. */
 async function check(
-  cluster: RealCluster,
+  cluster: ProcessCluster,
   command: (data: string) => string[],
   data: string,
   id: number,

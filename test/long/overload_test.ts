@@ -2,11 +2,11 @@
 import { expect, test } from "bun:test";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
-import { RealCluster } from "../e2e/cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 
 test("20,000 in-flight puts from four clients cause no leader change, and no rejected put is applied", async () => {
   // A machine that runs tests may stop a node for longer than an election takes; that is not what is tested here.
-  const cluster = await RealCluster.start(3, ["--election-timeout", "5s"]);
+  const cluster = await ProcessCluster.start(3, ["--election-timeout", "5s"]);
   try {
     const leader = await cluster.leader();
     const before = await cluster.statusOf(leader);

@@ -3,8 +3,8 @@ import { describe, expect, test } from "bun:test";
 import { spawnSync } from "../helpers/child_process.ts";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { RealCluster } from "../e2e/cluster.ts";
-import { shareCluster } from "../e2e/shared_cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { shareCluster } from "../cluster/shared_cluster.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { type ReleasedCommit, releasedCommits } from "../helpers/released_build.ts";
 import { withBackup, storeOf } from "../../src/recovery/backup_reader.ts";
@@ -74,7 +74,7 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
   };
 
   test("data directories open with every key, revision, version and lease", async () => {
-    const cluster = await RealCluster.start(3, ["--cluster", "released"], { fill: unpack });
+    const cluster = await ProcessCluster.start(3, ["--cluster", "released"], { fill: unpack });
     try {
       const text = async (...args: string[]): Promise<string> => (await cluster.proa(args)).stdout;
       expect(keysOf(await text("kv", "export"))).toEqual(keysOf(exported));

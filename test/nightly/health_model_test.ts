@@ -9,7 +9,7 @@ import { surveyAll } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
-import { RealCluster, withLogs } from "../e2e/cluster.ts";
+import { ProcessCluster, withLogs } from "../cluster/process_cluster.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
@@ -24,7 +24,7 @@ class Stage {
   readonly faults = new Map<number, Fault>();
 
   constructor(
-    readonly cluster: RealCluster,
+    readonly cluster: ProcessCluster,
     private readonly directory: string,
     private readonly programs: Record<number, readonly string[]>,
   ) {}
@@ -40,7 +40,7 @@ class Stage {
     const fault = this.faults.get(id) ?? next;
     const heals = this.faults.delete(id);
     if (!heals) this.faults.set(id, fault);
-    if (fault === "paused") cluster.signal(id, heals ? "SIGCONT" : "SIGSTOP");
+    if (fault === "paused") cluster[heals ? "resume" : "pause"](id);
     if (fault === "killed" || fault === "full") await cluster.kill(id);
     if (fault === "full" || (fault === "killed" && heals)) {
       this.programs[id] = ["env", ...(heals ? [] : ["PROA_MEMORY_LIMIT=1MiB"]), proaBinary()];
@@ -104,7 +104,7 @@ test(
     inTempDirectory(async (directory) => {
       const programs = {};
       ensureSecret(directory);
-      const cluster = await RealCluster.start(3, ["--allow-faults", directory], { programs });
+      const cluster = await ProcessCluster.start(3, ["--allow-faults", directory], { programs });
       await withLogs(cluster, async () => {
         for (const [space, voters] of Object.entries(votersOf)) {
           if (space !== "default") await cluster.proa(["space", "create", space, "--voters", voters.join()]);

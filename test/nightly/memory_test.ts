@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { connect } from "../../src/mod.ts";
-import { type RealCluster, withCluster } from "../e2e/cluster.ts";
+import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 
 const keys = 10_000;
 const megabyte = 1e6;
@@ -10,7 +10,7 @@ const megabyte = 1e6;
 test.skipIf(process.platform !== "linux")(
   "with --memory small and a short history, nodes with 10,000 keys allocate under 64 MB under load",
   async () => {
-    const use = async (cluster: RealCluster): Promise<void> => {
+    const use = async (cluster: ProcessCluster): Promise<void> => {
       const settings = { method: "PATCH", body: JSON.stringify({ history_revisions: 10_000 }) };
       const endpoints = cluster.endpoints.split(",");
       expect((await fetch(`http://${endpoints[0] ?? ""}/v1/settings`, settings)).status).toBe(200);

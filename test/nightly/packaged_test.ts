@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import process from "node:process";
 import { commands } from "../../cli/commands/index.ts";
-import { RealCluster } from "../e2e/cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { deviations, stepsOf } from "../e2e/transcript.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
@@ -117,7 +117,7 @@ function inPackedProject(
 /** Plays a transcript with the `proa` in `bin`, against three nodes that run the same program. */
 async function play(transcript: string, node: string, bin: string): Promise<readonly string[]> {
   const program = [node, join(bin, "proa")];
-  const cluster = await RealCluster.start(3, [], { programs: { 1: program, 2: program, 3: program } });
+  const cluster = await ProcessCluster.start(3, [], { programs: { 1: program, 2: program, 3: program } });
   try {
     const [A, B, C, D] = (await freePorts(4)).map(String);
     let found: readonly string[] = [];

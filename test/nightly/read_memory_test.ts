@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { connect } from "../../src/mod.ts";
-import { withCluster } from "../e2e/cluster.ts";
+import { withCluster } from "../cluster/process_cluster.ts";
 import { freePort } from "../helpers/free_port.ts";
 
 const limitBytes = 512e6;

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { connect } from "../../src/mod.ts";
-import { RealCluster } from "../e2e/cluster.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
 const absent = missing(["strace"]);
@@ -23,7 +23,7 @@ async function callsDuring(pid: number, request: () => Promise<unknown>): Promis
 }
 
 test.skipIf(absent !== null)(`a put costs each node one sync, and a get costs none${leftOut(absent)}`, async () => {
-  const cluster = await RealCluster.start(3);
+  const cluster = await ProcessCluster.start(3);
   try {
     await using client = connect({ endpoints: cluster.endpoints.split(","), timeoutMs: 30_000 });
     await client.put("k", "v");

@@ -1,7 +1,7 @@
 /** A cluster serves while its nodes are upgraded from the builds of 0.1.0 one by one, and back. */
 import { expect, test } from "bun:test";
-import { RealCluster } from "../e2e/cluster.ts";
-import { Load, lostKeys } from "../e2e/load.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { Load, lostKeys } from "../cluster/load.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { obstacleToReleasedBuilds, releasedBinary, releasedCommits } from "../helpers/released_build.ts";
 import { run } from "../helpers/run.ts";
@@ -17,7 +17,7 @@ test.skipIf(obstacle !== null)(
     const newest = released.at(-1) ?? "";
     const programs: Record<number, readonly string[]> = Object.fromEntries(released.map((old, at) => [at + 1, [old]]));
     // A transfer must finish within one election timeout, also while many nodes share a few busy cores.
-    const cluster = await RealCluster.start(released.length, ["--election-timeout", "2s"], { programs });
+    const cluster = await ProcessCluster.start(released.length, ["--election-timeout", "2s"], { programs });
     const load = new Load(cluster, { callers: 4, prefix: "k", restMs: 200 });
     const haveLedThisBuild = new Set<string>();
     /**
@@ -70,7 +70,7 @@ test.skipIf(obstacle !== null)(
 );
 
 /** A space that both builds know is made, led by a node of each, and used by clients of both; `oldNode` runs `old`. */
-async function useSpaceInTurn(old: string, cluster: RealCluster, oldNode: number): Promise<void> {
+async function useSpaceInTurn(old: string, cluster: ProcessCluster, oldNode: number): Promise<void> {
   const env = { PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s", PROA_SPACE: "team" };
   const proa = async (program: string, line: string): Promise<string> => {
     const { status, stdout, stderr } = await run(program, line.split(" "), { env });
@@ -88,7 +88,7 @@ async function useSpaceInTurn(old: string, cluster: RealCluster, oldNode: number
 }
 
 /** One of each kind of command and query, by a client of `program`. */
-async function useAll(program: string, cluster: RealCluster): Promise<void> {
+async function useAll(program: string, cluster: ProcessCluster): Promise<void> {
   const proa = async (line: string, stdin = ""): Promise<string> => {
     const env = { PROA_ENDPOINTS: cluster.endpoints, PROA_TIMEOUT: "30s" };
     const { status, stdout, stderr } = await run(program, line.split(" "), { env, stdin });
@@ -107,7 +107,7 @@ async function useAll(program: string, cluster: RealCluster): Promise<void> {
 test.skipIf(obstacle !== null)("a founding member with an older build is told to upgrade", async () => {
   // If the older build led first, the cluster would start at its level. Only it waits this long for the first election.
   const flags = ["--election-timeout", "60s"];
-  const cluster = await RealCluster.start(3, flags, { programs: { 3: [releasedBinary("33df7d8")] } });
+  const cluster = await ProcessCluster.start(3, flags, { programs: { 3: [releasedBinary("33df7d8")] } });
   try {
     await until("node 3 logs the cause", () => Promise.resolve(/error .*level 4/.test(cluster.log(3))));
     expect((await cluster.proa(["doctor"])).stdout).toContain("node 3 runs a build that is too old to read the log");

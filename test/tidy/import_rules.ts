@@ -188,7 +188,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
 const testNames = new Set(["describe", "expect", "test"]);
 
 /** Runs on Bun alone, and is the one place that needs a hook. */
-const sharedCluster = "test/e2e/shared_cluster.ts";
+const sharedCluster = "test/cluster/shared_cluster.ts";
 
 /** Every import that the tables do not allow. */
 export function checkImports(project: Project, sources: readonly Source[]): readonly Violation[] {

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { connect } from "node:tls";
 import { type Random, seededRandom } from "../../../src/lib/random.ts";
-import { type RealCluster, withCluster } from "../../e2e/cluster.ts";
+import { type ProcessCluster, withCluster } from "../../cluster/process_cluster.ts";
 import { freePort } from "../../helpers/free_port.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { concat, RawClient } from "../../net/http/wire_bytes.ts";
@@ -104,7 +104,7 @@ test(
 
 /** Outer framing is split at every byte. Inner parsers always get whole messages, so one split is enough for them. */
 async function splitEverywhere(
-  cluster: RealCluster,
+  cluster: ProcessCluster,
   port: number,
   { name, input, wrap, expected }: Sample,
 ): Promise<void> {
@@ -130,14 +130,14 @@ async function expectResponse(client: RawClient, expected: string, what: string)
 }
 
 /** After two responses the node has accepted the earlier connections and read what they had sent. */
-async function roundTrip(cluster: RealCluster, after: string): Promise<void> {
+async function roundTrip(cluster: ProcessCluster, after: string): Promise<void> {
   for (let i = 0; i < 2; i++) {
     const client = await new RawClient(cluster.portsOf(1).service).send("GET /livez HTTP/1.1\r\n\r\n");
     await expectResponse(client, " 200 ", `the node after ${after}, FUZZ_SEED=${seed}`);
   }
 }
 
-async function expectHealthy(cluster: RealCluster): Promise<void> {
+async function expectHealthy(cluster: ProcessCluster): Promise<void> {
   const url = `http://${cluster.endpoint(1)}`;
   expect((await fetch(`${url}/v1/kv/after`, { method: "PUT", body: "fuzzing" })).status).toBe(200);
   const metrics = await (await fetch(`${url}/metrics`)).text();

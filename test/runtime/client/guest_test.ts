@@ -22,7 +22,7 @@ test("every state of a followed map stays equal to a copy, while it grows and sh
   for (const [state, copy] of states) {
     expect(state instanceof Map).toBe(true);
     expect([state.size, state.get("k7"), state.has("k8")]).toEqual([copy.size, copy.get("k7"), copy.has("k8")]);
-    if (state.constructor !== Map) expect(() => structuredClone(state)).toThrow();
+    if (state.constructor !== Map) expect(() => structuredClone(state)).toThrow(/clone/);
     expect([...state]).toEqual([...copy]);
     expect(structuredClone(state)).toEqual(copy);
   }

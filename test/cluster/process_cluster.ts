@@ -1,4 +1,4 @@
-/** Three real processes of the compiled executable on ports of their own, for end-to-end tests and the measuring scripts. */
+/** A cluster of processes of the compiled executable, for tests of sockets, files and signals, and for benchmarks. */
 import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -10,7 +10,11 @@ import { proaBinary, programOfNode } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
-import { drop } from "./packet_filter.ts";
+import { ensureSecret, readFaults, writeFaults } from "../../src/demo/fault_files.ts";
+import { withImpairment } from "../../src/faults/link_faults.ts";
+import type { Link } from "../../src/sim/world/links.ts";
+import { Cluster } from "./cluster.ts";
+import { drop } from "../e2e/packet_filter.ts";
 
 export interface NodePorts {
   readonly replicate: number;
@@ -25,38 +29,13 @@ export interface Place {
   readonly fill?: (directory: string) => void;
   /** What runs a node instead of the executable, with the first arguments. */
   readonly programs?: Readonly<Record<number, readonly string[]>>;
+  /** Whether the test may cut links. */
+  readonly allowsFaults?: boolean;
   /** The address of a node. */
   readonly hostOf?: (id: number) => string;
 }
 
-/** The part of `GET /api/status` that tests look at. */
-export interface StatusView {
-  readonly node_id: number;
-  readonly role: string;
-  readonly term: number;
-  readonly leader: number | null;
-  readonly removed: boolean;
-  readonly applied_index: number;
-  readonly first_index: number;
-  readonly snapshot_index: number;
-  readonly state_hash: string;
-  readonly peers: readonly {
-    readonly id: number;
-    readonly lag: number;
-    readonly active: boolean;
-    readonly state: string;
-  }[];
-  readonly transport: {
-    readonly messagesReceived: number;
-    readonly framesCorrupt: number;
-    readonly framesForeign: number;
-    readonly datagramsLost: number;
-    readonly datagramsRepeated: number;
-    readonly datagramsStale: number;
-  };
-}
-
-export class RealCluster {
+export class ProcessCluster extends Cluster {
   readonly directory = mkdtempSync(join(tmpdir(), "proa-e2e-"));
   private readonly children = new Map<number, ChildProcess>();
   /** Nodes that came later, and the endpoints through which they joined. */
@@ -71,18 +50,19 @@ export class RealCluster {
     private readonly flags: readonly string[],
     private readonly place: Place,
   ) {
+    super();
     this.servers = this.ids.map((id) => [id, ...this.addresses(id)].join()).join(";");
   }
 
   /** Starts `count` nodes, each with `flags`, and waits until one leads and all of them answer. */
-  static async start(count = 3, flags: readonly string[] = [], place: Place = {}): Promise<RealCluster> {
+  static async start(count = 3, flags: readonly string[] = [], place: Place = {}): Promise<ProcessCluster> {
     const free = await freePorts(2 * count);
     const ports = new Map<number, NodePorts>();
     for (let id = 1; id <= count; id++)
       ports.set(id, { replicate: free[2 * id - 2] ?? 0, service: free[2 * id - 1] ?? 0 });
     place.prepare?.([...ports.values()]);
     for (const { replicate } of ports.values()) silence(replicate);
-    const cluster = new RealCluster(ports, flags, place);
+    const cluster = new ProcessCluster(ports, flags, place);
     place.fill?.(cluster.directory);
     for (const id of cluster.ids) cluster.start(id);
     try {
@@ -100,18 +80,13 @@ export class RealCluster {
     return [...this.ports.keys()];
   }
 
-  get endpoints(): string {
-    return this.ids.map((id) => this.endpoint(id)).join(",");
-  }
-
   endpoint(id: number): string {
     return this.addresses(id)[1];
   }
 
   /** The process of a node that runs. */
   async pidOf(id: number): Promise<number> {
-    const response = await fetch(`http://${this.endpoint(id)}/api/status`);
-    return ((await response.json()) as { readonly pid: number }).pid;
+    return (await this.statusOf(id)).pid;
   }
 
   /** Where a node listens, as the cluster is told of it: for other nodes, and for clients. */
@@ -161,12 +136,13 @@ export class RealCluster {
     this.lists.set(id, list.join(";"));
   }
 
-  start(id: number, data = this.data(id)): void {
+  start(id: number, data = this.data(id), flags = this.flags): void {
     const through = this.joined.get(id);
     const membership = through === undefined ? ["--servers", this.lists.get(id) ?? this.servers] : ["--join", through];
     const [program, ...before] = this.place.programs?.[id] ?? [programOfNode(id)];
     if (program === undefined) throw new Error(`node ${id} has no program`);
-    const args = [...before, "node", "start", "--id", `${id}`, ...membership, "--data", data, ...this.flags];
+    const args = [...before, "node", "start", "--id", `${id}`, ...membership, "--data", data, ...flags];
+    if (this.place.allowsFaults === true) args.push("--allow-faults", this.directory);
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
     this.children.set(
       id,
@@ -186,9 +162,20 @@ export class RealCluster {
     await gone;
   }
 
-  /** Sends a signal to a node that outlives it. */
-  signal(id: number, signal: "SIGSTOP" | "SIGCONT"): void {
-    if (this.children.get(id)?.kill(signal) !== true) throw new Error(`node ${id} does not run`);
+  pause(id: number): void {
+    assert(this.children.get(id)?.kill("SIGSTOP") === true, `node ${id} does not run`);
+  }
+
+  resume(id: number): void {
+    assert(this.children.get(id)?.kill("SIGCONT") === true, `node ${id} does not run`);
+  }
+
+  cut(links: readonly Link[]): Promise<void> {
+    return this.setFaults(withImpairment(readFaults(this.directory), links, { cut: true }));
+  }
+
+  heal(): Promise<void> {
+    return this.setFaults([]);
   }
 
   /** Whether a node was started and has not ended since. */
@@ -221,78 +208,21 @@ export class RealCluster {
     });
   }
 
-  /** What a node says of itself; null when it does not answer. */
-  async status(id: number): Promise<StatusView | null> {
-    try {
-      const response = await fetch(`http://${this.endpoint(id)}/api/status`, { signal: AbortSignal.timeout(1000) });
-      return (await response.json()) as StatusView;
-    } catch {
-      return null; // not up, or cut off in the middle: the caller asks again
-    }
-  }
-
-  /** The status of a running node. Repeats the request, because {@link status} gives up on a stalled node. */
-  async statusOf(id: number): Promise<StatusView> {
-    let status: StatusView | null = null;
-    await until(`node ${id} reports its status`, async () => (status = await this.status(id)) !== null);
-    assert(status !== null, `node ${id} reported no status`);
-    return status;
-  }
-
-  statuses(): Promise<readonly (StatusView | null)[]> {
-    return Promise.all(this.ids.map((id) => this.status(id)));
-  }
-
-  /** The id of the node that leads the newest term and is ready to serve. */
-  async leader(): Promise<number> {
-    let leader = 0;
-    await until("a leader is ready", async () => {
-      const answers = await Promise.all(this.ids.map((id) => this.ready(id)));
-      const statuses = await this.statuses();
-      const leading = statuses
-        .filter((status) => status?.role === "leader")
-        .sort((a, b) => (b?.term ?? 0) - (a?.term ?? 0))[0];
-      if (leading === undefined || leading === null || !answers[this.ids.indexOf(leading.node_id)]) return false;
-      leader = leading.node_id;
-      return true;
-    });
-    return leader;
-  }
-
-  /** Waits until every node that runs has applied the same, and the state is equal. */
-  async caughtUp(): Promise<void> {
-    await until("all nodes have the same state", async () => {
-      const statuses = await this.statuses();
-      const views = new Set(
-        statuses.map((status) => (status === null ? "none" : `${status.applied_index} ${status.state_hash}`)),
-      );
-      return views.size === 1 && !views.has("none");
-    });
-  }
-
-  /** Waits until node `id` has all that is committed at this moment, while others write. */
-  async caughtUpUnderLoad(id: number): Promise<void> {
-    const applied = async (of: number): Promise<number> => (await this.status(of))?.applied_index ?? 0;
-    const wanted = await applied(await this.leader());
-    await until(`node ${id} has applied ${wanted}`, async () => (await applied(id)) >= wanted);
-  }
-
-  private async ready(id: number): Promise<boolean> {
-    try {
-      return (await fetch(`http://${this.endpoint(id)}/readyz`, { signal: AbortSignal.timeout(1000) })).ok;
-    } catch {
-      return false; // not up yet
-    }
+  private async setFaults(faults: ReturnType<typeof readFaults>): Promise<void> {
+    writeFaults(this.directory, faults);
+    const request = { method: "POST", headers: { "x-proa-secret": ensureSecret(this.directory) } };
+    for (const id of this.ids.filter((each) => this.isRunning(each)))
+      assert((await fetch(`http://${this.endpoint(id)}/v1/faults`, request)).ok, `node ${id} allows no faults`);
   }
 }
 
 /** Runs `body` with a cluster that is gone afterwards. */
 export async function withCluster(
-  body: (cluster: RealCluster) => Promise<void>,
+  body: (cluster: ProcessCluster) => Promise<void>,
   count = 3,
   flags: readonly string[] = [],
 ): Promise<void> {
-  const cluster = await RealCluster.start(count, flags);
+  const cluster = await ProcessCluster.start(count, flags);
   try {
     await withLogs(cluster, body);
   } finally {
@@ -301,7 +231,10 @@ export async function withCluster(
 }
 
 /** Runs `body` and shows what the nodes logged last where it fails. */
-export async function withLogs(cluster: RealCluster, body: (cluster: RealCluster) => Promise<void>): Promise<void> {
+export async function withLogs(
+  cluster: ProcessCluster,
+  body: (cluster: ProcessCluster) => Promise<void>,
+): Promise<void> {
   try {
     await body(cluster);
   } catch (error) {

@@ -1,6 +1,9 @@
 /** Clients that write all the time and remember what they were promised. */
+import { pause } from "../../src/client/retry.ts";
 import { classifyFetchFailure } from "../../src/client/http/fetch_failure.ts";
-import type { RealCluster } from "./cluster.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
+import { until } from "../helpers/until.ts";
+import type { Cluster } from "./cluster.ts";
 
 export interface LoadReport {
   /** Keys whose write was acknowledged; each has its own name as value. */
@@ -26,12 +29,12 @@ export class Load {
   private longestPauseMs = 0;
   /** The longest since the last call of {@link takePause}. */
   private pauseMs = 0;
-  private lastAckAt = performance.now();
+  private lastAckAt = systemPlatform.clock.now();
   private running = true;
   private readonly callers: readonly Promise<void>[];
 
   constructor(
-    private readonly cluster: RealCluster,
+    private readonly cluster: Cluster,
     private readonly options: {
       readonly callers: number;
       readonly prefix: string;
@@ -50,9 +53,15 @@ export class Load {
     return this.acknowledged.length;
   }
 
+  /** Waits for `count` more acknowledgements. */
+  async progress(count: number): Promise<void> {
+    const goal = this.acknowledgedCount + count;
+    await until("writes go on", () => this.acknowledgedCount >= goal);
+  }
+
   /** The longest time between two acknowledgements since the last call, in milliseconds, up to now. */
   takePause(): number {
-    const pauseMs = Math.max(this.pauseMs, performance.now() - this.lastAckAt);
+    const pauseMs = Math.max(this.pauseMs, systemPlatform.clock.now() - this.lastAckAt);
     this.pauseMs = 0;
     return pauseMs;
   }
@@ -69,7 +78,7 @@ export class Load {
       const ids = this.options.targets?.() ?? this.cluster.ids;
       const id = ids[(caller + count) % ids.length] ?? 1;
       await this.put(id, `${name}-${count}`);
-      await new Promise((resolve) => setTimeout(resolve, this.options.restMs ?? 5));
+      await pause(systemPlatform.clock, this.options.restMs ?? 5);
     }
   }
 
@@ -91,7 +100,7 @@ export class Load {
   }
 
   private onAcknowledged(key: string): void {
-    const now = performance.now();
+    const now = systemPlatform.clock.now();
     this.longestPauseMs = Math.max(this.longestPauseMs, now - this.lastAckAt);
     this.pauseMs = Math.max(this.pauseMs, now - this.lastAckAt);
     this.lastAckAt = now;
@@ -101,7 +110,7 @@ export class Load {
 
 /** The acknowledged keys that a node does not have, or not with the value that was written. */
 export async function lostKeys(
-  cluster: RealCluster,
+  cluster: Cluster,
   id: number,
   acknowledged: readonly string[],
 ): Promise<readonly string[]> {

@@ -1,6 +1,6 @@
 /** One cluster for several tests of a file: starting three nodes takes longer than most of what is asked of them. */
 import { afterAll } from "bun:test";
-import { RealCluster, withLogs } from "./cluster.ts";
+import { type Place, ProcessCluster, withLogs } from "./process_cluster.ts";
 
 /**
  * Returns what makes the body of a test from one that takes the cluster, which starts with the first of them and ends with the
@@ -10,11 +10,12 @@ import { RealCluster, withLogs } from "./cluster.ts";
 export function shareCluster(
   count = 3,
   flags: readonly string[] = [],
-): (body: (cluster: RealCluster) => Promise<void>) => () => Promise<void> {
-  let starting: Promise<RealCluster> | null = null;
+  place: Place = {},
+): (body: (cluster: ProcessCluster) => Promise<void>) => () => Promise<void> {
+  let starting: Promise<ProcessCluster> | null = null;
   afterAll(async () => (await starting)?.stop());
   return (body) => async () => {
-    starting ??= RealCluster.start(count, flags);
+    starting ??= ProcessCluster.start(count, flags, place);
     await withLogs(await starting, async (cluster) => {
       const ended = cluster.ids.filter((id) => !cluster.isRunning(id));
       for (const id of ended) cluster.start(id);
