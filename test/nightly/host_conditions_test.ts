@@ -1,7 +1,7 @@
 /** A node on an imperfect host: late DNS, unreachable peers, wrong clocks, containers, foreign certificates and owners. */
 import { expect } from "bun:test";
 import { until } from "../helpers/until.ts";
-import { hostsTest } from "./host_network.ts";
+import { hostsTest } from "../long/host_network.ts";
 
 hostsTest("a node without flags is durable, and node stop finds it in a container", [], ["a"], async (host) => {
   const a = host("a");

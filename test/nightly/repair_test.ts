@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { withHosts } from "./host.ts";
+import { withHosts } from "../e2e/host.ts";
 
 test(
   "a repair or recovery either fails or leaves a node that starts",

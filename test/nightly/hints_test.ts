@@ -6,8 +6,8 @@ import { proaBinary } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
-import { type LocalHost, withHosts } from "./host.ts";
-import { type LocalDemo, withDemo } from "./local_demo.ts";
+import { type LocalHost, withHosts } from "../e2e/host.ts";
+import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
 
 const PATH = `${dirname(proaBinary())}:${process.env["PATH"] ?? ""}`;
 

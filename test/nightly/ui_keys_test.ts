@@ -5,9 +5,9 @@ import { send } from "../service/users.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
-import { browserIsMissing, type Page, withPage } from "./browser.ts";
+import { browserIsMissing, type Page, withPage } from "../e2e/browser.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
-import { withNginx } from "./nginx.ts";
+import { withNginx } from "../e2e/nginx.ts";
 
 const reason = browserIsMissing ?? missing(["nginx"]);
 
