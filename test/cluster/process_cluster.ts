@@ -208,6 +208,13 @@ export class ProcessCluster extends Cluster {
     });
   }
 
+  /** Runs a command that must succeed without a warning, and returns its output. */
+  async ok(...args: readonly string[]): Promise<string> {
+    const { status, stdout, stderr } = await this.proa(args);
+    assert(status === 0 && stderr === "", `proa ${args.join(" ")}: exit ${status}\n${stderr}`);
+    return stdout;
+  }
+
   private async setFaults(faults: ReturnType<typeof readFaults>): Promise<void> {
     writeFaults(this.directory, faults);
     const request = { method: "POST", headers: { "x-proa-secret": ensureSecret(this.directory) } };

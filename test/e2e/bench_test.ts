@@ -6,36 +6,33 @@ import { join } from "node:path";
 import { proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 
+/** Returns the report of a run that must leave no file behind. */
+async function measure(line: string) {
+  const TMPDIR = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
+  const end = await run(proaBinary(), `${line} --warmup 50ms --json`.split(" "), { env: { TMPDIR } });
+  expect([end.status, end.stderr, readdirSync(TMPDIR)]).toEqual([0, "", []]);
+  rmSync(TMPDIR, { recursive: true });
+  return JSON.parse(end.stdout);
+}
+
 test("bench runs a checked mixed load on a temporary cluster and cleans up afterwards", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
-  const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --json";
-  const end = await run(proaBinary(), [...line.split(" "), "--duration", "400ms", "--warmup", "50ms"], {
-    env: { TMPDIR: directory },
-  });
-  expect([end.status, end.stderr]).toEqual([0, ""]);
-  const report = JSON.parse(end.stdout);
+  const line = "bench --local 3 --op mixed --check --key-count 50 --callers 16 --connections 4 --duration 400ms";
+  const report = await measure(line);
   expect(Object.keys(report).join()).toBe(
     "op,consistency,value_bytes,in_flight,connections,ops_per_s,p50_us,p90_us,p99_us,p999_us,max_us,ok,not_applied,unknown",
   );
   expect(report.ok).toBeGreaterThan(0);
   expect([report.in_flight, report.not_applied, report.unknown]).toEqual([16, 0, 0]);
-  expect(readdirSync(directory)).toEqual([]);
-  rmSync(directory, { recursive: true });
 }, 60_000);
 
 test("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "proa-e2e-bench-"));
-  const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms --warmup 50ms --json";
-  const end = await run(proaBinary(), line.split(" "), { env: { TMPDIR: directory } });
-  expect([end.status, end.stderr]).toEqual([0, ""]);
-  const rows: readonly Readonly<Record<string, unknown>>[] = JSON.parse(end.stdout);
+  const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms";
+  const rows: readonly Readonly<Record<string, unknown>>[] = await measure(line);
   expect(rows.map(({ transport, loss_percent }) => [transport, loss_percent])).toEqual([
     ["tcp", 2],
     ["udp", 2],
   ]);
   for (const { ok, elections } of rows) expect([Number(ok) > 0, typeof elections]).toEqual([true, "number"]);
-  expect(readdirSync(directory)).toEqual([]);
-  rmSync(directory, { recursive: true });
 }, 120_000);
 
 test("a run that times out before any measurement fails", async () => {

@@ -12,12 +12,6 @@ function place(cluster: ProcessCluster, id: number): readonly string[] {
   return [`${id}`, ...cluster.addresses(id)];
 }
 
-async function ok(cluster: ProcessCluster, ...args: readonly string[]): Promise<string> {
-  const { status, stdout, stderr } = await cluster.proa(args);
-  expect([args, status, stderr]).toEqual([args, 0, ""]);
-  return stdout;
-}
-
 /** The end of a command that fails once its time is over: its exit status and what it says. */
 async function fails(cluster: ProcessCluster, ...args: readonly string[]): Promise<readonly [number | null, string]> {
   const { status, stdout, stderr } = await cluster.proa([...args, "--timeout", "2s"]);
@@ -27,21 +21,21 @@ async function fails(cluster: ProcessCluster, ...args: readonly string[]): Promi
 
 async function grow(cluster: ProcessCluster): Promise<void> {
   await cluster.reserve(2);
-  expect(await ok(cluster, "cluster", "add", ...place(cluster, 2), "--learner")).toBe("node 2 added as a learner\n");
+  expect(await cluster.ok("cluster", "add", ...place(cluster, 2), "--learner")).toBe("node 2 added as a learner\n");
   const early = await fails(cluster, "cluster", "promote", "2");
   expect(early[0]).toBe(3);
   expect(early[1]).toMatch(/^proa: error: .*node 2 must be a learner that is up and has caught up.*\nhint: .*--join/);
   cluster.start(2);
-  expect(await ok(cluster, "cluster", "promote", "2")).toBe(
+  expect(await cluster.ok("cluster", "promote", "2")).toBe(
     "node 2 votes   voters 1 → 1,2   quorum 1/1 → 2/2   learners 2 → none\n",
   );
 
   await cluster.reserve(3);
-  const added = ok(cluster, "cluster", "add", ...place(cluster, 3));
-  await until("node 3 is known", async () => (await ok(cluster, "cluster", "members")).includes("\n3 "));
+  const added = cluster.ok("cluster", "add", ...place(cluster, 3));
+  await until("node 3 is known", async () => (await cluster.ok("cluster", "members")).includes("\n3 "));
   cluster.start(3);
   expect(await added).toBe("node 3 votes   voters 1,2 → 1,2,3   quorum 2/2 → 2/3   learners 3 → none\n");
-  await ok(cluster, "wait", "members", "1,2,3");
+  await cluster.ok("wait", "members", "1,2,3");
   await cluster.caughtUp();
 }
 
@@ -50,7 +44,7 @@ test("a cluster grows from one node to three under load, rejects an unsafe plan 
     const load = new Load(cluster, { callers: 2, prefix: "m" });
     await grow(cluster);
     const leader = await cluster.leader();
-    const lines = (await ok(cluster, "cluster", "members")).trimEnd().split("\n");
+    const lines = (await cluster.ok("cluster", "members")).trimEnd().split("\n");
     expect(lines.length).toBe(4);
     for (const id of [1, 2, 3]) {
       const [, replicate = "", service = ""] = place(cluster, id);
@@ -80,8 +74,8 @@ test("a cluster grows from one node to three under load, rejects an unsafe plan 
 
     const rest = [1, 2, 3].filter((id) => id !== leader);
     const planned = `voters 1,2,3 → ${rest.join()}   quorum 2/3 → 2/2`;
-    expect(await ok(cluster, "cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
-    expect(await ok(cluster, "cluster", "remove", `${leader}`)).toBe(
+    expect(await cluster.ok("cluster", "remove", `${leader}`, "--plan")).toBe(`would change   ${planned}\n`);
+    expect(await cluster.ok("cluster", "remove", `${leader}`)).toBe(
       `node ${leader} removed permanently   ${planned}\n`,
     );
     await until("the node that left knows it", async () => (await cluster.status(leader))?.removed === true);
@@ -105,20 +99,20 @@ test("a cluster grows from one node to three under load, rejects an unsafe plan 
     await cluster.caughtUp();
     expect(acknowledged.length).toBeGreaterThan(100);
     for (const id of rest) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
-    expect(await ok(cluster, "cluster", "status", "--check")).toContain("quorum 2/2   healthy");
+    expect(await cluster.ok("cluster", "status", "--check")).toContain("quorum 2/2   healthy");
   }, 1);
 }, 90_000);
 
 test("an observer of a new cluster is a learner until it is promoted", async () => {
   await withCluster(
     async (cluster) => {
-      expect(await ok(cluster, "cluster", "members")).toMatch(/^3 +learner /m);
-      expect(await ok(cluster, "cluster", "status")).toContain("quorum 2/2   healthy");
-      await ok(cluster, "kv", "put", "a", "1");
+      expect(await cluster.ok("cluster", "members")).toMatch(/^3 +learner /m);
+      expect(await cluster.ok("cluster", "status")).toContain("quorum 2/2   healthy");
+      await cluster.ok("kv", "put", "a", "1");
       await cluster.caughtUp();
       const read = await cluster.proa(["kv", "get", "a"], { endpoints: cluster.endpoint(3) });
       expect(read.stdout).toBe("1");
-      expect(await ok(cluster, "cluster", "promote", "3")).toBe(
+      expect(await cluster.ok("cluster", "promote", "3")).toBe(
         "node 3 votes   voters 1,2 → 1,2,3   quorum 2/2 → 2/3   learners 3 → none\n",
       );
     },
@@ -133,15 +127,15 @@ test(
     const load = new Load(cluster, { callers: 2, prefix: "s" });
     for (const id of [4, 5, 6]) {
       await cluster.reserve(id);
-      await ok(cluster, "cluster", "add", ...place(cluster, id), "--learner");
+      await cluster.ok("cluster", "add", ...place(cluster, id), "--learner");
       cluster.start(id);
     }
     expect((await cluster.proa(["cluster", "set", "4,5,7"])).status).toBe(5);
-    expect(await ok(cluster, "cluster", "set", "4,5,6", "--plan")).toBe(
+    expect(await cluster.ok("cluster", "set", "4,5,6", "--plan")).toBe(
       "would change   voters 1,2,3 → 4,5,6   quorum 2/3 → 2/3   learners 4,5,6 → none\n",
     );
-    await ok(cluster, "cluster", "set", "4,5,6");
-    await ok(cluster, "wait", "members", "4,5,6");
+    await cluster.ok("cluster", "set", "4,5,6");
+    await cluster.ok("wait", "members", "4,5,6");
     await until("all that left say so", async () => {
       const statuses = await Promise.all([1, 2, 3].map((id) => cluster.status(id)));
       return statuses.every((status) => status?.removed === true);
@@ -184,7 +178,7 @@ test(
     });
     const refused = await fails(cluster, "cluster", "remove", `${leaves}`);
     expect(refused).toEqual([3, expect.stringContaining(`node ${paused} does not respond`)]);
-    const removed = ok(cluster, "cluster", "remove", `${leaves}`);
+    const removed = cluster.ok("cluster", "remove", `${leaves}`);
     cluster.resume(paused);
     expect(await removed).toStartWith(`node ${leaves} removed permanently`);
   }),

@@ -9,32 +9,31 @@ const onCluster = shareCluster();
 test(
   "each space elects its own leader, and a full backup restores all spaces",
   onCluster(async (cluster) => {
-    const out = async (...args: readonly string[]): Promise<string> => {
-      const { status, stdout, stderr } = await cluster.proa(args);
-      expect([args.join(" "), status, stderr]).toEqual([args.join(" "), 0, ""]);
-      return stdout;
-    };
     for (const space of ["a", "b"]) {
-      expect(await out("space", "create", space)).toBe(`ok space ${space} voters=1,2,3\n`);
+      expect(await cluster.ok("space", "create", space)).toBe(`ok space ${space} voters=1,2,3\n`);
       for (const value of ["1", "2"]) {
         const url = `http://${cluster.endpoint(1)}/v1/spaces/${space}/kv/k`;
         expect((await fetch(url, { method: "PUT", body: space + value })).status).toBe(200);
       }
     }
-    const { leader } = JSON.parse(await out("leader", "show", "--space", "a", "--json")) as { readonly leader: number };
+    const { leader } = JSON.parse(await cluster.ok("leader", "show", "--space", "a", "--json")) as {
+      readonly leader: number;
+    };
     await cluster.kill(leader);
-    expect(await out("kv", "put", "--space", "a", "k", "a3")).toBe("ok rev=4\n");
-    expect(await out("kv", "get", "--space", "b", "k")).toBe("b2");
+    expect(await cluster.ok("kv", "put", "--space", "a", "k", "a3")).toBe("ok rev=4\n");
+    expect(await cluster.ok("kv", "get", "--space", "b", "k")).toBe("b2");
     cluster.start(leader);
     await cluster.caughtUp();
 
     const backup = join(cluster.directory, "backup");
-    await out("snapshot", "save", "--all", backup, "--quiet");
+    await cluster.ok("snapshot", "save", "--all", backup, "--quiet");
     await Promise.all(cluster.ids.map((id) => cluster.kill(id)));
     const [one, two] = [cluster.data(1), cluster.data(2)];
-    const log = JSON.parse(await out("log", "show", one, "--space", "b", "--json")) as { readonly group: number };
+    const log = JSON.parse(await cluster.ok("log", "show", one, "--space", "b", "--json")) as {
+      readonly group: number;
+    };
     expect(log.group).toBe(2);
-    expect(await out("log", "diff", one, two, "--space", "b")).toContain("same from 1 to ");
+    expect(await cluster.ok("log", "diff", one, two, "--space", "b")).toContain("same from 1 to ");
     expect((await cluster.proa(["log", "show", one, "--space", "c"])).stderr).toContain(
       "the node knew the spaces default, a, b",
     );
@@ -42,18 +41,18 @@ test(
       cluster.ids.map((id) => {
         renameSync(cluster.data(id), join(cluster.directory, `old${id}`));
         const where = ["--id", `${id}`, "--servers", cluster.servers, "--data", cluster.data(id)];
-        return out("snapshot", "restore", backup, ...where, "--quiet");
+        return cluster.ok("snapshot", "restore", backup, ...where, "--quiet");
       }),
     );
     for (const id of cluster.ids) cluster.start(id);
     await cluster.leader();
-    expect(await out("kv", "history", "--space", "a", "k")).toBe("4\tput\ta3\n3\tput\ta2\n2\tput\ta1\n");
-    expect(await out("kv", "put", "--space", "b", "k", "b3")).toBe("ok rev=1000000004\n");
+    expect(await cluster.ok("kv", "history", "--space", "a", "k")).toBe("4\tput\ta3\n3\tput\ta2\n2\tput\ta1\n");
+    expect(await cluster.ok("kv", "put", "--space", "b", "k", "b3")).toBe("ok rev=1000000004\n");
     expect((await fetch(`http://${cluster.endpoint(1)}/v1/kv/k`)).status).toBe(404);
 
     // And what is on one disk makes a cluster of that node alone.
     await Promise.all(cluster.ids.map((id) => cluster.kill(id, "SIGTERM")));
-    await out("node", "recover", "--data", cluster.data(1), "--yes", "--quiet");
+    await cluster.ok("node", "recover", "--data", cluster.data(1), "--yes", "--quiet");
     const [, endpoint] = cluster.addresses(1);
     cluster.start(1);
     expect((await cluster.proa(["wait", "ready"], { endpoints: endpoint })).status).toBe(0);

@@ -41,11 +41,6 @@ async function inject(pid: number, fault: string): Promise<ChildProcess> {
   return strace;
 }
 
-async function put(cluster: ProcessCluster, key: string): Promise<void> {
-  const done = await cluster.proa(["kv", "put", key, key]);
-  expect([done.status, done.stderr]).toEqual([0, ""]);
-}
-
 /** What every node has of `keys`, once all have caught up. */
 async function expectEverywhere(
   cluster: ProcessCluster,
@@ -65,7 +60,7 @@ test.skipIf(noStrace !== null)(
   `P7 a leader whose sync fails exits with 9 without acknowledging, and the others continue${leftOut(noStrace)}`,
   async () => {
     await onCluster(async (cluster) => {
-      await put(cluster, "before");
+      await cluster.ok("put", "before", "before");
       const leader = await cluster.leader();
       const strace = await inject(await cluster.pidOf(leader), "error=EIO");
       const exit = cluster.exitOf(leader);
@@ -77,7 +72,7 @@ test.skipIf(noStrace !== null)(
       expect(cluster.log(leader)).toMatch(
         /proa: error: Cannot write to .*raft\.db: disk I\/O error.*\nhint: repair the disk/,
       );
-      await put(cluster, "after");
+      await cluster.ok("put", "after", "after");
       cluster.start(leader);
       await expectEverywhere(cluster, ["before", "after"]);
       if ((await write).status === 0) await expectEverywhere(cluster, ["during"], () => large);
@@ -90,7 +85,7 @@ test.skipIf(noStrace !== null)(
   `P16 a hung disk makes the leader step down${leftOut(noStrace)}`,
   async () => {
     await onCluster(async (cluster) => {
-      await put(cluster, "before it hangs");
+      await cluster.ok("put", "before it hangs", "before it hangs");
       const old = await cluster.leader();
       const strace = await inject(await cluster.pidOf(old), "delay_enter=30000000");
       try {
@@ -118,7 +113,7 @@ test.skipIf(noStrace !== null)(
 test(
   "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
   onCluster(async (cluster) => {
-    for (let i = 0; i < 5; i++) await put(cluster, `k${i}`);
+    for (let i = 0; i < 5; i++) await cluster.ok("put", `k${i}`, `k${i}`);
     await cluster.caughtUp();
     const [leader, torn = 0, rotten = 0] = [await cluster.leader()].flatMap((id) => [
       id,
@@ -141,7 +136,7 @@ test(
     const verified = await cluster.proa(["log", "verify", cluster.data(rotten)]);
     expect([verified.status, verified.stdout]).toEqual([7, expect.stringContaining("raft.db-wal: frame")]);
     cluster.start(torn);
-    await put(cluster, "with the torn one");
+    await cluster.ok("put", "with the torn one", "with the torn one");
     expect(existsSync(walOf(rotten))).toBe(true);
     writeFileSync(walOf(rotten), whole); // as if it had never rotted
     cluster.start(rotten);
@@ -184,7 +179,7 @@ test.skipIf(noMount !== null)(
         }
         expect(await exit).toBe(9);
         expect(cluster.log(id)).toMatch(/proa: error: Cannot write to .*(full|I\/O error).*\nhint: /);
-        await put(cluster, "after it was full");
+        await cluster.ok("put", "after it was full", "after it was full");
         spawnSync("mount", ["-o", "remount,size=256m", data]);
         cluster.start(id);
         await cluster.caughtUp();
