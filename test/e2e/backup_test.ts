@@ -24,73 +24,65 @@ async function must(cluster: ProcessCluster, line: string, stdin = ""): Promise<
   return done.stdout;
 }
 
-test(
-  "save reports a space that is down, saves the other spaces and keeps the previous file",
-  () =>
-    withCluster(async (cluster) => {
-      const file = join(cluster.directory, "backup");
-      const far = ((await cluster.leader()) % 3) + 1;
-      const near = (far % 3) + 1;
-      for (const [name, id] of [
-        ["far", far],
-        ["near", near],
-      ] as const) {
-        await must(cluster, `space create ${name} --voters ${id}`);
-        await must(cluster, `kv put k v --space ${name}`);
-      }
-      expect(await must(cluster, `snapshot save ${file}`)).toMatch(/of the space far\n.*of the space near\n/);
-      await must(cluster, `snapshot save --all ${file}.all`);
-      expect(await must(cluster, `snapshot info ${file}.all`)).toContain("space     far: revision 2, 1 keys");
-      await cluster.kill(far);
-      const partial = { spaces: [{ space: "default" }, { space: "near", keys: 1 }], missing: [{ space: "far" }] };
-      const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "4s"]);
-      expect([saved.status, jsonObject(saved.stdout)]).toMatchObject([3, partial]);
-      expect(jsonObject(await must(cluster, `snapshot info ${file} --json`))).toMatchObject(partial);
-      expect(await must(cluster, `snapshot info ${file}.old`)).toContain("space     far: revision 2, 1 keys");
-      const restored = await must(
-        cluster,
-        `snapshot restore ${file} --id 1 --servers 1,127.0.0.1:4001 --data ${file}.d --json`,
-      );
-      expect(jsonObject(restored)).toMatchObject({ spaces: ["near"], missing: partial.missing });
-      const scheduled = join(`${file}.target`, "proa-20260101T000000.000Z-7ad33fdd.partial.snapshot");
-      cpSync(file, scheduled);
-      const newest = await cluster.proa(["backup", "restore", `${file}.target`, "--data", `${file}.f`]);
-      expect(newest.stderr).toContain(`the space far is not in ${scheduled} `);
+test("save reports a space that is down, saves the other spaces and keeps the previous file", () =>
+  withCluster(async (cluster) => {
+    const file = join(cluster.directory, "backup");
+    const far = ((await cluster.leader()) % 3) + 1;
+    const near = (far % 3) + 1;
+    for (const [name, id] of [
+      ["far", far],
+      ["near", near],
+    ] as const) {
+      await must(cluster, `space create ${name} --voters ${id}`);
+      await must(cluster, `kv put k v --space ${name}`);
+    }
+    expect(await must(cluster, `snapshot save ${file}`)).toMatch(/of the space far\n.*of the space near\n/);
+    await must(cluster, `snapshot save --all ${file}.all`);
+    expect(await must(cluster, `snapshot info ${file}.all`)).toContain("space     far: revision 2, 1 keys");
+    await cluster.kill(far);
+    const partial = { spaces: [{ space: "default" }, { space: "near", keys: 1 }], missing: [{ space: "far" }] };
+    const saved = await cluster.proa(["snapshot", "save", file, "--json", "--timeout", "4s"]);
+    expect([saved.status, jsonObject(saved.stdout)]).toMatchObject([3, partial]);
+    expect(jsonObject(await must(cluster, `snapshot info ${file} --json`))).toMatchObject(partial);
+    expect(await must(cluster, `snapshot info ${file}.old`)).toContain("space     far: revision 2, 1 keys");
+    const restored = await must(
+      cluster,
+      `snapshot restore ${file} --id 1 --servers 1,127.0.0.1:4001 --data ${file}.d --json`,
+    );
+    expect(jsonObject(restored)).toMatchObject({ spaces: ["near"], missing: partial.missing });
+    const scheduled = join(`${file}.target`, "proa-20260101T000000.000Z-7ad33fdd.partial.snapshot");
+    cpSync(file, scheduled);
+    const newest = await cluster.proa(["backup", "restore", `${file}.target`, "--data", `${file}.f`]);
+    expect(newest.stderr).toContain(`the space far is not in ${scheduled} `);
 
-      // The file that an earlier run wrote must not pass for a part of this backup.
-      const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "4s"]);
-      const kept = join(`${file}.all`, "far.snapshot.old");
-      expect([all.status, jsonObject(all.stdout), existsSync(kept)]).toMatchObject([3, { previous: [kept] }, true]);
-      expect(jsonObject(await must(cluster, `snapshot info ${file}.all --json`))).toMatchObject(partial);
-      const fromAll = `snapshot restore ${file}.all --id 1 --servers 1,127.0.0.1:4001 --data ${file}.e --json`;
-      expect(jsonObject(await must(cluster, fromAll))).toMatchObject({ spaces: ["near"], missing: partial.missing });
+    // The file that an earlier run wrote must not pass for a part of this backup.
+    const all = await cluster.proa(["snapshot", "save", "--all", `${file}.all`, "--json", "--timeout", "4s"]);
+    const kept = join(`${file}.all`, "far.snapshot.old");
+    expect([all.status, jsonObject(all.stdout), existsSync(kept)]).toMatchObject([3, { previous: [kept] }, true]);
+    expect(jsonObject(await must(cluster, `snapshot info ${file}.all --json`))).toMatchObject(partial);
+    const fromAll = `snapshot restore ${file}.all --id 1 --servers 1,127.0.0.1:4001 --data ${file}.e --json`;
+    expect(jsonObject(await must(cluster, fromAll))).toMatchObject({ spaces: ["near"], missing: partial.missing });
 
-      await cluster.kill(near);
-      const rescued = await cluster.proa(["snapshot", "save", file, "--json", "--data", cluster.data(near)]);
-      expect([rescued.status, jsonObject(rescued.stdout)]).toMatchObject([5, partial]);
-      const recovered = await must(cluster, `node recover --yes --json --data ${cluster.data(near)}`);
-      expect(jsonObject(recovered)).toMatchObject({ spaces: [{ space: "near" }], missing: partial.missing });
-    }),
-  60_000,
-);
+    await cluster.kill(near);
+    const rescued = await cluster.proa(["snapshot", "save", file, "--json", "--data", cluster.data(near)]);
+    expect([rescued.status, jsonObject(rescued.stdout)]).toMatchObject([5, partial]);
+    const recovered = await must(cluster, `node recover --yes --json --data ${cluster.data(near)}`);
+    expect(jsonObject(recovered)).toMatchObject({ spaces: [{ space: "near" }], missing: partial.missing });
+  }));
 
 const noEtcdctl = missing(["etcdctl"]);
-test.skipIf(noEtcdctl !== null)(
-  `etcdctl saves all spaces${leftOut(noEtcdctl)}`,
-  async () => {
-    const port = await freePort();
-    const save = async (cluster: ProcessCluster): Promise<void> => {
-      const file = join(cluster.directory, "backup");
-      for (const line of ["space create a", "kv put k v --space a"]) await must(cluster, line);
-      expect(await run("etcdctl", [`--endpoints=127.0.0.1:${port}`, "snapshot", "save", file])).toMatchObject({
-        status: 0,
-      });
-      expect(await must(cluster, `snapshot info ${file}`)).toContain("space     a: revision 2, 1 keys");
-    };
-    await withCluster(save, 1, ["--etcd-port", `${port}`]);
-  },
-  60_000,
-);
+test.skipIf(noEtcdctl !== null)(`etcdctl saves all spaces${leftOut(noEtcdctl)}`, async () => {
+  const port = await freePort();
+  const save = async (cluster: ProcessCluster): Promise<void> => {
+    const file = join(cluster.directory, "backup");
+    for (const line of ["space create a", "kv put k v --space a"]) await must(cluster, line);
+    expect(await run("etcdctl", [`--endpoints=127.0.0.1:${port}`, "snapshot", "save", file])).toMatchObject({
+      status: 0,
+    });
+    expect(await must(cluster, `snapshot info ${file}`)).toContain("space     a: revision 2, 1 keys");
+  };
+  await withCluster(save, 1, ["--etcd-port", `${port}`]);
+});
 
 const noMounts = missing(["unshare", "mount"], { root: true });
 test.skipIf(noMounts !== null)(`restore and recovery work on a volume owned by another user${leftOut(noMounts)}`, () =>

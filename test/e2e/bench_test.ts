@@ -23,7 +23,7 @@ test("bench runs a checked mixed load on a temporary cluster and cleans up after
   );
   expect(report.ok).toBeGreaterThan(0);
   expect([report.in_flight, report.not_applied, report.unknown]).toEqual([16, 0, 0]);
-}, 60_000);
+});
 
 test("bench reports one row per transport under packet loss and cleans up afterwards", async () => {
   const line = "bench --local 3 --transport tcp,udp --loss 2 --callers 8 --duration 300ms";
@@ -39,10 +39,10 @@ test("a run that times out before any measurement fails", async () => {
   const line = "bench --local 1 --warmup 1m --timeout 3s --json";
   const end = await run(proaBinary(), line.split(" "));
   expect([end.status, end.stderr]).toEqual([3, expect.stringContaining("no request completed during the measurement")]);
-}, 60_000);
+});
 
 test("without a cluster, bench explains how to start one", async () => {
   const end = await run(proaBinary(), ["bench", "-e", "127.0.0.1:1", "--timeout", "200ms"]);
   expect(end.status).toBe(3);
   expect(end.stderr).toContain("proa bench --local 3");
-}, 60_000);
+});

@@ -13,113 +13,110 @@ import { Terminal, withDemo } from "./local_demo.ts";
 
 const noTerminal = missing(["script"]);
 
-test.skipIf(noTerminal !== null)(
-  `commands that cannot be undone ask at a terminal${leftOut(noTerminal)}`,
-  () =>
-    withDemo(async (demo) => {
-      /** Runs `line` at a terminal, and types each reply after its prompt has appeared. */
-      const converse = async (line: string, ...dialogue: readonly (readonly [prompt: string, reply: string])[]) => {
-        const terminal = new Terminal(demo, line);
-        for (const [prompt, reply] of dialogue) {
-          await until(`${line} to ask ${prompt}`, () => terminal.output.includes(prompt));
-          await terminal.type(`${reply}\r`);
-        }
-        return { status: await terminal.ended, output: terminal.output };
-      };
-      for (const line of [
-        ...["demo up", "put a 1", "put a 2", "user add ada --no-password", "lease grant 1h --id 7"],
-        "put held 1 --lease 7",
-      ])
-        expect((await demo.proa(line)).status).toBe(0);
-      const state = (): Promise<unknown> =>
-        Promise.all(["cluster members", "cluster set", "user ls", "kv history a"].map((line) => demo.json(line)));
-      const before = await state();
-      for (const [line, question] of [
-        ["cluster set 3", "permanently, leaving the voters 3? [y/N]"],
-        ["cluster remove 2", "Remove node 2 (127.0.0.1:"],
-        ["cluster compact", "Discard the history of the space default"],
-        ["cluster set history_bytes=1MiB", "Lower history_bytes from 256MiB to 1MiB"],
-        ["user rm ada", "Delete the user ada"],
-        ["lease revoke 7", "Revoke the lease 7, and delete its key held?"],
-        [`node repair --data ${(await demo.status()).nodes[1].data}`, "Stop node 2"],
-        ["demo down --wipe", "Delete the demo"],
-      ] as const) {
-        const { status, output } = await converse(line, [question, "n"]);
-        expect([line, status, output]).toEqual([line, 2, expect.stringContaining("Cancelled: nothing was changed")]);
+test.skipIf(noTerminal !== null)(`commands that cannot be undone ask at a terminal${leftOut(noTerminal)}`, () =>
+  withDemo(async (demo) => {
+    /** Runs `line` at a terminal, and types each reply after its prompt has appeared. */
+    const converse = async (line: string, ...dialogue: readonly (readonly [prompt: string, reply: string])[]) => {
+      const terminal = new Terminal(demo, line);
+      for (const [prompt, reply] of dialogue) {
+        await until(`${line} to ask ${prompt}`, () => terminal.output.includes(prompt));
+        await terminal.type(`${reply}\r`);
       }
-      /** The command fails without a question. */
-      const rejects = async (line: string, message: string): Promise<void> => {
-        const terminal = new Terminal(demo, line);
-        await until(`${line} to fail or ask`, () => /error:|y\/N/.test(terminal.output));
-        expect(terminal.output).not.toContain("y/N");
-        await terminal.ended;
-        expect(terminal.output).toContain(message);
-      };
-      await demo.proa("space create team");
-      expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");
-      await demo.proa("space rm team --yes");
-      await rejects("cluster set history_revisions=0", "history_revisions");
-      await rejects("cluster set history_revisions=5 history_age=garbage", "a duration");
-      await rejects("cluster compact 99", "Cannot compact the history");
-      await rejects("space rm default", "Cannot remove the space default");
-      await rejects("space rm ghost", "Cannot remove the space ghost");
-      await rejects("user rm ghost", "Cannot delete the user ghost");
-      await rejects("role rm ghost", "Cannot delete the role ghost");
-      await rejects("role rm root", "Cannot delete the role root");
-      await rejects("lease revoke 6", "Cannot revoke lease 6");
-      expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
-      expect(await state()).toEqual(before);
+      return { status: await terminal.ended, output: terminal.output };
+    };
+    for (const line of [
+      ...["demo up", "put a 1", "put a 2", "user add ada --no-password", "lease grant 1h --id 7"],
+      "put held 1 --lease 7",
+    ])
+      expect((await demo.proa(line)).status).toBe(0);
+    const state = (): Promise<unknown> =>
+      Promise.all(["cluster members", "cluster set", "user ls", "kv history a"].map((line) => demo.json(line)));
+    const before = await state();
+    for (const [line, question] of [
+      ["cluster set 3", "permanently, leaving the voters 3? [y/N]"],
+      ["cluster remove 2", "Remove node 2 (127.0.0.1:"],
+      ["cluster compact", "Discard the history of the space default"],
+      ["cluster set history_bytes=1MiB", "Lower history_bytes from 256MiB to 1MiB"],
+      ["user rm ada", "Delete the user ada"],
+      ["lease revoke 7", "Revoke the lease 7, and delete its key held?"],
+      [`node repair --data ${(await demo.status()).nodes[1].data}`, "Stop node 2"],
+      ["demo down --wipe", "Delete the demo"],
+    ] as const) {
+      const { status, output } = await converse(line, [question, "n"]);
+      expect([line, status, output]).toEqual([line, 2, expect.stringContaining("Cancelled: nothing was changed")]);
+    }
+    /** The command fails without a question. */
+    const rejects = async (line: string, message: string): Promise<void> => {
+      const terminal = new Terminal(demo, line);
+      await until(`${line} to fail or ask`, () => /error:|y\/N/.test(terminal.output));
+      expect(terminal.output).not.toContain("y/N");
+      await terminal.ended;
+      expect(terminal.output).toContain(message);
+    };
+    await demo.proa("space create team");
+    expect((await converse("space rm team", ["Remove the space team", "n"])).output).toContain("Cancelled: nothing");
+    await demo.proa("space rm team --yes");
+    await rejects("cluster set history_revisions=0", "history_revisions");
+    await rejects("cluster set history_revisions=5 history_age=garbage", "a duration");
+    await rejects("cluster compact 99", "Cannot compact the history");
+    await rejects("space rm default", "Cannot remove the space default");
+    await rejects("space rm ghost", "Cannot remove the space ghost");
+    await rejects("user rm ghost", "Cannot delete the user ghost");
+    await rejects("role rm ghost", "Cannot delete the role ghost");
+    await rejects("role rm root", "Cannot delete the role root");
+    await rejects("lease revoke 6", "Cannot revoke lease 6");
+    expect((await converse("cluster set")).output).toMatch(/history_age=none\s+backup_to=none/);
+    expect(await state()).toEqual(before);
 
-      /** Whether a question appears if `line` is the command of a terminal. */
-      const asks = async (line: string, typed = ""): Promise<boolean> => {
-        const env = { ...demo.environment, SHELL: "/bin/sh", P: proaBinary() };
-        const { status, stdout } = await run("script", ["-qec", line, "/dev/null"], { env, stdin: `${typed}n\n` });
-        expect([line, typed, status]).toEqual([line, typed, stdout.includes("[y/N]") ? 2 : 0]);
-        return status === 2;
-      };
-      const revoke = "$P lease revoke 8";
-      for (const [isAsked, line, typed] of [
-        [false, `exec ${revoke}`],
-        [false, `${revoke} | cat`],
-        [false, `set -m; ${revoke}; exit`],
-        [false, "exec sh -i", `sh -c '${revoke}; exit'; exit\n`],
-        [false, "exec sh -i", `xargs -a /dev/null ${revoke}; exit\n`],
-        [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
-        [true, "$P del --prefix ''"],
-        [false, "$P del --prefix ''; exit"],
-        [false, "$P space create team; ! $P space rm team && $P space rm team --yes"],
-        [true, "$P cluster set 3"],
-      ] as const) {
-        for (const setup of ["lease grant 1h --id 8", "put other 1 --lease 8"]) await demo.proa(setup);
-        expect([line, typed, await asks(line, typed)]).toEqual([line, typed, isAsked]);
-      }
-      const prompt = new Terminal(demo, "shell");
-      await prompt.type("", "proa>");
-      await prompt.type("lease revoke 8\r", "[y/N]");
-      await prompt.type("n\r", "Cancelled", "proa>");
-      await prompt.type("quit\r");
-      await prompt.ended;
+    /** Whether a question appears if `line` is the command of a terminal. */
+    const asks = async (line: string, typed = ""): Promise<boolean> => {
+      const env = { ...demo.environment, SHELL: "/bin/sh", P: proaBinary() };
+      const { status, stdout } = await run("script", ["-qec", line, "/dev/null"], { env, stdin: `${typed}n\n` });
+      expect([line, typed, status]).toEqual([line, typed, stdout.includes("[y/N]") ? 2 : 0]);
+      return status === 2;
+    };
+    const revoke = "$P lease revoke 8";
+    for (const [isAsked, line, typed] of [
+      [false, `exec ${revoke}`],
+      [false, `${revoke} | cat`],
+      [false, `set -m; ${revoke}; exit`],
+      [false, "exec sh -i", `sh -c '${revoke}; exit'; exit\n`],
+      [false, "exec sh -i", `xargs -a /dev/null ${revoke}; exit\n`],
+      [true, "exec sh -i", `timeout 60 ${revoke}; exit\n`],
+      [true, "$P del --prefix ''"],
+      [false, "$P del --prefix ''; exit"],
+      [false, "$P space create team; ! $P space rm team && $P space rm team --yes"],
+      [true, "$P cluster set 3"],
+    ] as const) {
+      for (const setup of ["lease grant 1h --id 8", "put other 1 --lease 8"]) await demo.proa(setup);
+      expect([line, typed, await asks(line, typed)]).toEqual([line, typed, isAsked]);
+    }
+    const prompt = new Terminal(demo, "shell");
+    await prompt.type("", "proa>");
+    await prompt.type("lease revoke 8\r", "[y/N]");
+    await prompt.type("n\r", "Cancelled", "proa>");
+    await prompt.type("quit\r");
+    await prompt.ended;
 
-      for (const line of ["cluster set-voters 1,2,3", "cluster remove 2 --dry-run", "lease revoke 7 --yes"])
-        expect([line, (await converse(line)).status]).toEqual([line, 0]);
-      expect((await converse("cluster set history_bytes=1GiB")).output).toContain("history_bytes=1GiB");
-      expect(await demo.proa("cluster set history_bytes=1MiB -q")).toMatchObject({
-        status: 0,
-        stdout: expect.stringContaining("history_bytes=1048576"),
-      });
-      const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
-      expect(afterPassword.output).toContain("ok deleted user ada");
+    for (const line of ["cluster set-voters 1,2,3", "cluster remove 2 --dry-run", "lease revoke 7 --yes"])
+      expect([line, (await converse(line)).status]).toEqual([line, 0]);
+    expect((await converse("cluster set history_bytes=1GiB")).output).toContain("history_bytes=1GiB");
+    expect(await demo.proa("cluster set history_bytes=1MiB -q")).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining("history_bytes=1048576"),
+    });
+    const afterPassword = await converse("user rm ada --user root", ["password of root", "pw"], ["[y/N]", "y"]);
+    expect(afterPassword.output).toContain("ok deleted user ada");
 
-      for (const line of ["user add root:pw", "auth enable"]) expect((await demo.proa(line)).status).toBe(0);
-      await rejects("user rm root --user root:pw", "no user with the role root would be left");
-      expect((await converse("auth disable --user root:pw", ["Disable authentication", "y"])).status).toBe(0);
+    for (const line of ["user add root:pw", "auth enable"]) expect((await demo.proa(line)).status).toBe(0);
+    await rejects("user rm root --user root:pw", "no user with the role root would be left");
+    expect((await converse("auth disable --user root:pw", ["Disable authentication", "y"])).status).toBe(0);
 
-      // The removed nodes keep running, but doctor does not count them, and a start does not wait for them.
-      expect((await converse("cluster set 3", ["[y/N]", "y"])).status).toBe(0);
-      expect((await demo.proa("doctor")).stderr).not.toContain("3 of 1");
-      expect((await demo.proa("demo up")).status).toBe(0);
-    }),
-  60_000,
+    // The removed nodes keep running, but doctor does not count them, and a start does not wait for them.
+    expect((await converse("cluster set 3", ["[y/N]", "y"])).status).toBe(0);
+    expect((await demo.proa("doctor")).stderr).not.toContain("3 of 1");
+    expect((await demo.proa("demo up")).status).toBe(0);
+  }),
 );
 
 /** Node 1 of a cluster whose node 2 is down. */

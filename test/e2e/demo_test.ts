@@ -67,7 +67,7 @@ test("data survives concurrent demo up commands, node failures and demo down", a
     expect((await demo.proa("demo down --wipe")).status).toBe(0);
     expect(existsSync(demo.directory)).toBe(false);
   });
-}, 60_000);
+});
 
 test("the demo restarts over UDP with the data that was written over TCP", async () => {
   await withDemo(async (demo) => {
@@ -83,7 +83,7 @@ test("the demo restarts over UDP with the data that was written over TCP", async
     expect(status).toMatchObject({ transport: { kind: "udp" } });
     expect((await demo.proa("kv get a")).stdout).toBe("1");
   });
-}, 60_000);
+});
 
 test("other terminals can use a foreground demo, kill and restart its nodes, and stop it", async () => {
   await withDemo(async (demo) => {
@@ -103,7 +103,7 @@ test("other terminals can use a foreground demo, kill and restart its nodes, and
     expect(stderr).toBe("node 2 has exited\nnode 2 has restarted\n");
     expect(pids.filter(processIsRunning)).toEqual([]);
   });
-}, 60_000);
+});
 
 for (const [signal, status] of [
   ["SIGINT", 130],
@@ -126,7 +126,7 @@ for (const [signal, status] of [
       expect((await demo.proa("demo status")).status).toBe(3);
       expect((await demo.proa("demo up")).status).toBe(0); // what was left behind is no obstacle
     });
-  }, 60_000);
+  });
 }
 
 test("a start waits for a node of a killed demo that has removed node.json but still holds its data", async () => {
@@ -159,7 +159,7 @@ test("an interrupted start leaves no processes and no data", async () => {
       if (cameLate) await demo.proa("demo down --wipe");
     }
   });
-}, 60_000);
+});
 
 test("a busy port moves all nodes to other ports, and demo env and demo logs still work", async () => {
   await withDemo(async (demo) => {
@@ -190,7 +190,7 @@ test("a busy port moves all nodes to other ports, and demo env and demo logs sti
     expect(await demo.json("demo logs 2 --lines 1")).toEqual({ logs: [{ node: 2, lines: [expect.any(String)] }] });
     expect(await followed(demo)).toContain("n3 | ");
   });
-}, 60_000);
+});
 
 test("two demos that start at the same moment do not take each other's ports", async () => {
   await withDemo(async (one) => {
@@ -201,7 +201,7 @@ test("two demos that start at the same moment do not take each other's ports", a
       expect((await one.status()).nodes[0]?.service).not.toBe((await two.status()).nodes[0]?.service ?? "");
     });
   });
-}, 60_000);
+});
 
 test("a demo avoids ports that another start has reserved but does not listen on yet", async () => {
   await withDemo(async (demo) => {
@@ -213,7 +213,7 @@ test("a demo avoids ports that another start has reserved but does not listen on
     expect(port - demo.firstPort).toBeGreaterThanOrEqual(10);
     expect(port - demo.firstPort).toBeLessThan(500);
   });
-}, 60_000);
+});
 
 test("an invalid PROA_DEMO_PORT is reported", async () => {
   await withDemo(async (demo) => {
@@ -234,7 +234,7 @@ test("a node whose port was taken by another demo is not mistaken for a running 
     expect(await late.start(file, performance.now() + 30_000)).toMatchObject({ id: 1, reason: "exited with status 9" });
     lock?.release();
   });
-}, 60_000);
+});
 
 test("a node that cannot start is reported with its log, and no process is left running", async () => {
   await withDemo(async (demo) => {
@@ -251,7 +251,7 @@ test("a node that cannot start is reported with its log, and no process is left 
     rmSync(data, { recursive: true });
     expect((await demo.proa("demo up --nodes 1")).stdout).toMatch(/^demo: one node, node 1 leads$/m); // without data it is a new one
   });
-}, 60_000);
+});
 
 test.skipIf(missing(["script"]) !== null)(
   "the interactive prompt runs commands, and Ctrl-C stops the running command first, then the demo",
@@ -277,7 +277,6 @@ test.skipIf(missing(["script"]) !== null)(
       expect(pids.filter(processIsRunning)).toEqual([]);
     });
   },
-  60_000,
 );
 
 test.skipIf(missing(["script"]) !== null)(
@@ -300,7 +299,6 @@ test.skipIf(missing(["script"]) !== null)(
       expect(await terminal.ended).toBe(130);
     });
   },
-  60_000,
 );
 
 /** The first line of node 3 that `demo logs --follow` prints once it is restarted, which it is when its last line from before has come. */

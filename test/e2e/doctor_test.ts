@@ -63,7 +63,7 @@ test("doctor passes a healthy demo, and reports an at-risk or lost quorum with a
     await demo.proa("demo up");
     expect((await demo.proa("doctor")).status).toBe(0);
   });
-}, 60_000);
+});
 
 const reason = missing(["strace", "faketime", "mount"], { root: true });
 
@@ -123,7 +123,6 @@ test.skipIf(reason !== null)(
       rmSync(tls, { recursive: true });
     }
   },
-  60_000,
 );
 
 test("doctor detects mismatched transports and cluster keys", async () => {
@@ -138,7 +137,7 @@ test("doctor detects mismatched transports and cluster keys", async () => {
       await cluster.stop();
     }
   });
-}, 60_000);
+});
 
 test("doctor detects exposed unauthenticated ports, and needs credentials once auth is enabled", async () => {
   await withCluster(
@@ -158,7 +157,7 @@ test("doctor detects exposed unauthenticated ports, and needs credentials once a
   } finally {
     await cluster.stop();
   }
-}, 60_000);
+});
 
 /** Every write of a process to its disk takes seconds from now on. */
 async function slowDisk(pid: number): Promise<ChildProcess> {

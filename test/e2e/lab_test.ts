@@ -25,7 +25,7 @@ test("experiments are verified against the nodes' own reports", async () => {
       { name: "same-answer", passed: true, verdict: expect.stringMatching(/^nodes 1, 2 and 3 answered "at /) },
     ],
   });
-}, 60_000);
+});
 
 test("an experiment with an unexpected result exits with 7", async () => {
   const home = mkdtempSync(join(tmpdir(), "proa-lab-test-"));
@@ -63,7 +63,7 @@ test("an experiment with an unexpected result exits with 7", async () => {
     await ended;
     rmSync(home, { recursive: true, force: true });
   }
-}, 60_000);
+});
 
 test("docs/guides/lab.md lists all experiments", async () => {
   const manual = readFileSync(new URL("../../docs/guides/lab.md", import.meta.url), "utf8").replace(/ +/g, " ");

@@ -15,5 +15,4 @@ test(
     await a.ok(`proa context add linked -e ${a.service} --cert files/client.crt && proa context rm imported`);
     await a.ok("proa --context linked put k v");
   }),
-  60_000,
 );

@@ -141,7 +141,6 @@ END`;
     for (const locking of [two, third]) locking?.signal("SIGTERM");
     for (const locking of [two, third]) expect((await locking?.ended)?.status).toBe(143);
   }),
-  60_000,
 );
 
 /** Ignores what asks it to end, and so does what it has started. */
@@ -219,7 +218,6 @@ test(
       second.stop();
     }
   }),
-  60_000,
 );
 
 /** An interactive shell with job control on a pseudo-terminal. */
@@ -271,7 +269,6 @@ test.skipIf(noTerminal !== null)(
     process.kill(proa, "SIGTERM");
     expect(await ended).toEqual(["42"]);
   }),
-  60_000,
 );
 
 test.skipIf(noTerminal !== null)(
@@ -296,5 +293,4 @@ test.skipIf(noTerminal !== null)(
     };
     await Promise.all([succession("killed"), succession("suspended")]);
   }),
-  60_000,
 );

@@ -119,7 +119,7 @@ test("an observer of a new cluster is a learner until it is promoted", async () 
     3,
     ["--observers", "3"],
   );
-}, 60_000);
+});
 
 test(
   "three nodes replace three others in one change, and removed nodes cannot rejoin",
@@ -164,7 +164,6 @@ test(
       "\nhint: add it under an id that was never used: proa cluster add NEW_ID host:port\n",
     );
   }),
-  60_000,
 );
 
 test(
@@ -182,5 +181,4 @@ test(
     cluster.resume(paused);
     expect(await removed).toStartWith(`node ${leaves} removed permanently`);
   }),
-  60_000,
 );

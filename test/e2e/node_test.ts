@@ -34,7 +34,7 @@ test("a single node serves requests, stop shuts it down gracefully, and a second
     expect(await again.ended).toBe(null);
     expect((await proa(["node", "stop", "--data", again.data])).status).toBe(5); // what node.json says is not true any more
   });
-}, 60_000);
+});
 
 for (const [signal, status] of [
   ["SIGINT", 130],
@@ -46,7 +46,7 @@ for (const [signal, status] of [
       process.kill(node.pid, signal);
       expect(await node.ended).toBe(status);
     });
-  }, 60_000);
+  });
 }
 
 test("a paused node (SIGSTOP) can be stopped gracefully or by force", async () => {
@@ -61,7 +61,7 @@ test("a paused node (SIGSTOP) can be stopped gracefully or by force", async () =
       expect(await node.ended).toBe(exit);
     }
   });
-}, 60_000);
+});
 
 test("a node exits when its stdin closes only with --exit-with-parent", async () => {
   await inTempDirectory(async (directory) => {
@@ -73,7 +73,7 @@ test("a node exits when its stdin closes only with --exit-with-parent", async ()
     expect((await proa(["kv", "put", "a", "1", "-e", free.endpoint])).status).toBe(0);
     expect((await proa(["node", "stop", "--data", free.data])).status).toBe(0);
   });
-}, 60_000);
+});
 
 test("a node restarts from its directory alone, and may change its addresses but not its members", async () => {
   await inTempDirectory(async (directory) => {
@@ -102,7 +102,7 @@ test("a node restarts from its directory alone, and may change its addresses but
     expect((await proa(["kv", "get", "a", "-e", moved.endpoint])).stdout).toBe("1");
     await proa(["node", "stop", "--data", moved.data]);
   });
-}, 60_000);
+});
 
 test("an invalid invocation is rejected before anything is modified", async () => {
   await inTempDirectory(async (directory) => {
@@ -125,7 +125,7 @@ test("an invalid invocation is rejected before anything is modified", async () =
     }
     expect(existsSync(data)).toBe(false);
   });
-}, 60_000);
+});
 
 interface RunningNode {
   readonly pid: number;

@@ -33,11 +33,11 @@ test("probe survives a leaderless cluster, and Ctrl-C stops it and reports the d
     probe.kill("SIGKILL");
     await cluster.stop();
   }
-}, 60_000);
+});
 
 test("probe stops after --count puts, and exits with 3 if none was acknowledged", async () => {
   const line = "probe --count 2 --interval 1ms --patience 50ms --json -e 127.0.0.1:1";
   const end = await run(proaBinary(), line.split(" "));
   expect(end.status).toBe(3);
   expect(JSON.parse(end.stdout)).toMatchObject({ puts: 2, ok: 0, not_applied: 2 });
-}, 60_000);
+});

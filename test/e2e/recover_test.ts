@@ -69,4 +69,4 @@ test("a sole surviving node is recovered into a three-node cluster with all its 
       for (const id of [3, 4, 5]) await type(`proa node stop --force --data ./n${id}`, cluster);
     }
   });
-}, 60_000);
+});

@@ -30,7 +30,7 @@ test("one command starts a secure demo, and other commands find its certificates
     ]);
     expect((await demo.proa("demo down --wipe")).status).toBe(0);
   });
-}, 60_000);
+});
 
 /** The commands of a section of the manual, without their comments. */
 function commandsUnder(title: string): readonly string[] {
@@ -61,4 +61,4 @@ test("the five commands in the manual create a secure three-node cluster", async
     expect([status, stderr]).toEqual([0, ""]);
     expect(stdout).toContain("ok rev=2\nhello");
   });
-}, 60_000);
+});

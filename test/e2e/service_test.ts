@@ -57,7 +57,6 @@ test.skipIf(process.platform !== "linux")(
       }
     });
   },
-  60_000,
 );
 
 /** Puts one value after the other, until the node takes no connection; returns how each put ended. */

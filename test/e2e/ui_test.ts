@@ -50,7 +50,7 @@ test("only browsers get the page at /, and demo commands require the secret", as
     expect((await order("kill 2", hash.slice(1))).status).toBe(409);
     expect((await order("heal", hash.slice(1))).status).toBe(200);
   });
-}, 60_000);
+});
 
 test("a node with --no-ui serves no page", async () => {
   const cluster = await ProcessCluster.start(1, ["--no-ui"]);

@@ -27,7 +27,6 @@ test(
     expect((await proa(["kv", "del", "a"])).status).toBe(5);
     expect((await proa(["kv", "ls"])).stdout).toBe("b\nc\n");
   }),
-  60_000,
 );
 
 test(
@@ -58,7 +57,6 @@ test(
       error: { code: "TOO_LARGE", exit: 2, applied: "no", message: expect.stringContaining("1048576") },
     });
   }),
-  60_000,
 );
 
 test(
@@ -109,7 +107,6 @@ test(
     const sorted = [...keys].sort((a, b) => Buffer.compare(a, b));
     expect(listed.map((key) => key.toString("hex"))).toEqual(sorted.map((key) => key.toString("hex")));
   }),
-  60_000,
 );
 
 function percentEncoded(key: Uint8Array): string {

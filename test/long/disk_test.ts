@@ -78,37 +78,32 @@ test.skipIf(noStrace !== null)(
       if ((await write).status === 0) await expectEverywhere(cluster, ["during"], () => large);
     })();
   },
-  60_000,
 );
 
-test.skipIf(noStrace !== null)(
-  `P16 a hung disk makes the leader step down${leftOut(noStrace)}`,
-  async () => {
-    await onCluster(async (cluster) => {
-      await cluster.ok("put", "before it hangs", "before it hangs");
-      const old = await cluster.leader();
-      const strace = await inject(await cluster.pidOf(old), "delay_enter=30000000");
-      try {
-        const others = cluster.ids.filter((id) => id !== old);
-        void cluster.proa(["kv", "put", "stuck", "stuck", "--timeout", "1s"], { endpoints: cluster.endpoint(old) });
-        await until("another node leads", async () => {
-          const statuses = await Promise.all(others.map((id) => cluster.status(id)));
-          return statuses.some((status) => status?.role === "leader");
-        });
-        const done = await cluster.proa(["kv", "put", "after it hangs", "after it hangs"], {
-          endpoints: others.map((id) => cluster.endpoint(id)).join(","),
-        });
-        expect(done.status).toBe(0);
-      } finally {
-        strace.kill("SIGKILL");
-        await cluster.kill(old);
-      }
-      cluster.start(old);
-      await expectEverywhere(cluster, ["before it hangs", "after it hangs"]);
-    })();
-  },
-  60_000,
-);
+test.skipIf(noStrace !== null)(`P16 a hung disk makes the leader step down${leftOut(noStrace)}`, async () => {
+  await onCluster(async (cluster) => {
+    await cluster.ok("put", "before it hangs", "before it hangs");
+    const old = await cluster.leader();
+    const strace = await inject(await cluster.pidOf(old), "delay_enter=30000000");
+    try {
+      const others = cluster.ids.filter((id) => id !== old);
+      void cluster.proa(["kv", "put", "stuck", "stuck", "--timeout", "1s"], { endpoints: cluster.endpoint(old) });
+      await until("another node leads", async () => {
+        const statuses = await Promise.all(others.map((id) => cluster.status(id)));
+        return statuses.some((status) => status?.role === "leader");
+      });
+      const done = await cluster.proa(["kv", "put", "after it hangs", "after it hangs"], {
+        endpoints: others.map((id) => cluster.endpoint(id)).join(","),
+      });
+      expect(done.status).toBe(0);
+    } finally {
+      strace.kill("SIGKILL");
+      await cluster.kill(old);
+    }
+    cluster.start(old);
+    await expectEverywhere(cluster, ["before it hangs", "after it hangs"]);
+  })();
+});
 
 test(
   "P11 mid-log corruption is rejected with exit 9, and a torn tail is recovered",
@@ -144,7 +139,6 @@ test(
     expect(await cluster.leader()).toBeGreaterThan(0);
     expect(leader).toBeGreaterThan(0);
   }),
-  60_000,
 );
 
 test.skipIf(noMount !== null)(

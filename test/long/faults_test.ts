@@ -81,7 +81,7 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
       expect((await demo.proa(`kv get a -e ${endpoint}`)).stdout).toBe("after");
       expect((await demo.status()).faults).toEqual([]);
     });
-  }, 60_000);
+  });
 }
 
 test("the cluster keeps serving under one-way cuts, delays and loss, and status shows the faults", async () => {
@@ -133,7 +133,7 @@ test("the cluster keeps serving under one-way cuts, delays and loss, and status 
       client.close();
     }
   });
-}, 60_000);
+});
 
 test("paused nodes appear in status, can resume, and do not block kill, restart or down", async () => {
   await withDemo(async (demo) => {
@@ -153,7 +153,7 @@ test("paused nodes appear in status, can resume, and do not block kill, restart 
     expect((await demo.proa("demo down")).stdout).toMatch(/^stopped nodes 1, 3;/);
     expect(pids.filter(processIsRunning)).toEqual([]);
   });
-}, 60_000);
+});
 
 test("fault commands work on a foreground demo from another terminal, and a paused node exits with the demo", async () => {
   await withDemo(async (demo) => {
@@ -169,7 +169,7 @@ test("fault commands work on a foreground demo from another terminal, and a paus
     expect(await demo.proa("demo up")).toMatchObject({ status: 0, stderr: "" });
     expect((await demo.status()).nodes.every(({ state }) => state === "running")).toBe(true);
   });
-}, 60_000);
+});
 
 test("an invalid fault command is rejected with the cause and the correct syntax", async () => {
   await withDemo(async (demo) => {
@@ -196,7 +196,7 @@ test("an invalid fault command is rejected with the cause and the correct syntax
     }
     expect((await demo.proa("demo partition 1 / 2 / 3")).stdout).toMatch(/^1 ↔ 2 cut; 1 ↔ 3 cut; 2 ↔ 3 cut\n/);
   });
-}, 60_000);
+});
 
 test("a node without fault injection is reported, and no fault is applied", async () => {
   await withDemo(async (demo) => {
@@ -221,7 +221,7 @@ test("a node without fault injection is reported, and no fault is applied", asyn
       older.kill();
     }
   });
-}, 60_000);
+});
 
 test("fault commands require a secret that only the owner can read, and the route requires the flag", async () => {
   await withDemo(async (demo) => {
@@ -245,4 +245,4 @@ test("fault commands require a secret that only the owner can read, and the rout
     expect((await fetch(`${url}/v1/faults`, { method: "POST" })).status).toBe(404);
     expect(await (await fetch(`${url}/v1/openapi.json`)).text()).not.toContain("/v1/faults");
   }, 1);
-}, 60_000);
+});

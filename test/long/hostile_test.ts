@@ -48,7 +48,6 @@ test(
     }
     expect((await cluster.proa(["kv", "get", "a"])).stdout).toBe("1");
   }),
-  60_000,
 );
 
 test(
@@ -80,7 +79,6 @@ test(
       await once(stranger, "exit");
     }
   }),
-  60_000,
 );
 
 test(
@@ -103,7 +101,6 @@ test(
     const foreignCluster = await start(down, copy, ["--cluster", "other"]);
     expect([foreignCluster.status, foreignCluster.stderr]).toEqual([9, expect.stringContaining("other")]);
   }),
-  60_000,
 );
 
 test(
@@ -134,7 +131,6 @@ test(
     expect(started.stderr).toMatch(/^proa: error: .*entry \d+ of group 0.*\nhint: .+\n$/m);
     writeFileSync(file, bytes); // as if it had never rotted
   }),
-  60_000,
 );
 
 test(
@@ -149,7 +145,6 @@ test(
     // No pre-vote since: it was told to take over, and no election timer was involved.
     expect(cluster.log(next).slice(logged.get(next))).not.toContain("role=preCandidate");
   }),
-  60_000,
 );
 
 test(
@@ -166,7 +161,6 @@ test(
       expect(started.stderr).toContain(String(taken));
     }
   }),
-  60_000,
 );
 
 test("an invalid flag, subcommand or value exits with 2 and prints a hint", async () => {
@@ -203,7 +197,6 @@ test(
     ]);
     expect(Number(whole.stdout)).toBeGreaterThan(1_600_000);
   }),
-  60_000,
 );
 
 /** Sends bytes to a port and waits until it is done with us. */

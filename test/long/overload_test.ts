@@ -20,4 +20,4 @@ test("20,000 in-flight puts from four clients cause no leader change, and no rej
   } finally {
     await cluster.stop();
   }
-}, 60_000);
+});

@@ -18,26 +18,22 @@ test(
   120_000,
 );
 
-test(
-  "the ledger rejects an overdraft and keeps its balances across a restart",
-  () =>
-    inTempDirectory(async (cwd) => {
-      const args = [example("ledger_replica.ts"), "1", `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`];
-      const session = (input: string): string =>
-        spawnSync(process.execPath, args, { cwd, input, encoding: "utf8", timeout: 25_000 }).stdout;
-      expect(session("deposit alice 100\r\ntransfer alice bob 70\ntransfer alice bob 70\n")).toContain(
-        "alice has insufficient funds",
-      );
-      expect(session("balance alice\nbalance bob\n")).toBe("30\n70\n");
-    }),
-  60_000,
-);
+test("the ledger rejects an overdraft and keeps its balances across a restart", () =>
+  inTempDirectory(async (cwd) => {
+    const args = [example("ledger_replica.ts"), "1", `1,127.0.0.1:${await freePort()},127.0.0.1:${await freePort()}`];
+    const session = (input: string): string =>
+      spawnSync(process.execPath, args, { cwd, input, encoding: "utf8", timeout: 25_000 }).stdout;
+    expect(session("deposit alice 100\r\ntransfer alice bob 70\ntransfer alice bob 70\n")).toContain(
+      "alice has insufficient funds",
+    );
+    expect(session("balance alice\nbalance bob\n")).toBe("30\n70\n");
+  }));
 
 test("the ledger passes its simulation", async () => {
   const { status, stdout } = await run(process.execPath, [example("ledger_simulation.ts")]);
   expect(status).toBe(0);
   expect(JSON.parse(stdout).rejected).toBeGreaterThan(0);
-}, 60_000);
+});
 
 for (const [bug, find, replacement, report] of [
   [
@@ -54,21 +50,17 @@ for (const [bug, find, replacement, report] of [
   ],
   ["an overdraft", "this.query(from) < cents", "this.query(from) <= 0", /failed \(invariant\).*is overdrawn/],
 ] as const) {
-  test(
-    `the simulator finds ${bug}`,
-    () =>
-      inTempDirectory(async (directory) => {
-        for (const name of ["ledger.ts", "ledger_simulation.ts"]) {
-          const source = readFileSync(example(name), "utf8")
-            .replace(find, replacement)
-            .replace('"proa/raft"', JSON.stringify(join(root, "src", "raft_library.ts")))
-            .replace('"proa/raft/testing"', JSON.stringify(join(root, "src", "raft_testing.ts")));
-          writeFileSync(join(directory, name), source);
-        }
-        expect((await run(process.execPath, [join(directory, "ledger_simulation.ts")])).stderr).toMatch(report);
-      }),
-    60_000,
-  );
+  test(`the simulator finds ${bug}`, () =>
+    inTempDirectory(async (directory) => {
+      for (const name of ["ledger.ts", "ledger_simulation.ts"]) {
+        const source = readFileSync(example(name), "utf8")
+          .replace(find, replacement)
+          .replace('"proa/raft"', JSON.stringify(join(root, "src", "raft_library.ts")))
+          .replace('"proa/raft/testing"', JSON.stringify(join(root, "src", "raft_testing.ts")));
+        writeFileSync(join(directory, name), source);
+      }
+      expect((await run(process.execPath, [join(directory, "ledger_simulation.ts")])).stderr).toMatch(report);
+    }));
 }
 
 test("the guide's listings match the example files", () => {

@@ -97,7 +97,7 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
     } finally {
       await cluster.stop();
     }
-  }, 60_000);
+  });
 
   test(
     "a snapshot of a lone node's directory reports the committed index",
@@ -116,7 +116,6 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
       const committed = { committed_index: samples[commit].committedIndex, left_out: [] };
       expect(JSON.parse(saved.stdout)).toMatchObject({ revision, ...committed });
     }),
-    60_000,
   );
 
   test(
@@ -137,7 +136,6 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
       const first = keysOf((await lone.proa(["kv", "export"])).stdout)[0];
       expect(first).toEqual(keysOf(exported)[0]); // its revisions, too
     }),
-    60_000,
   );
 });
 
@@ -160,7 +158,6 @@ test(
       if (name === "n1") expect(await lone.status(1)).toMatchObject({ state_hash: "0940643fc8ecc777" });
     }
   }),
-  60_000,
 );
 
 // etcdctl saved the sample from a cluster with recipients and daily retention, in the middle of a CA rotation.
@@ -229,7 +226,6 @@ test(
     expect((await lone.proa(["kv", "get", "kept"])).stdout.trim()).toBe("value");
     expect((await lone.proa(["kv", "put", "new", "1"])).stdout).toBe("ok rev=1000000003\n");
   }),
-  60_000,
 );
 
 /** The keys of an export, without its first line, which says when and of what it was made. */

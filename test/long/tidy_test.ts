@@ -24,7 +24,7 @@ test("the repository is tidy", () => {
   const sources = parseSources(project);
   expect(check(project, sources)).toEqual([]);
   expect(checkCircles(sources)).toEqual([]);
-}, 60_000);
+});
 
 /** A project in which nothing is wrong, and one of everything is there. */
 const tidy: Readonly<Record<string, string>> = {

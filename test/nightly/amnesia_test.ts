@@ -61,7 +61,7 @@ test("P13 a follower on an empty directory stops with exit 9, and is replaced un
       await gone;
     }
   });
-}, 60_000);
+});
 
 test("P13 a wiped follower that returns while the leader is down is not counted, and no write is lost", async () => {
   await withCluster(async (cluster) => {
@@ -95,4 +95,4 @@ test("P13 a wiped follower that returns while the leader is down is not counted,
     });
     for (const id of [leader, other]) expect(await lostKeys(cluster, id, acknowledged)).toEqual([]);
   });
-}, 60_000);
+});

@@ -18,4 +18,4 @@ test("machines that are busy for a hundred election timeouts change their leader
     expect(elections).toBeLessThanOrEqual(electionsLeast + 2);
     expect(requests.applied).toBeGreaterThan(100);
   }
-}, 60_000);
+});

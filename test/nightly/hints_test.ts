@@ -184,5 +184,4 @@ test.skipIf(noNamespace !== null)(
         /^warning: using the demo at 127.0.0.1:5011, not the server at 127.0.0.1:5001.*\nok rev=2\nok rev=2\nok rev=3\n$/,
       );
     }),
-  60_000,
 );

@@ -14,4 +14,4 @@ test("X3, P3, P5: recovery from a power cut at any write", () => {
   }
   expect(failures).toEqual([]);
   expect(write).toBeGreaterThan(50);
-}, 60_000);
+});

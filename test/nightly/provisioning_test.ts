@@ -1,7 +1,6 @@
 /** Joins over a slow link or to a recovered cluster, and a move of all hosts. */
 import { expect, test } from "bun:test";
 import { connect, createServer } from "node:net";
-import { join } from "node:path";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 
 test(

@@ -10,90 +10,78 @@ import { Journal } from "../../raft_app/journal.ts";
 import { errorOf, nodeCertificate, patient, withReplicas } from "../../raft_app/replicas.ts";
 
 for (const kind of variants(["udp", "tls"], { nightly: ["tcp"] })) {
-  test(
-    `followers can propose, read, transfer leadership and change membership over ${kind}`,
-    () =>
-      withReplicas(3, async (start, list, directory) => {
-        const options = kind === "tls" ? { tls: await nodeCertificate(directory) } : { transport: kind };
-        const [one, two, three] = await Promise.all([start(1, options), start(2, options), start(3, options)]);
-        const views: Leadership[] = [];
-        three.onLeadershipChange((view) => views.push(view));
-        expect(await two.transferLeadership(1, patient)).toBe(1);
-        const lines = [...Array.from({ length: 200 }, (_, at) => `line ${at}`), "x".repeat(1_000_000)];
-        const transfer = two.transferLeadership(3, patient);
-        await Promise.all(lines.map((line) => two.propose(line, patient)));
-        expect(await transfer).toBe(3);
-        expect(await one.read(0, patient)).toEqual(lines);
-        expect(views.some(({ isLeader, leader }) => isLeader && leader === 3)).toBe(true);
+  test(`followers can propose, read, transfer leadership and change membership over ${kind}`, () =>
+    withReplicas(3, async (start, list, directory) => {
+      const options = kind === "tls" ? { tls: await nodeCertificate(directory) } : { transport: kind };
+      const [one, two, three] = await Promise.all([start(1, options), start(2, options), start(3, options)]);
+      const views: Leadership[] = [];
+      three.onLeadershipChange((view) => views.push(view));
+      expect(await two.transferLeadership(1, patient)).toBe(1);
+      const lines = [...Array.from({ length: 200 }, (_, at) => `line ${at}`), "x".repeat(1_000_000)];
+      const transfer = two.transferLeadership(3, patient);
+      await Promise.all(lines.map((line) => two.propose(line, patient)));
+      expect(await transfer).toBe(3);
+      expect(await one.read(0, patient)).toEqual(lines);
+      expect(views.some(({ isLeader, leader }) => isLeader && leader === 3)).toBe(true);
 
-        const once = { ...patient, requestId: "once" };
-        const outcome = { status: "applied", result: 202, sequence: 202 };
-        for (let round = 0; round < 12; round++) expect(await three.propose("last", once)).toEqual(outcome);
-        const four = await start(4, { ...options, servers: list[3] ?? "", join: [two.service] });
-        await one.addLearner(list[3] ?? "", patient);
-        expect(await one.promote(4, patient)).toEqual({ voters: [1, 2, 3, 4], learners: [] });
-        expect(await four.propose("last", once)).toEqual(outcome);
-        expect(await four.read(201, patient)).toEqual(["last"]);
-        expect((await four.remove(1, patient)).voters).toEqual([2, 3, 4]);
-        await until("replica 1 knows of its removal", async () => one.status().removed);
-        expect(await one.propose("late")).toMatchObject({ status: "notApplied", reason: "removed" });
-      }),
-    60_000,
-  );
+      const once = { ...patient, requestId: "once" };
+      const outcome = { status: "applied", result: 202, sequence: 202 };
+      for (let round = 0; round < 12; round++) expect(await three.propose("last", once)).toEqual(outcome);
+      const four = await start(4, { ...options, servers: list[3] ?? "", join: [two.service] });
+      await one.addLearner(list[3] ?? "", patient);
+      expect(await one.promote(4, patient)).toEqual({ voters: [1, 2, 3, 4], learners: [] });
+      expect(await four.propose("last", once)).toEqual(outcome);
+      expect(await four.read(201, patient)).toEqual(["last"]);
+      expect((await four.remove(1, patient)).voters).toEqual([2, 3, 4]);
+      await until("replica 1 knows of its removal", async () => one.status().removed);
+      expect(await one.propose("late")).toMatchObject({ status: "notApplied", reason: "removed" });
+    }));
 }
 
-test(
-  "invalid and rejected commands, and queries that throw, change nothing",
-  () =>
-    withReplicas(1, async (start) => {
-      const replica = await start(1);
-      await replica.propose("a", { ...patient, requestId: "id" });
-      const { last_index } = replica.status();
-      for (const command of ["", "x".repeat(2 ** 20), () => 1])
-        expect(await replica.propose(command)).toMatchObject({ status: "notApplied", reason: "invalid" });
-      expect(await replica.propose("b", { requestId: "" })).toMatchObject({ reason: "invalid" });
-      expect(replica.status().last_index).toBe(last_index);
-      expect(await replica.propose("b", { requestId: "id" })).toMatchObject({ reason: "invalid" });
-      expect(await replica.propose("reject")).toEqual({
-        status: "notApplied",
-        reason: "rejected",
-        message: "Not this line",
-      });
-      expect(await errorOf(replica.read(-1))).toBe("RangeError: negative");
-      ((await replica.read()) as string[]).push("changed by the caller");
-      expect(await replica.read()).toEqual(["a"]);
+test("invalid and rejected commands, and queries that throw, change nothing", () =>
+  withReplicas(1, async (start) => {
+    const replica = await start(1);
+    await replica.propose("a", { ...patient, requestId: "id" });
+    const { last_index } = replica.status();
+    for (const command of ["", "x".repeat(2 ** 20), () => 1])
+      expect(await replica.propose(command)).toMatchObject({ status: "notApplied", reason: "invalid" });
+    expect(await replica.propose("b", { requestId: "" })).toMatchObject({ reason: "invalid" });
+    expect(replica.status().last_index).toBe(last_index);
+    expect(await replica.propose("b", { requestId: "id" })).toMatchObject({ reason: "invalid" });
+    expect(await replica.propose("reject")).toEqual({
+      status: "notApplied",
+      reason: "rejected",
+      message: "Not this line",
+    });
+    expect(await errorOf(replica.read(-1))).toBe("RangeError: negative");
+    ((await replica.read()) as string[]).push("changed by the caller");
+    expect(await replica.read()).toEqual(["a"]);
 
-      const post = async (body: string, headers = {}): Promise<number> => {
-        const response = await fetch(`http://${replica.service}/v1/members`, { method: "POST", body, headers });
-        await response.text();
-        return response.status;
-      };
-      expect(await post("{")).toBe(400);
-      expect(await post('{"add":{"id":2,"replicate":"127.0.0.1:0","service":"127.0.0.1:0"}}')).toBe(400);
-      expect(await post('{"remove":1}', { origin: "http://example.org" })).toBe(403);
-    }),
-  60_000,
-);
+    const post = async (body: string, headers = {}): Promise<number> => {
+      const response = await fetch(`http://${replica.service}/v1/members`, { method: "POST", body, headers });
+      await response.text();
+      return response.status;
+    };
+    expect(await post("{")).toBe(400);
+    expect(await post('{"add":{"id":2,"replicate":"127.0.0.1:0","service":"127.0.0.1:0"}}')).toBe(400);
+    expect(await post('{"remove":1}', { origin: "http://example.org" })).toBe(403);
+  }));
 
-test(
-  "an exception in apply stops the replica, and a corrected state machine recovers",
-  () =>
-    withReplicas(1, async (start, [servers = ""], directory) => {
-      const replica = await start(1);
-      const closed = errorOf(replica.closed);
-      expect(await replica.propose("crash", patient)).toMatchObject({ status: "unknown" });
-      expect(await closed).toBe("Error: The state machine failed to apply command 1: TypeError: a bug");
-      expect(await replica.propose("a")).toMatchObject({ reason: "stopped" });
-      expect(await errorOf(startNode({ id: 1, servers, data: join(directory, "1") }))).toContain("replica");
-      class Corrected extends Journal {
-        override apply(line: string): number {
-          return this.lines.push(line);
-        }
+test("an exception in apply stops the replica, and a corrected state machine recovers", () =>
+  withReplicas(1, async (start, [servers = ""], directory) => {
+    const replica = await start(1);
+    const closed = errorOf(replica.closed);
+    expect(await replica.propose("crash", patient)).toMatchObject({ status: "unknown" });
+    expect(await closed).toBe("Error: The state machine failed to apply command 1: TypeError: a bug");
+    expect(await replica.propose("a")).toMatchObject({ reason: "stopped" });
+    expect(await errorOf(startNode({ id: 1, servers, data: join(directory, "1") }))).toContain("replica");
+    class Corrected extends Journal {
+      override apply(line: string): number {
+        return this.lines.push(line);
       }
-      expect(await (await start(1, { machine: () => new Corrected() })).read(0, patient)).toEqual(["crash"]);
-    }),
-  60_000,
-);
+    }
+    expect(await (await start(1, { machine: () => new Corrected() })).read(0, patient)).toEqual(["crash"]);
+  }));
 
 test("malformed options are rejected before a data directory is created", () =>
   withReplicas(1, async (start, _list, directory) => {
@@ -136,30 +124,26 @@ test("without a quorum a command is not applied, and only stale reads succeed", 
     expect(await replica.read(0, { consistency: "stale" })).toEqual([]);
   }));
 
-test(
-  "a JSON codec works with commands that return nothing and a validator that returns a boolean",
-  () =>
-    withReplicas(1, async (start) => {
-      const codec = {
-        encode: (value: unknown) => new TextEncoder().encode(JSON.stringify(value)),
-        decode: (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes)),
+test("a JSON codec works with commands that return nothing and a validator that returns a boolean", () =>
+  withReplicas(1, async (start) => {
+    const codec = {
+      encode: (value: unknown) => new TextEncoder().encode(JSON.stringify(value)),
+      decode: (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes)),
+    };
+    const machine = () => {
+      let sum = 0;
+      return {
+        validate: (amount: number) => amount > 0,
+        apply: (amount: number) => void (sum += amount),
+        query: () => sum,
+        snapshot: () => sum,
+        restore: (state: number) => (sum = state),
       };
-      const machine = () => {
-        let sum = 0;
-        return {
-          validate: (amount: number) => amount > 0,
-          apply: (amount: number) => void (sum += amount),
-          query: () => sum,
-          snapshot: () => sum,
-          restore: (state: number) => (sum = state),
-        };
-      };
-      for (let boot = 0; boot < 2; boot++) {
-        await using replica = await start(1, { codec, machine });
-        for (let id = 0; id < 12; id++) await replica.propose(1, { ...patient, requestId: String(id) });
-        expect(await replica.propose(-1)).toMatchObject({ reason: "invalid" });
-        expect(await replica.read()).toBe(12);
-      }
-    }),
-  60_000,
-);
+    };
+    for (let boot = 0; boot < 2; boot++) {
+      await using replica = await start(1, { codec, machine });
+      for (let id = 0; id < 12; id++) await replica.propose(1, { ...patient, requestId: String(id) });
+      expect(await replica.propose(-1)).toMatchObject({ reason: "invalid" });
+      expect(await replica.read()).toBe(12);
+    }
+  }));

@@ -113,17 +113,13 @@ test.skipIf(reason !== null)(
   120_000,
 );
 
-test(
-  "a new or restored cluster has exact values, and accepts an instance with methods",
-  () =>
-    withReplicas(1, async (start, [servers], directory) => {
-      const [file, data] = [join(directory, "backup"), join(directory, "restored")];
-      const first = await start(1, options);
-      expect((await first.propose(new Call(), patient)).status).toBe("applied");
-      await first.backup(file, patient);
-      await first.stop();
-      await current.restoreReplica({ file, id: 1, servers, data });
-      await expectForms([await start(1, { ...options, data })], exact);
-    }),
-  60_000,
-);
+test("a new or restored cluster has exact values, and accepts an instance with methods", () =>
+  withReplicas(1, async (start, [servers], directory) => {
+    const [file, data] = [join(directory, "backup"), join(directory, "restored")];
+    const first = await start(1, options);
+    expect((await first.propose(new Call(), patient)).status).toBe("applied");
+    await first.backup(file, patient);
+    await first.stop();
+    await current.restoreReplica({ file, id: 1, servers, data });
+    await expectForms([await start(1, { ...options, data })], exact);
+  }));
