@@ -15,17 +15,16 @@ async function statusOf(demo: LocalDemo, line: string): Promise<number | null> {
   return (await demo.proa(line)).status;
 }
 
+async function leaderSeenBy(service: string): Promise<number | null> {
+  return (await (await fetch(`http://${service}/api/status`)).json()).leader;
+}
+
 /** The leader that all nodes see. */
 async function agreedLeader(demo: LocalDemo): Promise<number> {
   let leader = 0;
   await until("all nodes see one leader", async () => {
     const { nodes } = await demo.status();
-    const seen = await Promise.all(
-      nodes.map(async ({ service }) => {
-        const response = await fetch(`http://${service}/api/status`);
-        return ((await response.json()) as { readonly leader: number | null }).leader;
-      }),
-    );
+    const seen = await Promise.all(nodes.map(({ service }) => leaderSeenBy(service)));
     leader = seen[0] ?? 0;
     return leader > 0 && seen.every((id) => id === leader);
   });
@@ -103,20 +102,14 @@ test("the cluster keeps serving under one-way cuts, delays and loss, and status 
     // The follower hears nothing of the leader, which hears it: no election comes of it, and the others serve.
     expect(await statusOf(demo, `demo partition --one-way ${leader}/${second}`)).toBe(0);
     const { service } = (await demo.status()).nodes[second - 1] ?? { service: "" };
-    await until("the deaf follower misses its leader", async () => {
-      const response = await fetch(`http://${service}/api/status`);
-      return ((await response.json()) as { readonly leader: number | null }).leader === null;
-    });
+    await until("the deaf follower misses its leader", async () => (await leaderSeenBy(service)) === null);
     expect(await statusOf(demo, "kv put a 2")).toBe(0);
     expect((await demo.status()).leader).toBe(leader);
     expect((await demo.proa("demo status")).stdout).toContain(`${leader} → ${second}  cut`);
 
     // It hears its leader, and cannot hand requests on to it: those go over the service port.
     expect(await statusOf(demo, `demo partition --one-way ${second}/${leader}`)).toBe(0);
-    await until("the follower knows its leader again", async () => {
-      const response = await fetch(`http://${service}/api/status`);
-      return ((await response.json()) as { readonly leader: number | null }).leader === leader;
-    });
+    await until("the follower knows its leader again", async () => (await leaderSeenBy(service)) === leader);
     for (const line of ["kv put a 3", `leader transfer --to ${first}`]) {
       const { status } = await demo.proa(`${line} -e ${service} --timeout 3s`);
       expect([line, status]).toEqual([line, 3]);

@@ -94,19 +94,10 @@ test.skipIf(noStrace !== null)(
       // No peer reaches the copies at these addresses, so they cannot catch up and hide a loss.
       const servers = `3,${cluster.addresses(3).join().replaceAll("127.0.0.1", "127.0.0.2")}`;
       const isolated = `1,127.0.0.2:1,127.0.0.2:2;2,127.0.0.2:3,127.0.0.2:4;${servers}`;
-      const restore = (data: string) => [
-        "snapshot",
-        "restore",
-        backup,
-        "--id",
-        "3",
-        "--servers",
-        servers,
-        "--data",
-        data,
-      ];
+      const where = (data: string) => ["--data", data, "--servers", servers];
+      const restore = (data: string) => ["snapshot", "restore", backup, "--id", "3", ...where(data)];
       const repair = (data: string) => ["node", "repair", "--data", data, "-e", cluster.endpoints];
-      const recover = (data: string) => ["node", "recover", "--data", data, "--servers", servers, "--yes"];
+      const recover = (data: string) => ["node", "recover", ...where(data), "--yes"];
       expect(await check(cluster, restore, restored, 3, servers)).toBeGreaterThan(10);
       expect(await check(cluster, recover, restored, 3, servers)).toBeGreaterThan(3);
       expect(await check(cluster, repair, cluster.data(3), 3, isolated)).toBeGreaterThan(1);

@@ -1,6 +1,6 @@
 /** The data that each released build wrote is fully readable. */
 import { describe, expect, test } from "bun:test";
-import { spawnSync } from "../helpers/child_process.ts";
+import { execFileSync } from "../helpers/child_process.ts";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
@@ -26,34 +26,16 @@ interface Sample {
   readonly space?: { readonly name: string; readonly keys: number };
 }
 
+const users = [{ name: "ada", roles: ["app"] }];
+const team = { name: "team", keys: 40 };
 const samples: Readonly<Record<ReleasedCommit, Sample>> = {
   f3a0b72: { snapshot: { keys: 45, revision: 49 }, committedIndex: 81 }, // what its snapshot covers
   "157292b": { snapshot: { keys: 37, revision: 40 }, committedIndex: 37 }, // all of it, as its note says
-  beb5d7d: { snapshot: { keys: 37, revision: 40 }, committedIndex: 41, users: [{ name: "ada", roles: ["app"] }] },
-  "618c0cf": {
-    snapshot: { keys: 37, revision: 40 },
-    committedIndex: 44,
-    users: [{ name: "ada", roles: ["app"] }],
-    space: { name: "team", keys: 40 },
-  },
-  "7f61497": {
-    snapshot: { keys: 38, revision: 41 },
-    committedIndex: 48,
-    users: [{ name: "ada", roles: ["app"] }],
-    space: { name: "team", keys: 40 },
-  },
-  "92a8347": {
-    snapshot: { keys: 38, revision: 41 },
-    committedIndex: 46,
-    users: [{ name: "ada", roles: ["app"] }],
-    space: { name: "team", keys: 40 },
-  },
-  "33df7d8": {
-    snapshot: { keys: 38, revision: 41 },
-    committedIndex: 46,
-    users: [{ name: "ada", roles: ["app"] }],
-    space: { name: "team", keys: 40 },
-  },
+  beb5d7d: { snapshot: { keys: 37, revision: 40 }, committedIndex: 41, users },
+  "618c0cf": { snapshot: { keys: 37, revision: 40 }, committedIndex: 44, users, space: team },
+  "7f61497": { snapshot: { keys: 38, revision: 41 }, committedIndex: 48, users, space: team },
+  "92a8347": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
+  "33df7d8": { snapshot: { keys: 38, revision: 41 }, committedIndex: 46, users, space: team },
 };
 
 /** One node, whose store and directory each sample replaces. */
@@ -66,15 +48,11 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
   const sample = (name: string): string => join(import.meta.dirname, "..", "released", commit, name);
   const exported = readFileSync(sample("export.jsonl"), "utf8");
   const revision = (JSON.parse(exported.slice(0, exported.indexOf("\n"))) as { revision: number }).revision;
-  const unpack = (directory: string): void => {
-    const { status, stderr } = spawnSync("tar", ["-xzf", sample("nodes.tar.gz"), "-C", directory], {
-      encoding: "utf8",
-    });
-    if (status !== 0) throw new Error(stderr);
-  };
 
   test("data directories open with every key, revision, version and lease", async () => {
-    const cluster = await ProcessCluster.start(3, ["--cluster", "released"], { fill: unpack });
+    const cluster = await ProcessCluster.start(3, ["--cluster", "released"], {
+      fill: (directory) => unpack(sample("nodes.tar.gz"), directory),
+    });
     try {
       const text = async (...args: string[]): Promise<string> => (await cluster.proa(args)).stdout;
       expect(keysOf(await text("kv", "export"))).toEqual(keysOf(exported));
@@ -103,8 +81,7 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
     "a snapshot of a lone node's directory reports the committed index",
     onLoneNode(async (lone) => {
       const directory = join(lone.directory, commit);
-      mkdirSync(directory);
-      unpack(directory);
+      unpack(sample("nodes.tar.gz"), directory);
       const saved = await lone.proa([
         "snapshot",
         "save",
@@ -128,9 +105,7 @@ describe.each([...openedCommits])("data written by release %s", (commit) => {
 
       await lone.kill(1);
       const data = join(lone.directory, `restored-${commit}`);
-      const where = ["--id", "1", "--servers", lone.servers, "--data", data, "--json"];
-      const made = await lone.proa(["snapshot", "restore", sample("store.snapshot"), ...where]);
-      expect([made.status, JSON.parse(made.stdout)]).toMatchObject([0, samples[commit].snapshot]);
+      expect(await restore(lone, sample("store.snapshot"), data)).toMatchObject(samples[commit].snapshot);
       lone.start(1, data);
       await lone.leader();
       const first = keysOf((await lone.proa(["kv", "export"])).stdout)[0];
@@ -145,10 +120,8 @@ test(
   onLoneNode(async (lone) => {
     const folder = join(import.meta.dirname, "..", "released", "level_4");
     const directory = join(lone.directory, "level_4");
-    mkdirSync(directory);
-    expect(spawnSync("tar", ["-xzf", join(folder, "nodes.tar.gz"), "-C", directory]).status).toBe(0);
-    const where = ["--id", "1", "--servers", lone.servers, "--data", join(directory, "restored")];
-    expect((await lone.proa(["snapshot", "restore", join(folder, "store.snapshot"), ...where])).status).toBe(0);
+    unpack(join(folder, "nodes.tar.gz"), directory);
+    await restore(lone, join(folder, "store.snapshot"), join(directory, "restored"));
     for (const name of ["n1", "restored"]) {
       await lone.kill(1);
       lone.start(1, join(directory, name));
@@ -180,7 +153,7 @@ test("an encrypted backup of feature level 5 has its records", async () => {
 test("a log and a backup of feature level 6 have their times and history_age", () =>
   inTempDirectory(async (directory) => {
     const folder = join(import.meta.dirname, "..", "released", "level_6");
-    expect(spawnSync("tar", ["-xzf", join(folder, "nodes.tar.gz"), "-C", directory]).status).toBe(0);
+    unpack(join(folder, "nodes.tar.gz"), directory);
     const { survivor, spaces } = readSurvivors(bunRuntime, join(directory, "n1"));
     const saved = await withBackup(
       { path: join(folder, "store.snapshot"), name: "the sample", identities: [] },
@@ -202,31 +175,29 @@ test(
   onLoneNode(async (lone) => {
     const sample = join(import.meta.dirname, "..", "released", "33df7d8", "long_user_name.tar.gz");
     const directory = join(lone.directory, "unreadable");
-    mkdirSync(directory);
-    expect(spawnSync("tar", ["-xzf", sample, "-C", directory]).status).toBe(0);
+    unpack(sample, directory);
     const [file, data] = [join(directory, "rescue.snapshot"), join(directory, "new")];
     const saved = await lone.proa(["snapshot", "save", file, "--data", join(directory, "n1")]);
     expect(saved.stderr).toContain("left out entries 5 to 6 (5: ");
     expect(saved.status).toBe(9);
     await lone.kill(1);
-    const restored = await lone.proa([
-      "snapshot",
-      "restore",
-      file,
-      "--id",
-      "1",
-      "--servers",
-      lone.servers,
-      "--data",
-      data,
-    ]);
-    expect(restored.status).toBe(0);
+    await restore(lone, file, data);
     lone.start(1, data);
     await lone.leader();
     expect((await lone.proa(["kv", "get", "kept"])).stdout.trim()).toBe("value");
     expect((await lone.proa(["kv", "put", "new", "1"])).stdout).toBe("ok rev=1000000003\n");
   }),
 );
+
+function unpack(archive: string, directory: string): void {
+  mkdirSync(directory, { recursive: true });
+  execFileSync("tar", ["-xzf", archive, "-C", directory]);
+}
+
+async function restore(lone: ProcessCluster, file: string, data: string): Promise<unknown> {
+  const where = ["--id", "1", "--servers", lone.servers, "--data", data];
+  return JSON.parse(await lone.ok("snapshot", "restore", file, ...where, "--json"));
+}
 
 /** The keys of an export, without its first line, which says when and of what it was made. */
 function keysOf(text: string): readonly unknown[] {
