@@ -40,7 +40,7 @@ const options = { machine, snapshotEntries: 1000, electionTimeoutMs: 400 };
 const reason = obstacleToReleasedBuilds();
 
 function libraryOf(release: Release): Promise<typeof current> {
-  return import(join(releasedBinary(release), "../../../src/raft_library.ts"));
+  return import(join(releasedBinary(release), "../../src/raft_library.ts"));
 }
 
 /** Every replica proposes, and all must have seen only `forms`. */
