@@ -6,7 +6,9 @@ import { test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { runsAllSetups } from "./helpers/all_setups.ts";
 
-const folders = runsAllSetups ? readdirSync(new URL("../src", import.meta.url)) : ["runtime"];
+const needsBun = /^(server|recovery)$/; // their tests build the executable, or use matchers that the shim lacks
+const sources = readdirSync(new URL("../src", import.meta.url));
+const folders = runsAllSetups ? sources.filter((name) => !needsBun.test(name)) : ["runtime"];
 const files = readdirSync(import.meta.dirname, { recursive: true, encoding: "utf8" })
   .map((name) => name.replaceAll("\\", "/"))
   .filter((name) => folders.includes(/^(?:long\/)?(\w+)\/.*_test\.ts$/.exec(name)?.[1] ?? ""));
