@@ -23,8 +23,8 @@ interface Scene {
   readonly sh: (line: string) => Promise<string>;
 }
 
-function onNode(body: (scene: Scene) => Promise<void>): Promise<void> {
-  return withSingleNode(({ endpoint }) =>
+function onNode(body: (scene: Scene) => Promise<void>, options: { readonly level?: 0 } = {}): Promise<void> {
+  return withSingleNode(options, ({ endpoint }) =>
     inTempDirectory(async (cwd) => {
       const PATH = `${dirname(binary)}:${process.env["PATH"] ?? ""}`;
       const env = { PATH, HOME: cwd, TMPDIR: cwd, PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "60s", TERM: "dumb" };
@@ -86,23 +86,26 @@ test("a missing key that is a prefix is reported with a command that works", () 
   }));
 
 test("get, ls, diff and revert take a time once history_age has raised the feature level", () =>
-  onNode(async ({ client, sh }) => {
-    await client.put("app/a", "old");
-    expect(await sh("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade\nexit 5$/);
-    expect(await sh("proa cluster set history_age=36h")).toContain("history_age=36h\n");
-    const at = new Date();
-    await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
-    await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
-    const inTokyo = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19).replace("T", " ");
-    const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
-    expect(await withTime("ls --values")).toBe("app/a\told\n");
-    expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
-    expect(await withTime("kv revert --prefix app/")).toBe(
-      `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
-    );
-    expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
-    expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
-  }));
+  onNode(
+    async ({ client, sh }) => {
+      await client.put("app/a", "old");
+      expect(await sh("proa get app/a --at 1m")).toMatch(/: proa cluster upgrade\nexit 5$/);
+      expect(await sh("proa cluster set history_age=36h")).toContain("history_age=36h\n");
+      const at = new Date();
+      await until("the next second", () => Promise.resolve(Date.now() >= at.getTime() - at.getMilliseconds() + 1050));
+      await client.txn({ then: ["app/a", "app/b"].map((put) => ({ put, value: "new" })) });
+      const inTokyo = new Date(at.getTime() + 9 * 3_600_000).toISOString().slice(0, 19).replace("T", " ");
+      const withTime = (line: string): Promise<string> => sh(`TZ=Asia/Tokyo proa ${line} --at '${inTokyo}'`);
+      expect(await withTime("ls --values")).toBe("app/a\told\n");
+      expect(await withTime("kv diff --prefix app/ --until now --keys-only -q")).toBe("~ app/a\n+ app/b\n");
+      expect(await withTime("kv revert --prefix app/")).toBe(
+        `reverting to ${inTokyo.replace(" ", "T")}+09:00 (revision 2)\nrestored 1 keys, deleted 1 rev=4\n`,
+      );
+      expect(await sh("proa get app/a --at 1h")).toMatch(/: proa kv get app\/a --rev 2\nexit 5$/);
+      expect(await sh("proa kv history app/a")).toBe("4\tput\told\n3\tput\tnew\n2\tput\told\n");
+    },
+    { level: 0 },
+  ));
 
 test("a revert to a time before the first write is rejected, and errors about times use the local zone", () =>
   onNode(async ({ client, sh }) => {
