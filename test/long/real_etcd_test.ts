@@ -126,10 +126,8 @@ test.skipIf(!hasEtcd)(
         theirs = await randomWatches(real, plan);
         for (const client of real) client.close();
       });
-    await Promise.all([
-      runOnEtcd(),
-      withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan))),
-    ]);
+    await runOnEtcd();
+    await withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan)));
     // On a busy machine, etcd sometimes omits prev_kv from the first event of a watch. Only etcd gets a second run.
     if (ours.join() !== theirs.join()) await runOnEtcd();
     expect(ours).toEqual(theirs);
