@@ -69,9 +69,7 @@ test("a file is replaced atomically, and a failure leaves no temporary file", as
     replaceFile(path, "new");
     expect(readFileSync(path, "utf8")).toBe("new");
     mkdirSync(join(directory, "occupied", "inside"), { recursive: true });
-    expect(() => {
-      replaceFile(join(directory, "occupied"), "text");
-    }).toThrow();
+    expect(() => replaceFile(join(directory, "occupied"), "text")).toThrow(/EISDIR|[Ii]s a directory/);
     expect(readdirSync(directory).sort()).toEqual(["file", "occupied"]);
   });
 });
