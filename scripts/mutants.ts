@@ -1,17 +1,18 @@
 /**
  * Plants each mutant in a copy of the sources, and reports how many seeds the simulator needs to find it. If no seed
- * fails, the tests of the protocol rules run against the mutant.
+ * fails, the tests of the protocol rules run against the mutant. A mutant that names a scenario runs only that test.
  *
  *     bun run mutants [--seeds MOST] [--jobs N] [WORD...]     those whose names contain a word; all without words
  *
  * Exits with 7 when a bug was not found.
  */
 import { spawn } from "node:child_process";
+import { dirname } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 import { mutants } from "./mutants/list.ts";
-import type { Mutant } from "./mutants/mutant.ts";
+import type { Mutant, Scenario } from "./mutants/mutant.ts";
 import { withMutant } from "./mutants/plant.ts";
 
 /** A bug may make a run that never ends. Milliseconds. */
@@ -31,6 +32,8 @@ type Outcome =
   | { readonly kind: "failedTest"; readonly seeds: number; readonly test: string }
   | { readonly kind: "survived"; readonly seeds: number }
   | { readonly kind: "broken"; readonly message: string };
+
+type Finished = [stdout: string, stderr: string, status: number | null];
 
 interface Options {
   readonly seedsMax: number;
@@ -53,6 +56,7 @@ async function main(): Promise<number> {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const begunAt = performance.now();
       const outcome = await withMutant(mutant, async (directory) => {
+        if (mutant.scenario !== undefined) return testScenario(directory, mutant.scenario);
         const simulated = await simulate(directory, options.seedsMax, mutant);
         return simulated.kind === "survived" && mutant.isWhole !== true
           ? testRules(directory, simulated.seeds)
@@ -90,10 +94,7 @@ function optionsOf(args: readonly string[]): Options | string {
   }
 }
 
-async function runBun(
-  directory: string,
-  args: readonly string[],
-): Promise<[stdout: string, stderr: string, status: number | null]> {
+async function runBun(directory: string, args: readonly string[]): Promise<Finished> {
   const child = spawn(process.execPath, args, {
     cwd: directory,
     stdio: ["ignore", "pipe", "pipe"],
@@ -103,8 +104,19 @@ async function runBun(
   return await Promise.all([text(child.stdout), text(child.stderr), ended]);
 }
 
+/** The scenario must pass on the original sources, and fail on the copy that has the bug. */
+async function testScenario(directory: string, { file, title }: Scenario): Promise<Outcome> {
+  const args = ["test", `--timeout=${patienceMs}`, `./${file}`, "-t", RegExp.escape(title)];
+  const [, original, status] = await runBun(dirname(import.meta.dirname), args);
+  if (status !== 0 || !/^ 1 pass$/m.test(original)) return { kind: "broken", message: original.trim() };
+  return outcomeOfTests(await runBun(directory, args), 0);
+}
+
 async function testRules(directory: string, seeds: number): Promise<Outcome> {
-  const [, stderr, status] = await runBun(directory, ["test", "--bail", `--timeout=${patienceMs}`, ...ruleTests]);
+  return outcomeOfTests(await runBun(directory, ["test", "--bail", `--timeout=${patienceMs}`, ...ruleTests]), seeds);
+}
+
+function outcomeOfTests([, stderr, status]: Finished, seeds: number): Outcome {
   if (status === 0) return { kind: "survived", seeds };
   const test = /^\(fail\) (.*)$/m.exec(stderr)?.[1];
   return test === undefined ? { kind: "broken", message: stderr.trim() } : { kind: "failedTest", seeds, test };
@@ -128,9 +140,9 @@ function describe(outcome: Outcome): string {
     case "found":
       return `found after ${outcome.seeds}: ${outcome.message}`;
     case "failedTest":
-      return `passed ${outcome.seeds} seeds, but failed the test ${outcome.test}`;
+      return `${outcome.seeds === 0 ? "" : `passed ${outcome.seeds} seeds, but `}failed the test ${outcome.test}`;
     case "survived":
-      return `NOT FOUND in ${outcome.seeds} seeds`;
+      return outcome.seeds === 0 ? "NOT FOUND by its scenario" : `NOT FOUND in ${outcome.seeds} seeds`;
     default:
       return `BROKEN: ${outcome.message}`;
   }

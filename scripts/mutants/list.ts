@@ -1,4 +1,4 @@
-/** All deliberate bugs, each of which the simulator must find. */
+/** All deliberate bugs, each of which the simulator or a test must find. */
 import { answersMutants } from "./answers.ts";
 import { datagramsMutants } from "./datagrams.ts";
 import { diskMutants } from "./disk.ts";
@@ -9,6 +9,7 @@ import { keyLeasesMutants } from "./key_leases.ts";
 import { leaseMutants } from "./leases.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
+import { regressionMutants } from "./regressions.ts";
 import { replicationMutants } from "./replication.ts";
 import { sessionsMutants } from "./sessions.ts";
 import { slicesMutants } from "./slices.ts";
@@ -33,5 +34,6 @@ export const mutants: readonly Mutant[] = [
   ...groupsMutants,
   ...historyMutants,
   ...keyLeasesMutants,
+  ...regressionMutants,
   ...wholeNodeMutants,
 ];

@@ -13,6 +13,14 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** Whether it is in a layer that only whole nodes run. */
   readonly isWhole?: boolean;
+  /** The test that must detect the bug, in place of the simulator. */
+  readonly scenario?: Scenario;
+}
+
+export interface Scenario {
+  readonly file: string;
+  /** A part of the title of exactly one test in the file. */
+  readonly title: string;
 }
 
 /** A bug of this name: all of the edits together. */

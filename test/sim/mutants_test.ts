@@ -23,3 +23,8 @@ test("every mutant has a unique name and changes the source", () => {
   const idle = mutants.filter(({ edits }) => edits.length === 0 || edits.some(({ find, replace }) => find === replace));
   expect(idle).toEqual([]);
 });
+
+test("every scenario that a mutant names exists", () => {
+  const scenarios = mutants.flatMap(({ scenario }) => scenario ?? []);
+  expect(scenarios.filter(({ file, title }) => !readFileSync(join(root, file), "utf8").includes(title))).toEqual([]);
+});

@@ -27,7 +27,7 @@ const stabilityTimeouts = 3;
  * deadline.
  */
 export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
-  const { plan, timeline, network, safety } = cluster;
+  const { plan, timeline, safety } = cluster;
   const random = streamOf(plan.seed, "liveness");
   const healedHosts = chooseHealthy(cluster, random);
   const reconnect = heal(cluster, healedHosts, random);
@@ -60,14 +60,19 @@ export function checkLiveness(cluster: Cluster, runUntil: RunUntil): void {
   const groups = [0, ...checkSpaces(healed, eventually)];
   eventually(() => healedHosts.every((host) => host.hasResponded(groups)), "requests are not answered");
   eventually(() => healthy.every((host) => host.disk.isIdle), "a disk has writes in flight");
-  // The datagram transport also holds old messages: for one lifetime in its queue and one more in retransmission.
-  if (plan.datagrams !== null) runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentTtlMs);
-  network.dropAll(); // a stale message could still end a term, through no fault of the leader
+  dropStaleMessages(cluster, runUntil);
   eventually(() => leaderOf(healthy) !== null, "there is no leader");
   const terms = new Map(cluster.up.map(({ id, state }) => [id, state.term]));
   checkTransfer(healed);
   eventually(() => leaderOf(healthy) !== null, "there is no leader");
   checkLeaderStability(healed, reconnect, terms);
+}
+
+/** A message from the time of the faults could still end a term, through no fault of the leader. */
+export function dropStaleMessages({ plan, timeline, network }: Cluster, runUntil: RunUntil): void {
+  // The datagram transport also holds old messages: for one lifetime in its queue and one more in retransmission.
+  if (plan.datagrams !== null) runUntil(() => false, timeline.now + 2 * plan.datagrams.limits.urgentTtlMs);
+  network.dropAll();
 }
 
 /** The time allowed for sending the largest snapshot, one chunk after the other. */

@@ -107,7 +107,7 @@ function runCluster(cluster: Cluster, run: { requests: RequestCounters; undecide
 const pollMs = 5;
 
 /** Advances time until `condition` holds. Returns false if `deadline` passes first. */
-function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis): boolean {
+export function runUntil(cluster: Cluster, condition: () => boolean, deadline: Millis): boolean {
   const { timeline } = cluster;
   while (!condition()) {
     if (timeline.now >= deadline) return false;

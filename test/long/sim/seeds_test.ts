@@ -8,37 +8,6 @@ import { surviveSeeds } from "../../sim/survive_seeds.ts";
 
 test("the simulation passes the first 4 seeds", () => surviveSeeds(1, 4), 300_000);
 
-test("seed 800127: a retransmitted pre-vote does not count against the healed cluster", () => {
-  expect(runSeed(800127).failure).toBe(null);
-});
-
-test("seed 13716: a new leader does not move its space to nodes that are down", () => {
-  expect(runSeed(13716).failure).toBe(null);
-});
-
-test("seed 29919: a node whose addition to a space was lost and then cancelled does not host the space", () => {
-  expect(runSeed(29919).failure).toBe(null);
-});
-
-test("seed 40900: a lease's TTL starts when the slice of the entry that renews it is applied", () => {
-  expect(runSeed(40900).failure).toBe(null);
-});
-
-test("seed 282: a condition on a range is not a read of its first key", () => {
-  expect(runSeed(282).failure).toBe(null);
-});
-
-test("seed 748: a stopping node responds to removals that are still being checked", () => {
-  expect(runSeed(748).failure).toBe(null);
-}, 60_000);
-
-test("simulated nodes with spaces exchange node heartbeats, without which a quiescent space never fails over", () => {
-  let pulses = 0;
-  const { failure } = runSeed(4233, { nodes: 3, clients: 1 }, (line) => (pulses += Number(line.includes("Pulse"))));
-  expect(failure).toBe(null);
-  expect(pulses).toBeGreaterThan(0);
-}, 60_000);
-
 test("a three-node cluster survives each fault on its own", () => {
   for (const fault of faultNames) {
     const { failure, requests, plan } = runSeed(7, { faults: [fault], nodes: 3, clients: 3, faultsMs: 1000 });

@@ -330,6 +330,18 @@ describe("node removal (rule G5)", () => {
     cluster.putIn(solo, "key", "again");
   });
 
+  test("is refused if the leader stops during the safety check", () => {
+    const cluster = new SpacesCluster({ nodes: 3 });
+    cluster.create("all");
+    const steps: string[] = [];
+    const change = { request: { kind: "remove", id: cluster.follower().id }, plan: false } as const;
+    const collectVoters = () => steps.push("check");
+    cluster.leader().changeClusterMembers({ ...change, collectVoters }, ({ kind }) => steps.push(kind));
+    cluster.until(() => steps.length > 0);
+    cluster.leader().stop();
+    expect(steps).toEqual(["check", "refused"]);
+  });
+
   test("must be retried if a space is created during the safety check", () => {
     const cluster = new SpacesCluster({ nodes: 3 });
     const { id } = cluster.follower();
@@ -363,6 +375,21 @@ test("a space leader makes no membership change while the default space is unava
   expect(cluster.node(from).status(pair)).toMatchObject({ role: "leader", members: { voters: [from, to] } });
   for (const id of others) cluster.start(id);
   cluster.until(() => cluster.node(to).status(pair).members.voters.length === 1);
+});
+
+test("a node whose addition to a space was lost and then cancelled does not host the space", () => {
+  const cluster = new SpacesCluster({ nodes: 4 });
+  const added = cluster.leader();
+  const voters = [1, 2, 3, 4].filter((id) => id !== added.id);
+  const group = cluster.create("a", voters);
+  const { id: lost } = cluster.leader(group);
+  for (const id of voters) cluster.network.block(lost, id);
+  cluster.changeSpaces({ kind: "change", id: group, voters: [1, 2, 3, 4] });
+  cluster.until(() => added.hosts(group));
+  cluster.crash(lost);
+  cluster.changeSpaces({ kind: "change", id: group, voters });
+  cluster.advance(5000);
+  expect([added.hasReplica(group), added.hosts(group)]).toEqual([true, false]);
 });
 
 describe("space leaders", () => {

@@ -1,0 +1,87 @@
+/** Mistakes that the simulator itself has made. Each has a mutant in scripts/mutants/regressions.ts. */
+import { expect, test } from "bun:test";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { dropStaleMessages } from "../../src/sim/checks/liveness.ts";
+import { operationsByKey } from "../../src/sim/checks/registers.ts";
+import type { DatagramPlan } from "../../src/sim/run/plan.ts";
+import { runUntil } from "../../src/sim/run/simulation.ts";
+import { drawPlan } from "../../src/sim/run/swarm.ts";
+import { Cluster } from "../../src/sim/world/cluster.ts";
+import { defaultLimits } from "../../src/store/groups/mod.ts";
+import { defaultDatagramLimits } from "../../src/transport/mod.ts";
+import * as wire from "../../src/wire/mod.ts";
+
+/** Three nodes with the default settings, and without clients or faults. */
+function newCluster(datagrams: DatagramPlan | null = null): Cluster {
+  const settings = { limits: defaultLimits, datagrams, delayMs: 1, writeMs: 0, turnMs: 0 };
+  const cluster = new Cluster({ ...drawPlan(1, { nodes: 3, faults: [] }), ...settings }, null, () => undefined);
+  cluster.start();
+  return cluster;
+}
+
+const settle = (cluster: Cluster) => runUntil(cluster, () => false, cluster.timeline.now + 5000);
+
+test("a message that awaits retransmission cannot end a term of the healed cluster", () => {
+  const cluster = newCluster({ path: { mtu: 1200, windowBytesMax: 50_000 }, limits: defaultDatagramLimits });
+  settle(cluster);
+  const leader = cluster.host(cluster.leader?.id ?? 0);
+  const link = { from: leader.id, to: (leader.id % 3) + 1 };
+  const reconnect = cluster.network.cuts.add([link]);
+  leader.node?.transferLeader(0, link.to, () => undefined);
+  runUntil(cluster, () => false, cluster.timeline.now + 5);
+  dropStaleMessages(cluster, (condition, deadline) => runUntil(cluster, condition, deadline));
+  reconnect();
+  settle(cluster);
+  expect(cluster.leader?.id).toBe(leader.id);
+});
+
+test("a quiescent space of simulated nodes replaces a silent leader", () => {
+  const cluster = newCluster();
+  settle(cluster);
+  const writer = new ByteWriter();
+  wire.writeLevel(writer, wire.featureLevels.spaces);
+  wire.writeSpaceChange(writer, { kind: "create", name: "a", founders: [1, 2, 3], voters: null, quotaBytes: 0 });
+  cluster.leader?.node?.write(0, { commands: writer.take(), count: 2 }, () => undefined);
+  settle(cluster);
+  const leaders = () => cluster.up.filter(({ node }) => node?.view(1).role === "leader");
+  leaders()[0]?.sleep();
+  settle(cluster);
+  expect(
+    leaders()
+      .map(({ isAsleep }) => isAsleep)
+      .sort(),
+  ).toEqual([false, true]);
+});
+
+test("the model counts a lease from the first slice of the entry that grants it", () => {
+  const { reference } = newCluster();
+  const apply = (command: wire.LeaseCommand, startedAt: number, endedAt: number): void => {
+    const writer = new ByteWriter();
+    wire.writePayloadHeader(writer, 0);
+    wire.writeLease(writer, command);
+    const entry = {
+      index: reference.appliedIndex + 1,
+      term: 1,
+      kind: "commands",
+      payload: writer.take(),
+      checksum: 0,
+    } as const;
+    reference.onApplying(entry, startedAt);
+    reference.apply(entry, endedAt);
+  };
+  apply({ kind: "grant", id: 7, ttlMs: 1000 }, 0, 500);
+  apply({ kind: "expire", id: 7, renewal: 1 }, 1000, 1000);
+  expect(reference.leaseCount).toBe(0);
+});
+
+test("a condition on a range is not a read of its first key", () => {
+  const { history, reference } = newCluster();
+  const onKey = { key: "a", target: "mod_revision", relation: "=", operand: 0 } as const;
+  const record = history.beginWrite([
+    { kind: "txn", conditions: [onKey, { ...onKey, key: "b", end: "d" }], then: [], else: [] },
+  ]);
+  const txn = { succeeded: true, operations: [] };
+  record.responses = [{ status: "ok", revision: 1, modRevision: 0, changed: 0, lease: null, txn }];
+  const reads = operationsByKey(history, ["a", "b"], reference);
+  expect([reads.get("a")?.length, reads.get("b")?.length]).toEqual([1, 0]);
+});
