@@ -1,22 +1,15 @@
 /** Checks of package.json that need no installation. */
 import { expect, test } from "bun:test";
-import { spawnSync } from "./helpers/child_process.ts";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, posix } from "node:path";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
-
-const root = dirname(dirname(fileURLToPath(import.meta.url)));
-
-interface Conditions {
-  readonly [condition: string]: string | Conditions;
-}
+import { readdirSync, readFileSync } from "node:fs";
+import { join, posix } from "node:path";
+import { nodeVersions } from "./helpers/node_builds.ts";
+import { serverConsumer } from "./long/consumers.ts";
+import { root, sourceOfEntry } from "./long/project.ts";
 
 interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
   readonly engines?: { readonly node?: string };
-  readonly exports: Readonly<Record<string, string | Conditions>>;
+  readonly exports: Readonly<Record<string, unknown>>;
   readonly bin: string;
   readonly files: readonly string[];
 }
@@ -32,18 +25,18 @@ test("every dependency supports the Node.js versions that the package supports",
   expect(newer).toEqual([]);
 });
 
-test("every entry point has an existing source file", () => {
-  const { exports, bin } = manifestOf(".");
-  const pathsOf = (entry: string | Conditions): string[] =>
-    typeof entry === "string" ? [entry] : Object.values(entry).flatMap(pathsOf);
-  const paths = pathsOf(exports).filter((path) => path !== "./package.json");
-  const sources = [bin, ...paths].map((path) =>
-    path.replace(/^\.\/(dist\/npm\/(cjs\/)?)?/, "").replace(/\.(js|d\.ts)$/, ".ts"),
-  );
-  expect(new Set(sources)).toEqual(
-    new Set(["cli/node.ts", "src/mod.ts", "src/connect.ts", "src/raft_library.ts", "src/raft_testing.ts"]),
-  );
-  expect(sources.filter((source) => !existsSync(join(root, source)))).toEqual([]);
+test("the test of the packed package calls every entry point, on the oldest supported Node.js", () => {
+  const called = Object.entries(serverConsumer.imports).filter(([name]) => serverConsumer.body.includes(`${name}.`));
+  expect(called.map(([, entry]) => entry)).toEqual(Object.keys(sourceOfEntry));
+  expect(manifestOf(".").bin).toBeString(); // one command, which has the name of the package
+  expect(manifestOf(".").engines?.node).toStartWith(`^${nodeVersions.oldestClient.replace(/\d+$/, "")}`);
+});
+
+test("all conditions of an entry point refer to the same source file", () => {
+  for (const [entry, source] of Object.entries(sourceOfEntry)) {
+    const conditions = JSON.stringify(manifestOf(".").exports[entry.replace("proa", ".")]);
+    expect(new Set(conditions.match(/src\/\w+/g)?.map((path) => `${path}.ts`))).toEqual(new Set([source]));
+  }
 });
 
 test("the package includes every file that its README and docs link to", () => {
@@ -59,9 +52,15 @@ test("the package includes every file that its README and docs link to", () => {
   expect(targets.filter((path) => !included.some((entry) => `${path}/`.startsWith(`${entry}/`)))).toEqual([]);
 });
 
-test("the client bundle is under 77 kB when minified and gzipped", () => {
-  const build = ["build", join(root, "src", "connect.ts"), "--target=node", "--minify"];
-  const { stdout } = spawnSync(process.execPath, build, { maxBuffer: 10_000_000 });
-  expect(stdout.length).toBeGreaterThan(10_000);
-  expect(gzipSync(stdout).length).toBeLessThan(77_000);
+test("a bundle of the client contains no code of a node, and no packages but ws and sorted-btree", async () => {
+  const { metafile } = await Bun.build({ entrypoints: [join(root, "src/connect.ts")], target: "node", metafile: true });
+  const files = Object.values(metafile?.outputs ?? {}).flatMap(({ inputs }) => Object.keys(inputs));
+  const allowed = [
+    /node_modules\/(ws|sorted-btree)\//,
+    /^src\/(connect\.ts|(client|lib|wire|api|host|net\/tls)\/)/,
+    /^src\/runtime\/(?!.*(sqlite|udp|tcp))/,
+    /^src\/demo\/(demo_services|paths)\.ts/, // finds a running demo
+  ];
+  expect(files).toContain("src/connect.ts");
+  expect(files.filter((file) => !allowed.some((pattern) => pattern.test(file)))).toEqual([]);
 });

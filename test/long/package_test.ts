@@ -88,7 +88,7 @@ interface Scene {
 }
 
 test.skipIf(obstacle !== null)(
-  `the npm package runs as a command and as CommonJS${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
+  `the npm package runs as a command, by import and by require${runsAllSetups ? ", in bundles and on every runtime" : ""}`,
   () =>
     withPackedPackage(async (packed) => {
       const nodes = {
@@ -97,7 +97,7 @@ test.skipIf(obstacle !== null)(
         recent: await nodeBuild(nodeVersions.recent),
       };
       const check = async (scene: Scene): Promise<void> => {
-        const checks = [commandRuns, commonJsRuns, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
+        const checks = [commandRuns, entryPointsRun, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
         const results = await Promise.allSettled(checks.map((check) => check(scene)));
         expect(results.flatMap((result) => (result.status === "rejected" ? String(result.reason) : []))).toEqual([]);
       };
@@ -180,15 +180,27 @@ async function bundlesRun({ project, nodes, runConsumer }: Scene): Promise<void>
 }
 
 /** Without `require` of ES modules, Node.js loads the CommonJS copy, as Jest does. */
-async function commonJsRuns({ project, nodes, runConsumer }: Scene): Promise<void> {
-  const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm", "cjs"));
-  const loadAll = `for (const path of ${JSON.stringify(modules)}) require(path);`;
-  writeFileSync(
-    join(project, "server.cjs"),
-    `${sourceOf(serverConsumer, "cjs")}${loadAll}main().then(() => console.log("done"));`,
-  );
-  const finished = await runConsumer(nodes.oldestNode, ["--no-experimental-require-module", "server.cjs"], project);
-  expect(finished).toEqual({ status: 0, stdout: "done\n", stderr: "" });
+async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<void> {
+  for (const [format, file, folder, load, ...flags] of [
+    ["esm", "consumer.mjs", "", "await import"],
+    ["cjs", "consumer.cjs", "cjs", "require", "--no-experimental-require-module"],
+  ] as const) {
+    const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm", folder));
+    for (const [node, consumer, paths] of [
+      [nodes.oldestNode, serverConsumer, modules],
+      [nodes.oldestClient, clientConsumer, []],
+      [nodes.oldestClient, { ...clientConsumer, imports: { proaClient: "proa" } }, []],
+    ] as const) {
+      const source = `${sourceOf(consumer, format)}
+        const required = process.getBuiltinModule("node:module").createRequire(process.argv[1]);
+        for (const entry of ${JSON.stringify(Object.values(consumer.imports))}) assert.equal(required(entry), ${load}(entry));
+        for (const path of ${JSON.stringify(paths)}) ${load}(path);
+        main().then(() => console.log("done"));`;
+      writeFileSync(join(project, file), source);
+      const finished = await runConsumer(node, [...flags, file], project);
+      expect(finished, `${node} ${file}`).toEqual({ status: 0, stdout: "done\n", stderr: "" });
+    }
+  }
 }
 
 /** Lazy imports fail only when a rarely used feature loads them, so this checks all of them. */
@@ -212,12 +224,9 @@ async function commandRuns({ project, nodes }: Scene): Promise<void> {
     9,
     `proa: error: Cannot run proa on Node.js ${nodeVersions.oldestClient}: it comes without SQLite`,
   ]);
-  const modules = modulesIn(join(project, "node_modules", "proa", "dist", "npm"));
-  writeFileSync(join(project, "all.js"), modules.map((path) => `import ${JSON.stringify(path)};\n`).join(""));
-  expect(await run(nodes.oldestNode, ["all.js"], { cwd: project })).toEqual({ status: 0, stdout: "", stderr: "" });
   for (const proa of [nodes.oldestNode, ...(runsAllSetups ? [nodes.recent] : [])].map(proaOn)) {
     try {
-      expect(await proa("demo", "up", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
+      expect(await proa("demo", "up", "--nodes", "1", "--timeout", "60s")).toMatchObject({ status: 0, stderr: "" });
       expect(withoutPortWarning(await proa("kv", "put", "a", "1"))).toEqual({
         status: 0,
         stdout: "ok rev=2\n",

@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import manifest from "../../package.json" with { type: "json" };
 import { installerEnvironment } from "../helpers/child_process.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -12,12 +13,12 @@ export const root = fileURLToPath(new URL("../..", import.meta.url));
 export const quiet = ["--no-audit", "--no-fund", "--loglevel=error", "--fetch-retries=0", "--prefer-offline"];
 export const npm = (args: readonly string[], cwd = root) => run("npm", args, { cwd, env: installerEnvironment });
 
-export const sourceOfEntry: Readonly<Record<string, string>> = {
-  proa: "src/mod.ts",
-  "proa/client": "src/connect.ts",
-  "proa/raft": "src/raft_library.ts",
-  "proa/raft/testing": "src/raft_testing.ts",
-};
+/** The source file of each entry point in package.json, such as `proa/client`. */
+export const sourceOfEntry: Readonly<Record<string, string>> = Object.fromEntries(
+  Object.entries(manifest.exports)
+    .filter(([path]) => path !== "./package.json")
+    .map(([path, entry]) => [join("proa", path), join(typeof entry === "string" ? entry : entry.import.bun)]),
+);
 
 /** Why the package cannot be tested; null where it can. */
 export async function obstacleToRegistry(): Promise<string | null> {
