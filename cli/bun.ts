@@ -6,4 +6,12 @@ import { bunRuntime } from "../src/runtime/bun.ts";
 const shortCommandMs = 200;
 setTimeout(() => Bun.unsafe.setJITPolicy(1), shortCommandMs).unref();
 
+// The tests find out from this file which commands and lazily loaded modules the executable has never run.
+const coverageFile = process.env["TEST_PROA_COVERAGE_FILE"];
+if (coverageFile !== undefined)
+  process.on("exit", (status) => {
+    const record = { args: process.argv.slice(2), status, modules: Object.keys(require.cache) };
+    process.getBuiltinModule("node:fs").appendFileSync(coverageFile, `${JSON.stringify(record)}\n`, { mode: 0o600 });
+  });
+
 await main(bunRuntime);

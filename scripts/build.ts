@@ -15,11 +15,12 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
+const metafile = join(dist, "proa.meta.json");
 /** How long to wait for another process that is building: a build takes about two seconds. */
 const lockTimeoutMs = 120_000;
 
@@ -29,7 +30,17 @@ export const packageVersion = readPackageVersion();
 /** Builds the executable if it is out of date, and returns its path. */
 export function buildBinary(): string {
   const outfile = join(dist, process.platform === "win32" ? "proa.exe" : "proa");
-  return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), make: () => compile({ target: null, outfile }) });
+  const make = (): void =>
+    runBuilder(outfile, (built) => [...compilerArguments(null, built), `--metafile=${metafile}`]);
+  return buildOnce({ outfile, stampFile: join(dist, "proa.inputs"), make });
+}
+
+/** The target of each `import()` in the executable, and the name of the chunk that it was compiled to. */
+export function lazyModules(): readonly { readonly source: string; readonly chunk: string }[] {
+  const { outputs } = JSON.parse(readFileSync(metafile, "utf8")) as Bun.BuildMetafile;
+  return Object.entries(outputs).flatMap(([path, { entryPoint }]) =>
+    entryPoint === undefined || !path.endsWith(".js") ? [] : { source: entryPoint, chunk: basename(path) },
+  );
 }
 
 /** Builds the bundle for Deno if it is out of date, and returns its path. */

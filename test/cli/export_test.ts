@@ -1,10 +1,6 @@
 /** `proa kv export` and `proa kv import` as processes against real nodes: binary data, a single revision and truncated input. */
 import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { cleanEnvironment, jsonObject, proa, proaCommand } from "./proa.ts";
@@ -118,39 +114,6 @@ test("a partial dump is imported with a warning, but cannot be used with --delet
     const imported = await kv(["import", "--prefix", "app/"], dump);
     expect([imported.status, imported.stderr]).toEqual([0, "warning: line 1: the dump holds 1 of 500 keys\n"]);
   }));
-
-test("the executable imports every format, and its own export in every format", () =>
-  withNode((_kv, client, env) =>
-    inTempDirectory(async (directory) => {
-      const kv = async (...args: string[]): Promise<void> => {
-        const options = { env: { ...cleanEnvironment, ...env } };
-        const { status, stderr } = await run(proaBinary(), ["kv", ...args, "-q"], options);
-        expect([args, status, stderr]).toEqual([args, 0, ""]);
-      };
-      const files = {
-        "a.properties": "a: ö",
-        "latin1.properties": Buffer.from("a=ö", "latin1"),
-        "a.yaml": "a: ö",
-        "a.toml": 'a = "ö"',
-        "a.ini": "a = ö",
-        "a.jsonc": '{"a": "ö", /* comment */}',
-        "a.env": "a=ö",
-        "a.csv": "key,value\na,ö",
-        "a.tsv": "key\tvalue\na\tö",
-        etcd: '{"kvs":[{"key":"YQ==","create_revision":2,"value":"w7Y="}]}',
-        consul: '[{"key":"a","flags":0,"value":"w7Y="}]',
-      };
-      for (const [name, content] of Object.entries(files)) writeFileSync(join(directory, name), content);
-      await client.put("source/a", "ö");
-      const formats = ["jsonl", "json", "yaml", "env", "dir"];
-      for (const format of formats)
-        await kv("export", join(directory, format), "--prefix", "source/", "--format", format);
-      for (const name of [...Object.keys(files), ...formats]) {
-        await kv("import", join(directory, name), "--prefix", `${name}/`);
-        expect([name, (await client.get(`${name}/a`))?.text]).toEqual([name, "ö"]);
-      }
-    }),
-  ));
 
 const noTerminal = missing(["script"]);
 

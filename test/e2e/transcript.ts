@@ -11,9 +11,15 @@
  * shell, in an empty directory. `UPDATE=1` writes what came into the file, where it is not as it says.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import process from "node:process";
+import { freePorts } from "../helpers/free_port.ts";
 import { type Finished, run } from "../helpers/run.ts";
+import { withS3Mock } from "../helpers/s3_mock.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { ProcessCluster } from "../cluster/process_cluster.ts";
+
+export const transcripts = ["verbs.txt", "other_verbs.txt", "routes.txt"];
 
 export interface Step {
   /** Its first line in the file, from 1. */
@@ -34,6 +40,27 @@ export function stepsOf(text: string): readonly Step[] {
     else if (line !== "" && !line.startsWith("#")) step?.expected.push(line);
   });
   return steps;
+}
+
+/** Plays a transcript of this folder with `program` as proa, against three nodes of it. Returns the deviations. */
+export async function play(name: string, program: readonly string[], variables = {}): Promise<readonly string[]> {
+  const cluster = await ProcessCluster.start(3, [], { programs: { 1: program, 2: program, 3: program } });
+  let found: readonly string[] = [];
+  await withS3Mock(({ endpoint }) =>
+    inTempDirectory(async (directory) => {
+      const [A, B, C, D] = (await freePorts(4)).map(String);
+      const env = {
+        PATH: [...program.map((path) => dirname(path)), process.env["PATH"]].join(":"),
+        ...{ PROA_ENDPOINTS: cluster.endpoints, JOIN: cluster.endpoints, URL: `http://${cluster.endpoint(1)}` },
+        ...{ HOME: directory, XDG_STATE_HOME: join(directory, "state"), LC_ALL: "C.UTF-8" },
+        BUCKET: `s3://backups/a?endpoint=${endpoint}`,
+        IDENTITY: join(import.meta.dirname, "../released/level_5/identity.txt"),
+        ...{ PROA_TIMEOUT: "30s", A, B, C, D, ...variables },
+      };
+      found = await deviations(join(import.meta.dirname, name), { directory, env });
+    }),
+  ).finally(() => cluster.stop());
+  return found;
 }
 
 /** Runs a transcript in `directory`. Returns, for each step that went another way, what it says and what came. */

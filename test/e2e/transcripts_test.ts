@@ -1,45 +1,51 @@
 /** The output and exit status of every subcommand in a shell, and of every route through curl. */
 import { expect, test } from "bun:test";
-import { dirname, join } from "node:path";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
+import { readFileSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { commands } from "../../cli/commands/index.ts";
+import { parseCommandLine } from "../../cli/parser/command_line.ts";
+import { lazyModules } from "../../scripts/build.ts";
 import { proaBinary } from "../helpers/binary.ts";
-import { freePorts } from "../helpers/free_port.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { withCluster } from "../cluster/process_cluster.ts";
-import { deviations } from "./transcript.ts";
+import { play, transcripts } from "./transcript.ts";
 
 const binary = proaBinary();
-const folder = dirname(fileURLToPath(import.meta.url));
 
-/** What the transcript says and what came, where that is not the same. */
-async function played(name: string, nodes: number): Promise<readonly string[]> {
-  let found: readonly string[] = [];
-  await withCluster(
-    (cluster) =>
-      inTempDirectory(async (directory) => {
-        const [A, B, C, D] = (await freePorts(4)).map(String);
-        const { endpoints } = cluster;
-        const PATH = `${dirname(binary)}:${process.env["PATH"] ?? ""}`;
-        const env = {
-          PATH,
-          PROA_TIMEOUT: "30s",
-          PROA_ENDPOINTS: endpoints,
-          JOIN: endpoints,
-          URL: `http://${cluster.endpoint(1)}`,
-        };
-        const home = { HOME: directory, XDG_STATE_HOME: join(directory, "state"), LC_ALL: "C.UTF-8" };
-        found = await deviations(join(folder, name), { directory, env: { ...env, ...home, A, B, C, D } });
-      }),
-    nodes,
-  );
-  return found;
+/** The executable contains these modules but cannot load them: Bun has its own bcrypt, and only the library has `backup()`. */
+const unreachable = ["node_modules/bcryptjs/index.js", "src/client/backup_download.ts"];
+/** The AWS SDK loads its credential providers itself. */
+const sdkModule = /^node_modules\/@(aws-sdk|smithy)\//;
+const formatOptions: Readonly<Record<string, string>> = { "kv import": "from", "kv export": "format" };
+
+test(
+  "the transcripts hold, and run every command, format and lazily loaded module of the executable",
+  () =>
+    inTempDirectory(async (directory) => {
+      const env = { TEST_PROA_COVERAGE_FILE: join(directory, "coverage") };
+      const deviations = await Promise.all(transcripts.map((name) => play(name, [binary], env)));
+      expect(deviations.flat()).toEqual([]);
+      if (basename(dirname(binary)) !== "dist") return; // PROA_E2E_PROGRAM has replaced the executable
+      const covered = new Set(readFileSync(env.TEST_PROA_COVERAGE_FILE, "utf8").trim().split("\n").flatMap(coveredBy));
+      const uses = commands.flatMap(({ path, options }) => {
+        const name = path.join(" ");
+        return [name, ...(options[formatOptions[name] ?? ""]?.words ?? []).map((format) => `${name} ${format}`)];
+      });
+      expect(uses).toEqual(expect.arrayContaining(["kv import properties", "kv export yaml"]));
+      const unloaded = lazyModules().flatMap(({ source, chunk }) =>
+        covered.has(chunk) || sdkModule.test(source) ? [] : source,
+      );
+      const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.sort()];
+      expect(untested, "add a step for each to test/e2e/other_verbs.txt").toEqual(unreachable);
+    }),
+  480_000,
+);
+
+/** The chunks that a process loaded and, if it succeeded or served until SIGTERM, its command and format. */
+function coveredBy(line: string): readonly string[] {
+  const { args, status, modules } = JSON.parse(line) as { args: string[]; status: number; modules: string[] };
+  const chunks = modules.map((path) => basename(path));
+  const invocation = status === 0 || status === 143 ? parseCommandLine(args, commands) : null;
+  if (invocation?.kind !== "run") return chunks;
+  const name = invocation.command.path.join(" ");
+  return [...chunks, name, `${name} ${String(invocation.input.options[formatOptions[name] ?? ""])}`];
 }
-
-test("every subcommand behaves as recorded in test/e2e/verbs.txt", async () => {
-  expect(await played("verbs.txt", 3)).toEqual([]);
-}, 240_000);
-
-test("every route responds as recorded in test/e2e/routes.txt", async () => {
-  expect(await played("routes.txt", 3)).toEqual([]);
-}, 240_000);

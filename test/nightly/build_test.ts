@@ -88,7 +88,12 @@ test(
       fs.writeFileSync(join(home, "src", "other.ts"), "// changed");
       await build();
       expect(await saidBy(home)).toEqual({ ...silent, version: `9.8.7+${revision}.dirty` });
-      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.inputs"]);
+      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([
+        ".build-lock",
+        "proa",
+        "proa.inputs",
+        "proa.meta.json",
+      ]);
     }),
   60_000,
 );
@@ -140,7 +145,7 @@ test(
         expect(failed.stderr).toContain("./missing.ts");
       }
       expect(inodeOf(home)).toBe(before);
-      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa"]);
+      expect(fs.readdirSync(join(home, "dist")).sort()).toEqual([".build-lock", "proa", "proa.meta.json"]);
     }),
   60_000,
 );

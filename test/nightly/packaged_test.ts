@@ -1,37 +1,26 @@
 /** The packed npm package on the oldest supported versions of Node.js: every command and bundle, Jest and the linters. */
 import { expect, test } from "bun:test";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import process from "node:process";
-import { commands } from "../../cli/commands/index.ts";
-import { ProcessCluster } from "../cluster/process_cluster.ts";
-import { deviations, stepsOf } from "../e2e/transcript.ts";
-import { freePorts } from "../helpers/free_port.ts";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { play, transcripts } from "../e2e/transcript.ts";
 import { nodeBuild, nodeVersions } from "../helpers/node_builds.ts";
 import { run } from "../helpers/run.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { clientConsumer, expectBundleToRun, serverConsumer, sourceOf, withConsumerServers } from "../long/consumers.ts";
-import { inProject, modulesIn, obstacleToRegistry, root, withPackedPackage } from "../long/project.ts";
+import { inProject, modulesIn, obstacleToRegistry, withPackedPackage } from "../long/project.ts";
 
 const obstacle = missing(["micromamba"]) ?? (await obstacleToRegistry());
-const transcripts = [join(root, "test", "e2e", "verbs.txt"), join(root, "test", "nightly", "other_verbs.txt")];
-
-test("the transcripts contain every command", () => {
-  const steps = transcripts.flatMap((path) => stepsOf(readFileSync(path, "utf8")));
-  const text = steps.map(({ command }) => command).join("\n");
-  const names = commands.map(({ path }) => path.join(" "));
-  expect(names.filter((name) => !new RegExp(`\\bproa ${name}\\b`).test(text))).toEqual([]);
-});
 
 test.skipIf(obstacle !== null)(
   `every command runs on Node.js ${nodeVersions.oldestNode}${leftOut(obstacle)}`,
   () =>
     inPackedProject(async (project) => {
       const node = await nodeBuild(nodeVersions.oldestNode);
-      const found = [];
-      for (const path of transcripts) found.push(...(await play(path, node, join(project, "node_modules", ".bin"))));
-      expect(found).toEqual([]);
+      const proa = join(project, "node_modules", ".bin", "proa");
+      for (const name of transcripts) expect(await play(name, [node, proa])).toEqual([]);
+      const saved = join(project, "saved.zst");
+      writeFileSync(saved, Buffer.from("28b52ffd", "hex"));
+      expect((await run(node, [proa, "backup", "info", saved])).stderr).toContain("Node.js 22.15 or newer");
     }),
   1_800_000,
 );
@@ -112,25 +101,4 @@ function inPackedProject(
   tools: readonly string[] = [],
 ): Promise<void> {
   return withPackedPackage((packed) => inProject(packed, (project) => use(project, packed), tools));
-}
-
-/** Plays a transcript with the `proa` in `bin`, against three nodes that run the same program. */
-async function play(transcript: string, node: string, bin: string): Promise<readonly string[]> {
-  const program = [node, join(bin, "proa")];
-  const cluster = await ProcessCluster.start(3, [], { programs: { 1: program, 2: program, 3: program } });
-  try {
-    const [A, B, C, D] = (await freePorts(4)).map(String);
-    let found: readonly string[] = [];
-    await inTempDirectory(async (directory) => {
-      const env = {
-        PATH: `${bin}:${dirname(node)}:${process.env["PATH"] ?? ""}`,
-        ...{ PROA_TIMEOUT: "30s", PROA_ENDPOINTS: cluster.endpoints, JOIN: cluster.endpoints, A, B, C, D },
-        ...{ HOME: directory, XDG_STATE_HOME: join(directory, "state"), LC_ALL: "C.UTF-8" },
-      };
-      found = await deviations(transcript, { directory, env });
-    });
-    return found;
-  } finally {
-    await cluster.stop();
-  }
 }
