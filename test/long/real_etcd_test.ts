@@ -1,5 +1,7 @@
 /** Compares this API of etcd with etcd itself, where it is installed: by the tests of the API, and by random requests. */
 import { spawn, spawnSync } from "../helpers/child_process.ts";
+import { readFileSync } from "node:fs";
+import type { GrpcError } from "../../src/net/http2/mod.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import process from "node:process";
 import { expect, test } from "bun:test";
@@ -15,19 +17,10 @@ import { randomWatches } from "../protocols/etcd/random_watches.ts";
 
 const version = spawnSync("etcd", ["--version"], { encoding: "utf8" });
 const hasEtcd = version.status === 0;
-/** The JSON gateway of etcd 3.4 responds differently from later versions. */
-const gateway = hasEtcd && version.stdout.includes("Version: 3.4.") ? [] : ["gateway"];
-/**
- * All share one etcd. A test of users that fails may leave it with users, and then each after it waits for its limit of time: where all long
- * tests run beside it, those stay out.
- */
-const files = [
-  "kv",
-  "txn",
-  "lease",
-  "watch",
-  ...(process.env["CI"] === "true" ? [] : ["auth", "maintenance", ...gateway]),
-];
+/** Debian's etcd 3.4 loses the deletes of the compacted revision, and its JSON gateway differs from later versions. */
+const isOld = hasEtcd && version.stdout.includes("Version: 3.4.");
+const files = ["kv", "txn", "lease", "watch", "auth", "maintenance", ...(isOld ? [] : ["gateway"])];
+const seed = Number(process.env["SEED"] ?? 1);
 
 /** Runs `use` with the client ports of an empty etcd cluster. */
 function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>): Promise<void> {
@@ -40,7 +33,7 @@ function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>):
       spawn(
         "etcd",
         [
-          `--name=${name}`,
+          ...[`--name=${name}`, "--bcrypt-cost=4", "--unsafe-no-fsync"],
           `--data-dir=${directory}/${name}`,
           `--initial-cluster=${cluster}`,
           `--listen-client-urls=${url(at)}`,
@@ -67,14 +60,25 @@ function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>):
 }
 
 test.skipIf(!hasEtcd)(
-  "etcd passes the tests of its API",
+  "etcd passes the tests of its API, with the same error codes and messages",
   () =>
     withRealEtcd(1, async (port) => {
-      const env = { REAL_ETCD_PORT: String(port) };
-      const paths = files.map((name) => `test/protocols/etcd/${name}_test.ts`);
-      const { status, stderr } = await run(process.execPath, ["test", "--timeout", "30000", ...paths], { env });
-      expect(stderr).toContain(" 0 fail");
-      expect(status).toBe(0);
+      const paths = files.map((name) => `./test/protocols/etcd/${name}_test.ts`);
+      const source = paths.map((path) => readFileSync(path, "utf8")).join("");
+      const titles = [...source.matchAll(/"(.+)",\s+\(\) =>\s+onEtcd\(/g)].map(([, title = ""]) =>
+        RegExp.escape(title),
+      );
+      const errorsOn = async (REAL_ETCD_PORT: string): Promise<readonly string[]> => {
+        const args = ["test", "--bail", "--timeout=60000", "-t", titles.join("|"), ...paths];
+        const { stdout, stderr } = await run(process.execPath, args, {
+          env: { REAL_ETCD_PORT, PRINT_ETCD_ERRORS: "1" },
+        });
+        expect(stderr).toContain(` ${source.split("onEtcd(").length - 1} pass`);
+        return stdout.split("\n");
+      };
+      const [ours, theirs] = await Promise.all([errorsOn("0"), errorsOn(String(port))]);
+      expect(ours).toEqual(theirs);
+      expect(ours).toContain("etcdserverpb.KV/Put 7 etcdserver: permission denied");
     }),
   120_000,
 );
@@ -92,14 +96,11 @@ test.skipIf(!hasEtcd)(
               TTL: 900,
               ID,
             });
-        const seed = Number(process.env["SEED"] ?? 1);
         const requests = new RandomRequests(seed, leases);
-        for (let count = 0; count < (runsAllSetups ? 5000 : 1500); count++) {
+        for (let count = 0; count < (runsAllSetups ? 5000 : 1000); count++) {
           const call = requests.next();
-          const [theirs, own] = [await answerTo(real, call), await answerTo(ours, call)];
-          // Of several things that are wrong with a request either names the one that it sees first.
-          if (theirs !== own && !(theirs.startsWith("error") && own.startsWith("error")))
-            throw new Error(`SEED=${seed}: ${call.path} ${textOf(call)}\netcd: ${theirs}\nours: ${own}`);
+          const [theirs, own] = await Promise.all([answerTo(real, call), answerTo(ours, call)]);
+          expect(own, `SEED=${seed}: ${call.path} ${textOf(call)}`).toBe(theirs);
           requests.revision = Math.max(requests.revision, Number(/"revision":"(\d+)"/.exec(own)?.[1] ?? 0));
         }
         real.close();
@@ -111,26 +112,15 @@ test.skipIf(!hasEtcd)(
 test.skipIf(!hasEtcd)(
   "random watches on three nodes with users behave as with etcd",
   async () => {
-    // Debian's etcd 3.4 loses the deletes of the compacted revision.
-    const startsAtCompacted = !String(spawnSync("etcd", ["--version"]).stdout).includes("Version: 3.4");
-    const plan = {
-      seed: Number(process.env["SEED"] ?? 1),
-      rounds: Number(process.env["ROUNDS"] ?? 60),
-      startsAtCompacted,
-    };
+    const rounds = Number(process.env["ROUNDS"] ?? (runsAllSetups ? 200 : 25));
+    const plan = { seed, rounds, startsAtCompacted: !isOld };
     let ours: readonly string[] = [];
-    let theirs: readonly string[] = [];
-    const runOnEtcd = (): Promise<void> =>
-      withRealEtcd(3, async (...ports) => {
-        const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
-        theirs = await randomWatches(real, plan);
-        for (const client of real) client.close();
-      });
-    await runOnEtcd();
     await withEtcdCluster(async (_, { clients }) => void (ours = await randomWatches(clients, plan)));
-    // On a busy machine, etcd sometimes omits prev_kv from the first event of a watch. Only etcd gets a second run.
-    if (ours.join() !== theirs.join()) await runOnEtcd();
-    expect(ours).toEqual(theirs);
+    await withRealEtcd(3, async (...ports) => {
+      const real = await Promise.all(ports.map((port) => EtcdClient.connect(port)));
+      expect(ours).toEqual(await randomWatches(real, { ...plan, isEtcd: true }));
+      for (const client of real) client.close();
+    });
     for (const kind of ["DELETE", "prev_kv", "compacted", "PermissionDenied", "progress"])
       expect(ours.join()).toContain(kind);
   },
@@ -148,6 +138,6 @@ async function answerTo(client: EtcdClient, { path, types, request }: RandomCall
     const text = JSON.stringify(jsonOfMessage(types[1], answer));
     return text.replaceAll(/"(cluster_id|member_id|raft_term)":"-?\d+",?/g, "").replaceAll(",}", "}");
   } catch (error) {
-    return `error ${String(error)}`;
+    return `error ${(error as GrpcError).code} ${String(error)}`;
   }
 }

@@ -36,7 +36,9 @@ export class EtcdClient {
     types: readonly [MessageType<Q>, MessageType<S>],
     request: Request<Q>,
   ): Promise<MessageOf<MessageType<S>>> {
-    return decodeMessage(types[1], await this.grpc.call(`/${path}`, bytesOf(types[0], request)));
+    const response = this.grpc.call(`/${path}`, bytesOf(types[0], request));
+    if (process.env["PRINT_ETCD_ERRORS"]) response.catch(({ code, message }) => console.log(path, code, message));
+    return decodeMessage(types[1], await response);
   }
 
   open<Q extends Fields, S extends Fields>(

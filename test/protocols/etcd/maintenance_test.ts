@@ -1,5 +1,6 @@
 /** etcd's Maintenance and Cluster services. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
+import { freePort } from "../../helpers/free_port.ts";
 import {
   HashKVRequest,
   HashKVResponse,
@@ -67,7 +68,7 @@ test("MoveLeader and member changes reject unknown members and invalid peer URLs
 
 test("an unstarted learner has no name, cannot be promoted, and can be removed only once", () =>
   onEtcd(async (client) => {
-    const request = { peerURLs: ["http://127.0.0.1:7777"], isLearner: true };
+    const request = { peerURLs: [`http://127.0.0.1:${await freePort()}`], isLearner: true };
     const { member } = await client.call(
       "etcdserverpb.Cluster/MemberAdd",
       [MemberAddRequest, MemberAddResponse],

@@ -38,13 +38,16 @@ export class RandomRequests {
   revision = 1;
   private readonly random: ReturnType<typeof seededRandom>;
   private readonly leases: readonly number[];
+  /** Such a request has no other error that depends on the state, because etcd and proa check in different orders. */
+  private mayUseMissingLease = false;
 
   constructor(seed: number, leases: readonly number[]) {
     this.random = seededRandom(seed);
-    this.leases = [0, 0, 0, ...leases, 4242];
+    this.leases = [0, 0, 0, ...leases];
   }
 
   next(): RandomCall {
+    this.mayUseMissingLease = this.isOneOf(6);
     const [method, types, request] = this.call();
     return { path: `etcdserverpb.KV/${method}`, types, request };
   }
@@ -83,7 +86,7 @@ export class RandomRequests {
     return {
       ...this.keyRange(),
       limit: this.pick([0, 0, 1, 2, 3]),
-      revision: this.near(),
+      revision: this.mayUseMissingLease ? 0 : this.near(),
       sort_order: this.pick([0, 0, 1, 2]),
       sort_target: this.random.integer(0, 4),
       keys_only: this.isOneOf(4),
@@ -95,9 +98,11 @@ export class RandomRequests {
   }
 
   private put(isInner = false): PutRequest {
-    const [ignore_value, ignore_lease] = this.pick([[true, false] as const, [false, true] as const, ...noneKept]);
+    const kept = this.mayUseMissingLease ? "" : this.pick(["value", "lease", "", "", ""]);
+    const leases = this.mayUseMissingLease ? [0, 4242] : this.leases;
+    const [ignore_value, ignore_lease] = [kept === "value", kept === "lease"];
     const value = ignore_value && !this.isOneOf(6) ? "" : this.pick(values);
-    const lease = ignore_value || (ignore_lease && !this.isOneOf(6)) ? 0 : this.pick(this.leases);
+    const lease = ignore_value || (ignore_lease && !this.isOneOf(6)) ? 0 : this.pick(leases);
     const key = bytes(this.pick(isInner ? keys.filter((one) => one !== deletedInside) : keys));
     return { key, value: bytes(value), lease, prev_kv: this.isOneOf(2), ignore_value, ignore_lease };
   }
@@ -134,5 +139,3 @@ export class RandomRequests {
     return { ...noOperation, request_txn: this.txn(depth + 1) };
   }
 }
-
-const noneKept = Array.from({ length: 3 }, () => [false, false] as const);

@@ -6,6 +6,9 @@ import {
   CompactionRequest,
   CompactionResponse,
   Event,
+  type KeyValue,
+  RangeRequest,
+  RangeResponse,
   type WatchCreateRequest,
   WatchRequest,
   WatchResponse,
@@ -29,7 +32,7 @@ const ranges = [
 /** Returns a transcript that does not depend on timing or on how events are grouped into responses. */
 export async function randomWatches(
   nodes: readonly EtcdClient[],
-  plan: { readonly seed: number; readonly rounds: number; readonly startsAtCompacted: boolean },
+  plan: Readonly<{ seed: number; rounds: number; startsAtCompacted: boolean; isEtcd?: true }>,
 ): Promise<readonly string[]> {
   const random = seededRandom(plan.seed);
   const pick = <T>(list: readonly T[]): T => list[random.integer(0, list.length - 1)] as T;
@@ -41,7 +44,7 @@ export async function randomWatches(
     () => remove(pick(roots), pick(keys), pick([null, "z"])),
     (value: string) => txn(pick(roots), { then: [opPut("f", value), opDelete("b", "d"), opPut("a", value)] }),
   ];
-  const watcher = new Watcher(pick(users));
+  const watcher = new Watcher(pick(users), plan.isEtcd);
   let compacted = 0;
   const compact = async (revision: number): Promise<void> => {
     if (revision <= Math.max(1, compacted)) return;
@@ -90,7 +93,10 @@ class Watcher {
   private readonly creating: number[] = [];
   private stream: EtcdStream<(typeof WatchRequest)["fields"], (typeof WatchResponse)["fields"]>;
 
-  constructor(private client: EtcdClient) {
+  constructor(
+    private client: EtcdClient,
+    private readonly isEtcd = false,
+  ) {
     this.stream = client.open("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   }
 
@@ -119,7 +125,8 @@ class Watcher {
       if (watch === undefined && canceled) continue; // The confirmation of the cancel request below.
       assert(watch !== undefined, "response for an unknown watch");
       for (const event of events) {
-        lines.push([id, JSON.stringify(jsonOfMessage(Event, event))]);
+        const prev_kv = event.prev_kv ?? (this.isEtcd && watch.prev_kv ? await this.previousOf(event.kv) : null);
+        lines.push([id, JSON.stringify(jsonOfMessage(Event, { ...event, prev_kv }))]);
         watch.start_revision = (event.kv?.mod_revision ?? 0) + 1;
       }
       if (!canceled) continue;
@@ -128,6 +135,13 @@ class Watcher {
       this.stream.send({ cancel_request: { watch_id: id } }); // Until then etcd counts the watch as unsynced.
     }
     for (const [id, line] of lines.sort(([a], [b]) => a - b)) this.transcript.push(`watch ${id}: ${line}`);
+  }
+
+  /** On a busy machine, etcd can omit `prev_kv` from the first events of a watch. Null if that version is compacted. */
+  private async previousOf(kv: KeyValue | null): Promise<KeyValue | null> {
+    const request = { key: kv?.key ?? bytes(""), revision: (kv?.mod_revision ?? 0) - 1 };
+    const response = this.client.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse], request);
+    return (await response.catch(() => null))?.kvs[0] ?? null;
   }
 
   async requestProgress(): Promise<void> {
