@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { createHash } from "node:crypto";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { cleanEnvironment, jsonObject, proa, proaCommand } from "./proa.ts";
+import { jsonObject, proa, proaCommand } from "./proa.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
@@ -121,7 +121,7 @@ test.skipIf(noTerminal !== null)(`export escapes control characters only on a te
   withNode(async (kv, client, env) => {
     const onTerminal = async (args: string): Promise<string> => {
       const command = `${proaCommand.map(quoteWord).join(" ")} kv export ${args}`;
-      const { stdout } = await run("script", ["-qc", command, "/dev/null"], { env: { ...cleanEnvironment, ...env } });
+      const { stdout } = await run("script", ["-qc", command, "/dev/null"], { env });
       expect(stdout).not.toMatch(/[^\P{Cc}\r\n]|\u202e/u);
       return stdout;
     };

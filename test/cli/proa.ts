@@ -1,6 +1,5 @@
 /** Runs the command line on the runtime that runs the tests. */
 import { dirname, join } from "node:path";
-import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
@@ -20,21 +19,13 @@ export const proaCommand: readonly [string, ...string[]] = onBun
   ? [(await import("../helpers/binary.ts")).proaBinary()]
   : sourceCommand;
 
-/** What runs without a demo and without settings of whoever runs the tests. */
-export const cleanEnvironment: Readonly<Record<string, string | undefined>> = {
-  PATH: process.env["PATH"],
-  DENO_DIR: process.env["DENO_DIR"],
-  AWS_EC2_METADATA_DISABLED: "true",
-  XDG_STATE_HOME: "/nonexistent",
-};
-
 /** The end of `proa` with `args`. */
 export function proa(
   args: readonly string[],
   options: { readonly env?: Readonly<Record<string, string>>; readonly stdin?: string } = {},
 ): Promise<Finished> {
   const [program, ...before] = proaCommand;
-  return run(program, [...before, ...args], { ...options, env: { ...cleanEnvironment, ...options.env } });
+  return run(program, [...before, ...args], options);
 }
 
 /** The object that `text` is in JSON. */

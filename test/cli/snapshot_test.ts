@@ -10,7 +10,7 @@ import { nodeHeaders } from "../client/foreign_server.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { cleanEnvironment, jsonError, jsonObject, proa, proaCommand } from "./proa.ts";
+import { jsonError, jsonObject, proa, proaCommand } from "./proa.ts";
 
 /** The bytes of a saved snapshot, whose image is none. */
 function savedBytes(): Uint8Array {
@@ -151,7 +151,6 @@ test("save writes to pipes and devices without replacing them", () =>
       const shell = (script: string): Promise<Finished> =>
         run("/bin/sh", ["-c", script, "sh", ...proaCommand, "snapshot", "save", "-e", endpoint], {
           cwd: directory,
-          env: cleanEnvironment,
         });
       const says = (to: string): string => `saved revision 41, 7 keys, 5000 bytes${to}\n`;
       const arrived = (name: string): number => Buffer.compare(readFileSync(join(directory, name)), savedBytes());
@@ -171,7 +170,6 @@ test("save does not replace a device, or a pipe that has no reader", () =>
       const shell = (script: string): Promise<Finished> =>
         run("/bin/sh", ["-c", script, "sh", ...proaCommand, "snapshot", "save", "-e", endpoint], {
           cwd: directory,
-          env: cleanEnvironment,
         });
       expect((await shell("mkfifo pipe")).status).toBe(0);
       expect((await shell('"$@" /dev/null && test -c /dev/null')).status).toBe(0);

@@ -1,6 +1,6 @@
 /** `--timeout` stops commands that would run or wait forever, and reports the timeout. */
 import { expect, test } from "bun:test";
-import { cleanEnvironment, jsonError, proaCommand } from "./proa.ts";
+import { jsonError, proaCommand } from "./proa.ts";
 import { desertedEndpoint } from "../client/foreign_server.ts";
 import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
@@ -12,7 +12,7 @@ async function ended(args: readonly string[]): Promise<Finished> {
   const finished: Finished[] = [];
   await inTempDirectory(async (cwd) => {
     const idle = 'mkfifo idle && exec 3<>idle && "$@" <idle';
-    finished.push(await run("sh", ["-c", idle, "sh", ...proaCommand, ...args], { cwd, env: cleanEnvironment }));
+    finished.push(await run("sh", ["-c", idle, "sh", ...proaCommand, ...args], { cwd }));
   });
   const [end] = finished;
   if (end === undefined) throw new Error("it did not end");
@@ -38,7 +38,6 @@ test("a stalled stdout reader does not block a command beyond its timeout", () =
         const args = [...line.split(" "), "--timeout", "1s", "-e", endpoint];
         const { status, stderr } = await run("sh", ["-c", full, "sh", ...proaCommand, ...args], {
           cwd,
-          env: cleanEnvironment,
         });
         expect([line, status, stderr]).toEqual([
           line,

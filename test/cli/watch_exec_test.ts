@@ -9,7 +9,7 @@ import { run } from "../helpers/run.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
-import { cleanEnvironment, jsonObject, proaCommand } from "./proa.ts";
+import { jsonObject, proaCommand } from "./proa.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
 
 const [program, ...before] = proaCommand;
@@ -28,7 +28,7 @@ function withNode(use: (world: World) => Promise<void>): Promise<void> {
     await inTempDirectory(async (directory) => {
       mkdirSync(join(directory, "tmp"));
       const foreign = { PROA_VALUE: "foreign", PROA_VALUE_FILE: "/etc/hostname", PROA_KEY: "foreign" };
-      const env = { ...cleanEnvironment, ...foreign, PROA_ENDPOINTS: endpoint, TMPDIR: join(directory, "tmp") };
+      const env = { ...foreign, PROA_ENDPOINTS: endpoint, TMPDIR: join(directory, "tmp") };
       await use({
         client,
         directory,

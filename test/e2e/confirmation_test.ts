@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { retentionQuestion } from "../../cli/commands/cluster/setting_text.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
-import { cleanEnvironment, proa, proaCommand } from "../cli/proa.ts";
+import { proa, proaCommand } from "../cli/proa.ts";
 import { report } from "../cli/reports.ts";
 import { foreignNode, ok, withServers } from "../client/foreign_server.ts";
 import { proaBinary } from "../helpers/binary.ts";
@@ -131,10 +131,7 @@ function nodeAtLevel(level: { readonly known: number; readonly agreed: number })
 test.skipIf(noTerminal !== null)(`cluster upgrade does not ask if a member is down${leftOut(noTerminal)}`, () =>
   withServers([nodeAtLevel({ known: 6, agreed: 4 })], async ({ endpoint }) => {
     const command = quoteLine([...proaCommand, "cluster", "upgrade", "-e", endpoint]);
-    const { stdout } = await run("script", ["-qec", "exec sh -i", "/dev/null"], {
-      env: cleanEnvironment,
-      stdin: `${command}; exit\nn\n`,
-    });
+    const { stdout } = await run("script", ["-qec", "exec sh -i", "/dev/null"], { stdin: `${command}; exit\nn\n` });
     expect(stdout).toContain("no response at node 2");
   }),
 );

@@ -3,7 +3,6 @@ import { expect } from "bun:test";
 import { build, type Plugin } from "esbuild";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import { startNode } from "../../src/mod.ts";
 import { readSigner, writeCa, writeCertificate } from "../../src/net/tls/ca_files.ts";
 import { freePorts } from "../helpers/free_port.ts";
@@ -150,7 +149,6 @@ export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<v
     // The SDK loads its reader for this file only when it sends the first request.
     const credentials = join(directory, "credentials");
     writeFileSync(credentials, "[default]\naws_access_key_id = id\naws_secret_access_key = secret\n");
-    const env = { PATH: process.env["PATH"], HOME: directory, AWS_EC2_METADATA_DISABLED: "true" };
     await withS3Mock(({ endpoint }) =>
       use(async (node, args, cwd = directory) => {
         const data = mkdtempSync(join(directory, "data-"));
@@ -159,8 +157,8 @@ export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<v
           ports: await freePorts(5),
           bucket: `s3://backups${data}?endpoint=${endpoint}`,
         };
-        const own = { AWS_SHARED_CREDENTIALS_FILE: credentials, TMPDIR: data, GIVEN: JSON.stringify(given) };
-        return run(node, args, { cwd, env: { ...env, ...own } });
+        const env = { AWS_SHARED_CREDENTIALS_FILE: credentials, TMPDIR: data, GIVEN: JSON.stringify(given) };
+        return run(node, args, { cwd, env });
       }),
     );
   });

@@ -20,7 +20,7 @@ import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { testIdentity } from "../storage/identities.ts";
 import { runSql } from "../storage/sqlite_world.ts";
-import { cleanEnvironment, jsonError, jsonObject, proa, proaCommand } from "../cli/proa.ts";
+import { jsonError, jsonObject, proa, proaCommand } from "../cli/proa.ts";
 import { writeTenPuts } from "../cli/ten_puts.ts";
 import { readSurvivors } from "../../src/recovery/survivor.ts";
 
@@ -101,9 +101,7 @@ test.skipIf(noStrace !== null)(
       for (const name of ["security.json", "pki/node.key"])
         writeFileSync(join(data, name), '{"format":1,"settings":{}}');
       const recover = [...proaCommand, "node", "recover", "--data", data, "--servers", servers, "--yes", "--quiet"];
-      const { stderr } = await run("strace", ["-y", "-e", "trace=fsync,/^rename", ...recover], {
-        env: cleanEnvironment,
-      });
+      const { stderr } = await run("strace", ["-y", "-e", "trace=fsync,/^rename", ...recover]);
       const [beforeExchange = ""] = stderr.split(`"${data}/recovery.ready"`);
       for (const name of ["/security.json", "/pki/node.key", "/pki", ""])
         expect(beforeExchange).toContain(`<${data}/recovery.outgoing${name}>)`);
@@ -131,7 +129,7 @@ test.skipIf(process.platform !== "linux" || !existsSync(terminalProgram))(
       writeTenPuts(data);
       const command = quoteLine([...proaCommand, "node", "recover", "--data", data, "--servers", servers]);
       const answer = (stdin: string): Promise<Finished> =>
-        run(terminalProgram, ["-qec", command, "/dev/null"], { env: cleanEnvironment, stdin });
+        run(terminalProgram, ["-qec", command, "/dev/null"], { stdin });
       for (const no of ["yesterday\n"]) {
         const { status, stdout } = await answer(no);
         expect([no, status, stdout]).toEqual([no, 2, expect.stringContaining("Cancelled: nothing was changed")]);

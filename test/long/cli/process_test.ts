@@ -15,7 +15,7 @@ import {
 } from "../../client/foreign_server.ts";
 import type { Reaction, Received } from "../../client/foreign_server.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
-import { cleanEnvironment, jsonError, jsonObject, proa, proaCommand } from "../../cli/proa.ts";
+import { jsonError, jsonObject, proa, proaCommand } from "../../cli/proa.ts";
 import { peer, report, servers } from "../../cli/reports.ts";
 
 const keyHeaders = {
@@ -97,7 +97,6 @@ describe("kv", () => {
     await withServers([foreignNode(() => found("x".repeat(1024 * 1024)))], async ({ endpoint }) => {
       const [program, ...before] = proaCommand;
       const child = spawn(program, [...before, "kv", "get", "a", "-e", endpoint], {
-        env: cleanEnvironment,
         stdio: ["ignore", "pipe", "inherit"],
       });
       child.stdout.once("data", () => child.stdout.destroy());
@@ -410,7 +409,7 @@ describe("leader, cluster and wait", () => {
       await withServers([foreignNode(() => reaction)], async ({ endpoint }) => {
         const [program, ...before] = proaCommand;
         const args = [...before, "cluster", "status", "--watch", "20ms", "-o", "jsonl", "-e", endpoint];
-        const child = spawn(program, args, { env: cleanEnvironment, stdio: ["ignore", "pipe", "inherit"] });
+        const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });
         let lines = 0;
         let asked = false;
         child.stdout.on("data", (chunk: Uint8Array) => {

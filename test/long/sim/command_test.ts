@@ -7,7 +7,7 @@ import { basename, join } from "node:path";
 import process from "node:process";
 import { mutants } from "../../../scripts/mutants/list.ts";
 import { withMutant } from "../../../scripts/mutants/plant.ts";
-import { cleanEnvironment, jsonError, jsonObject, proa, proaCommand, sourceCommand } from "../../cli/proa.ts";
+import { jsonError, jsonObject, proa, proaCommand, sourceCommand } from "../../cli/proa.ts";
 import { until } from "../../helpers/until.ts";
 import { type Finished, run } from "../../helpers/run.ts";
 
@@ -18,7 +18,7 @@ function simulateBug(args: readonly string[]): Promise<Finished> {
   return withMutant(mutant, (directory) => {
     const [program, ...words] = sourceCommand;
     const entry = join(directory, "cli", basename(words.at(-1) ?? ""));
-    return run(program, [...words.slice(0, -1), entry, "sim", ...args], { env: cleanEnvironment });
+    return run(program, [...words.slice(0, -1), entry, "sim", ...args]);
   });
 }
 
@@ -46,7 +46,6 @@ describe("a passing simulation", () => {
     test(`prints a partial summary and exits with 130 on SIGINT (--jobs ${jobs})`, async () => {
       const [program, ...before] = proaCommand;
       const child = spawn(program, [...before, "sim", "--seeds", "1..1000000", "--jobs", String(jobs)], {
-        env: cleanEnvironment,
         stdio: ["ignore", "pipe", "pipe"],
       });
       let printed = "";
