@@ -44,11 +44,14 @@ export function commonTests(
     underLoad(2, async ({ cluster, leader, others }) => {
       const key = (id: number): string => `http://${cluster.endpoint(id)}/v1/kv/x`;
       expect((await fetch(key(leader), { method: "PUT", body: "old" })).status).toBe(200);
+      expect(await (await fetch(`${key(leader)}?consistency=lease`)).text()).toBe("old"); // starts its lease
+      await cluster.isolate(leader); // or it would learn of its successor before it sees the reads
       cluster.pause(leader);
       expect((await fetch(key(await cluster.leader(others)), { method: "PUT", body: "new" })).status).toBe(200);
       const reads = ["lease", "linearizable"].map((mode) => fetch(`${key(leader)}?consistency=${mode}`));
       expect(await cluster.status(leader)).toBe(null); // meanwhile the reads reach its port
       cluster.resume(leader);
+      await cluster.heal();
       for (const read of reads) expect(await (await read).text()).toBe("new");
     }),
   );
