@@ -114,7 +114,7 @@ export class Site {
     for (const member of members) await this.untilHealthy(member);
   }
 
-  untilReady(name: string, starts = 1): Promise<void> {
+  untilReady(name: string, starts = 1): Promise<true> {
     return until(
       `${name} is ready`,
       async () => this.log(name).split("ready to serve client requests").length > starts,
@@ -125,10 +125,10 @@ export class Site {
   async listening(name: string): Promise<string[]> {
     const lines = (await this.run("ss", "-Hltnp")).split("\n");
     const own = lines.filter((line) => line.includes(`pid=${this.children.get(name)?.pid},`));
-    return own.map((line) => line.split(/\s+/)[3]).sort();
+    return own.map((line) => line.split(/\s+/)[3] ?? "").sort();
   }
 
-  untilHealthy(member: number): Promise<void> {
+  untilHealthy(member: number): Promise<true> {
     return until(`member ${member} is healthy`, async () => (await this.probe(member, "/health")).includes('"true"'));
   }
 

@@ -14,7 +14,7 @@ import { until } from "../helpers/until.ts";
 import { run } from "../helpers/run.ts";
 
 /** Waits until node `id` lists exactly these alarms, each as `KIND node`. */
-function alarmsAre(cluster: ProcessCluster, id: number, expected: readonly string[]): Promise<void> {
+function alarmsAre(cluster: ProcessCluster, id: number, expected: readonly string[]): Promise<true> {
   return until(`node ${id} lists [${expected.join()}]`, async () => {
     const status = (await cluster.status(id)) as { readonly health?: HealthStatus } | null;
     return status?.health?.alarms.map(({ kind, node }) => `${kind} ${node}`).join() === expected.join();

@@ -85,7 +85,7 @@ function started(service: string, file: string, args: readonly string[]): Progra
   };
 }
 
-function printed(program: Program, line: string): Promise<void> {
+function printed(program: Program, line: string): Promise<true> {
   return until(`it prints ${line}`, async () => program.lines().includes(line));
 }
 

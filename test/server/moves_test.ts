@@ -43,7 +43,7 @@ class Nodes {
   }
 
   /** Waits until the node's status has a leader and satisfies `condition`. */
-  until(service: string, condition: (status: NodeReport) => boolean = () => true): Promise<void> {
+  until(service: string, condition: (status: NodeReport) => boolean = () => true): Promise<true> {
     return until(`the status of ${service}`, async () => {
       const status = await (await fetch(`http://${service}/api/status`, { headers: { connection: "close" } })).json();
       return status.leader !== null && status.applied_index > 0 && condition(status);

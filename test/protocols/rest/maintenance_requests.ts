@@ -45,6 +45,6 @@ export function askDuringAlarm(api: DescribedApi): Promise<void> {
   });
 }
 
-function askUntil(api: DescribedApi, url: string, call: string, text: string, init = {}): Promise<void> {
+function askUntil(api: DescribedApi, url: string, call: string, text: string, init = {}): Promise<true> {
   return until(`${call} shows ${text}`, async () => (await (await api.ask(url, call, init)).text()).includes(text));
 }

@@ -87,7 +87,7 @@ class Site {
   }
 
   /** Repeats a request that may meet an election. */
-  post(files: Site["tls"], path: string, json: object): Promise<void> {
+  post(files: Site["tls"], path: string, json: object): Promise<true> {
     return until(`${path} succeeds`, async () => (await this.ask(files, path, json)) === 200);
   }
 
