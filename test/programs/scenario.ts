@@ -11,6 +11,6 @@ export interface Scenario {
 export const members = [1, 2, 3];
 
 /** Waits long enough for a control plane to start or a lease to expire. */
-export function eventually(what: string, condition: () => Promise<boolean>): Promise<true> {
-  return until(what, condition, 180_000);
+export async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {
+  await until(what, condition, 180_000);
 }
