@@ -30,7 +30,7 @@ export function withBucket(use: (endpoint: string) => Promise<void>): Promise<vo
       const endpoint = `http://127.0.0.1:${ports[0]}`;
       const signed = ["--aws-sigv4", "aws:amz:us-east-1:s3", "--user", `${accessKey}:${secretKey}`];
       const create = ["-sf", "-X", "PUT", ...signed, `${endpoint}/backups`];
-      await until("the bucket exists", async () => (await run("curl", create, options)).status === 0);
+      await until("the bucket exists", async () => (await run("curl", create)).status === 0);
       await use(endpoint);
     } finally {
       weed.kill("SIGKILL");
