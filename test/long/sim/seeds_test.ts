@@ -2,6 +2,7 @@
 import { tracesHere } from "../../sim/trace_hashes.ts";
 import { expect, test } from "bun:test";
 import { faultNames, runSeed } from "../../../src/sim/mod.ts";
+import { variants } from "../../helpers/all_setups.ts";
 import { runFile } from "../../helpers/runtime.ts";
 import { tracesOf } from "../../sim/seed_traces.ts";
 import { surviveSeeds } from "../../sim/survive_seeds.ts";
@@ -30,7 +31,7 @@ test("without faults, no request is lost and no leader is deposed", () => {
 test("a seed reproduces the same run with or without tracing", () => {
   const lines: string[] = [];
   const again: string[] = [];
-  for (let seed = 50; seed < 52; seed++) {
+  for (const seed of variants([50], { nightly: [51] })) {
     const first = runSeed(seed);
     const second = runSeed(seed, {}, (line) => lines.push(line));
     const third = runSeed(seed, {}, (line) => again.push(line));
@@ -39,10 +40,10 @@ test("a seed reproduces the same run with or without tracing", () => {
   }
   expect(lines.length).toBeGreaterThan(1000);
   expect(again.join("\n") === lines.join("\n")).toBe(true);
-  expect(runSeed(61).traceHash === runSeed(60).traceHash).toBe(false);
+  expect(runSeed(61, { faultsMs: 100 }).traceHash === runSeed(60, { faultsMs: 100 }).traceHash).toBe(false);
 }, 60_000);
 
 test("a seed reproduces the same run in another process", async () => {
-  const wanted = [71, 72];
+  const wanted = variants([71], { nightly: [72] });
   expect(await tracesOf(runFile, wanted)).toBe(await tracesHere(wanted));
 }, 60_000);
