@@ -21,7 +21,7 @@ const patienceMs = 20 * 60_000;
 const ruleTests = [
   "test/raft/",
   "test/store/groups/groups_test.ts",
-  "test/store/groups/snapshots_test.ts",
+  "test/long/store/groups/snapshots_test.ts",
   "test/transport/datagram_test.ts",
 ];
 const usage = "bun run mutants [--seeds MOST] [--jobs N] [WORD...]";

@@ -2,18 +2,18 @@
 import { expect, test } from "bun:test";
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { ownCaller } from "../../src/service/access/access.ts";
-import { backupName } from "../../src/service/backup/listing.ts";
-import { changeRecords } from "../../src/service/cluster/records.ts";
-import { backupStatus, resultRecord, scheduleRecord } from "../../src/service/backup/schedule.ts";
-import { assert } from "../../src/lib/assert.ts";
-import { caRecord } from "../../src/service/join/join_records.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { basic, enableUsers, errorIn, send } from "./users.ts";
-import { shiftWallClock } from "../../src/sim/whole/faults.ts";
-import { withSingleNode, type TestNode } from "../cluster/single_node.ts";
-import { inVirtualTime, type Scene } from "../cluster/virtual_cluster.ts";
-import { until } from "../helpers/until.ts";
+import { ownCaller } from "../../../src/service/access/access.ts";
+import { backupName } from "../../../src/service/backup/listing.ts";
+import { changeRecords } from "../../../src/service/cluster/records.ts";
+import { backupStatus, resultRecord, scheduleRecord } from "../../../src/service/backup/schedule.ts";
+import { assert } from "../../../src/lib/assert.ts";
+import { caRecord } from "../../../src/service/join/join_records.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
+import { basic, enableUsers, errorIn, send } from "../../service/users.ts";
+import { shiftWallClock } from "../../../src/sim/whole/faults.ts";
+import { withSingleNode, type TestNode } from "../../cluster/single_node.ts";
+import { inVirtualTime, type Scene } from "../../cluster/virtual_cluster.ts";
+import { until } from "../../helpers/until.ts";
 
 test("a node validates the settings, writes private files and reports the state of its backups", () =>
   inTempDirectory((directory) =>

@@ -1,15 +1,15 @@
 /** Members that restart under other addresses, late founding members, and clients of several clusters. */
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { connect, type NodeHandle, type NodeOptions, startNode } from "../../src/mod.ts";
-import { startReplica } from "../../src/raft_library.ts";
-import { supportedLevel } from "../../src/wire/mod.ts";
-import { proa } from "../cli/proa.ts";
-import { freePorts } from "../helpers/free_port.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { until } from "../helpers/until.ts";
-import { withSlowProxy } from "../helpers/slow_proxy.ts";
-import type { NodeReport } from "../../src/api/node_status.ts";
+import { connect, type NodeHandle, type NodeOptions, startNode } from "../../../src/mod.ts";
+import { startReplica } from "../../../src/raft_library.ts";
+import { supportedLevel } from "../../../src/wire/mod.ts";
+import { proa } from "../../cli/proa.ts";
+import { freePorts } from "../../helpers/free_port.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
+import { until } from "../../helpers/until.ts";
+import { withSlowProxy } from "../../helpers/slow_proxy.ts";
+import type { NodeReport } from "../../../src/api/node_status.ts";
 
 type Start = (options: NodeOptions) => Promise<Pick<NodeHandle, "stop">>;
 

@@ -1,13 +1,13 @@
 /** Snapshots on real nodes in virtual time: taken during writes, sent to lagging followers and restored at startup. */
 import { describe, expect, test } from "bun:test";
-import { seededRandom } from "../../../src/lib/random.ts";
-import type { Node, NodeLimits } from "../../../src/store/groups/mod.ts";
-import { snapshotName } from "../../../src/storage/snapshots.ts";
-import { collectGarbage, onBun } from "../../helpers/runtime.ts";
-import { until } from "../../helpers/until.ts";
-import { TestCluster, textOf } from "./cluster.ts";
-import { ByteWriter } from "../../../src/lib/byte_writer.ts";
-import { writeDelete } from "../../../src/wire/mod.ts";
+import { seededRandom } from "../../../../src/lib/random.ts";
+import type { Node, NodeLimits } from "../../../../src/store/groups/mod.ts";
+import { snapshotName } from "../../../../src/storage/snapshots.ts";
+import { collectGarbage, onBun } from "../../../helpers/runtime.ts";
+import { until } from "../../../helpers/until.ts";
+import { TestCluster, textOf } from "../../../store/groups/cluster.ts";
+import { ByteWriter } from "../../../../src/lib/byte_writer.ts";
+import { writeDelete } from "../../../../src/wire/mod.ts";
 
 /** Snapshots every few entries, in pieces of a few bytes. */
 const limits: Partial<NodeLimits> = {

@@ -2,9 +2,9 @@
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import type { Finished } from "../helpers/run.ts";
-import { jsonError, jsonObject, proa } from "./proa.ts";
-import { withSingleNode } from "../cluster/single_node.ts";
+import type { Finished } from "../../helpers/run.ts";
+import { jsonError, jsonObject, proa } from "../../cli/proa.ts";
+import { withSingleNode } from "../../cluster/single_node.ts";
 
 type Proa = (...args: readonly string[]) => Promise<Finished>;
 

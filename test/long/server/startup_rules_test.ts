@@ -1,18 +1,18 @@
 /** One table of startup rules, tested against all four entry points. */
 import { describe, expect, test } from "bun:test";
-import { spawn } from "../helpers/child_process.ts";
+import { spawn } from "../../helpers/child_process.ts";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { startNode } from "../../src/mod.ts";
-import { startReplica } from "../../src/raft_library.ts";
-import { proa } from "../cli/proa.ts";
-import { proaBinary } from "../helpers/binary.ts";
-import { freePorts } from "../helpers/free_port.ts";
-import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { localNode, TestAuthority } from "../net/tls/certificates.ts";
-import { silentLogger } from "../../src/lib/logger.ts";
+import { startNode } from "../../../src/mod.ts";
+import { startReplica } from "../../../src/raft_library.ts";
+import { proa } from "../../cli/proa.ts";
+import { proaBinary } from "../../helpers/binary.ts";
+import { freePorts } from "../../helpers/free_port.ts";
+import { inTempDirectory } from "../../helpers/temp_directory.ts";
+import { localNode, TestAuthority } from "../../net/tls/certificates.ts";
+import { silentLogger } from "../../../src/lib/logger.ts";
 
 interface Start {
   /** Holds the data directory `data`, and serves as the home directory. */

@@ -1,9 +1,9 @@
 /** Reading by time and retention by age, on whole nodes in virtual time. */
 import { expect, test } from "bun:test";
-import { ProaError } from "../../src/lib/errors.ts";
-import { shiftWallClock } from "../../src/sim/whole/faults.ts";
-import { wallEpochMs } from "../../src/sim/whole/world/platform.ts";
-import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { shiftWallClock } from "../../../src/sim/whole/faults.ts";
+import { wallEpochMs } from "../../../src/sim/whole/world/platform.ts";
+import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
 
 function failure(call: Promise<unknown>): Promise<string> {
   return call.then(
