@@ -144,10 +144,7 @@ export class ProcessCluster extends Cluster {
     const args = [...before, "node", "start", "--id", `${id}`, ...membership, "--data", data, ...flags];
     if (this.place.allowsFaults === true) args.push("--allow-faults", this.directory);
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
-    this.children.set(
-      id,
-      spawn(program, args, { stdio: ["ignore", "ignore", log], env: { ...nodeEngineSettings, ...environment() } }),
-    );
+    this.children.set(id, spawn(program, args, { stdio: ["ignore", "ignore", log], env: nodeEngineSettings }));
     closeSync(log);
   }
 
@@ -203,7 +200,7 @@ export class ProcessCluster extends Cluster {
     options: { readonly stdin?: string; readonly endpoints?: string } = {},
   ): Promise<Finished> {
     return run(proaBinary(), args, {
-      env: { ...environment(), PROA_ENDPOINTS: options.endpoints ?? this.endpoints },
+      env: { PROA_TIMEOUT: "30s", PROA_ENDPOINTS: options.endpoints ?? this.endpoints },
       ...(options.stdin === undefined ? {} : { stdin: options.stdin }),
     });
   }
@@ -248,15 +245,6 @@ export async function withLogs(
     for (const id of cluster.ids) console.error(`--- node ${id}\n${cluster.log(id).slice(-2000)}`);
     throw error;
   }
-}
-
-/** Ours, without what would point the executable at some other cluster of the user, and with time for a busy machine. */
-function environment(): Record<string, string | undefined> {
-  return {
-    PROA_ENDPOINTS: undefined,
-    PROA_TIMEOUT: "30s",
-    XDG_STATE_HOME: join(tmpdir(), "proa-e2e-no-demo-here"),
-  };
 }
 
 /**

@@ -1,17 +1,14 @@
 /** A machine as an operator sees it: a home directory, a shell with `proa`, and at most one running node. */
-import process from "node:process";
 import { expect } from "bun:test";
 import { type ChildProcess, spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { mkdirSync, rmSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { proaBinary } from "../helpers/binary.ts";
+import { join } from "node:path";
+import { PATH } from "../helpers/binary.ts";
 import { type Finished, run } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { freePorts } from "../helpers/free_port.ts";
-
-const PATH = `${dirname(proaBinary())}:${process.env["PATH"] ?? ""}`;
 
 export class Host {
   /** Everything that the node has printed since its last start. */

@@ -3,10 +3,9 @@ import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
-import { dirname } from "node:path";
 import { connect, type Client } from "../../src/mod.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH, proaBinary } from "../helpers/binary.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
@@ -26,7 +25,6 @@ interface Scene {
 function onNode(body: (scene: Scene) => Promise<void>, options: { readonly level?: 0 } = {}): Promise<void> {
   return withSingleNode(options, ({ endpoint }) =>
     inTempDirectory(async (cwd) => {
-      const PATH = `${dirname(binary)}:${process.env["PATH"] ?? ""}`;
       const env = { PATH, HOME: cwd, TMPDIR: cwd, PROA_ENDPOINTS: endpoint, PROA_TIMEOUT: "60s", TERM: "dumb" };
       using client = connect({ endpoints: [endpoint], timeoutMs: 60_000 });
       const sh = async (line: string): Promise<string> => {

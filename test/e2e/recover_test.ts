@@ -3,13 +3,12 @@ import { expect, test } from "bun:test";
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH } from "../helpers/binary.ts";
 import { run, type Finished } from "../helpers/run.ts";
 import { until } from "../helpers/until.ts";
 import { type ProcessCluster, withCluster } from "../cluster/process_cluster.ts";
 import { Load, lostKeys } from "../cluster/load.ts";
 
-const binary = proaBinary();
 const page = join(dirname(dirname(dirname(fileURLToPath(import.meta.url)))), "docs", "operating", "static.md");
 
 /** The lines of the page from the recovery on to the check of the new cluster. */
@@ -39,7 +38,7 @@ function type(line: string, cluster: ProcessCluster): Promise<Finished> {
   const isNode = line.startsWith("proa node start ");
   return run("/bin/sh", ["-c", isNode ? `${line} >>recovered.log 2>&1 &` : line], {
     cwd: cluster.directory,
-    env: { PATH: `${dirname(binary)}:${process.env["PATH"]}`, PROA_ENDPOINTS: cluster.endpoints },
+    env: { PATH, PROA_ENDPOINTS: cluster.endpoints },
   });
 }
 

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH, proaBinary } from "../helpers/binary.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
@@ -15,15 +15,13 @@ const manual = readFileSync(
   "utf8",
 );
 
-const environment = { PATH: `${dirname(binary)}:${process.env["PATH"]}` };
-
 test("one command starts a secure demo, and other commands find its certificates", async () => {
   await withDemo(async (demo) => {
     const up = await demo.proa("demo up --secure --nodes 1");
     expect([up.status, up.stdout.split("\n")[0]]).toEqual([0, "demo: one node with TLS, node 1 leads"]);
     expect(await demo.proa("kv put greeting hello")).toEqual({ status: 0, stdout: "ok rev=2\n", stderr: "" });
     const { service = "" } = (await demo.status()).nodes[0] ?? {};
-    const refused = await run(binary, ["kv", "get", "greeting", "-e", service], { env: environment });
+    const refused = await run(binary, ["kv", "get", "greeting", "-e", service], { env: { PATH } });
     expect([refused.status, refused.stderr.split("\n")[0]]).toEqual([
       8,
       "proa: error: Cannot serve this client: this node requires TLS",
@@ -57,7 +55,7 @@ test("the five commands in the manual create a secure three-node cluster", async
   });
   await inTempDirectory(async (directory) => {
     const whole = ["set -e", "trap 'kill $pids' EXIT", ...script].join("\n");
-    const { status, stdout, stderr } = await run("sh", ["-c", whole], { cwd: directory, env: environment });
+    const { status, stdout, stderr } = await run("sh", ["-c", whole], { cwd: directory, env: { PATH } });
     expect([status, stderr]).toEqual([0, ""]);
     expect(stdout).toContain("ok rev=2\nhello");
   });

@@ -5,9 +5,10 @@ import { basename, dirname, join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
 import { lazyModules } from "../../scripts/build.ts";
+import { routesWith } from "../../src/protocols/rest/routes.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
-import { play, transcripts } from "./transcript.ts";
+import { play, stepsOf, transcripts } from "./transcript.ts";
 
 const binary = proaBinary();
 
@@ -31,10 +32,8 @@ test(
         return [name, ...(options[formatOptions[name] ?? ""]?.words ?? []).map((format) => `${name} ${format}`)];
       });
       expect(uses).toEqual(expect.arrayContaining(["kv import properties", "kv export yaml"]));
-      const unloaded = lazyModules().flatMap(({ source, chunk }) =>
-        covered.has(chunk) || sdkModule.test(source) ? [] : source,
-      );
-      const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.sort()];
+      const unloaded = lazyModules().filter(({ source, chunk }) => !covered.has(chunk) && !sdkModule.test(source));
+      const untested = [...uses.filter((use) => !covered.has(use)), ...unloaded.map(({ source }) => source).sort()];
       expect(untested, "add a step for each to test/e2e/other_verbs.txt").toEqual(unreachable);
     }),
   480_000,
@@ -48,4 +47,20 @@ function coveredBy(line: string): readonly string[] {
   if (invocation?.kind !== "run") return chunks;
   const name = invocation.command.path.join(" ");
   return [...chunks, name, `${name} ${String(invocation.input.options[formatOptions[name] ?? ""])}`];
+}
+
+test("every method of every route is covered by test/e2e/routes.txt", () => {
+  const steps = stepsOf(readFileSync(join(import.meta.dirname, "routes.txt"), "utf8"));
+  const lines = steps.flatMap(({ command }) => command.split(/\n|; | \| /));
+  const served = routesWith().flatMap(({ path, methods }) => Object.keys(methods).map((method) => ({ path, method })));
+  expect(served.filter(({ path, method }) => !lines.some((line) => asks(line, method, path)))).toEqual([]);
+});
+
+/** Whether a command of the shell sends such a request by curl. */
+function asks(line: string, method: string, path: string): boolean {
+  const [, target = ""] = /"\$URL(\/[^"?]*)/.exec(line) ?? [];
+  const pattern = path.split(/\{[^}]*\}/).map((part) => part.replaceAll(".", "\\."));
+  const isThere = new RegExp(`^${pattern.join("[^?]+")}$`).test(target);
+  const typed = / -X ([A-Z]+)( |$)/.exec(line)?.[1];
+  return isThere && (typed ?? (/ -d | --data/.test(line) ? "POST" : "GET")) === method;
 }

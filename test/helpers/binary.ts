@@ -34,6 +34,9 @@ export function proaBinary(): string {
   }
 }
 
+/** A search path in which `proa` is that program. */
+export const PATH = `${dirname(proaBinary())}:${process.env["PATH"]}`;
+
 /** A program that runs the sources on Deno. */
 export function denoProgram(): string {
   return once("deno", () => writeLauncher("deno", join(root, "cli", "deno.ts")));

@@ -2,19 +2,18 @@
 import { expect, test } from "bun:test";
 import { spawn } from "../helpers/child_process.ts";
 import { existsSync, readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { connect, startNode, type Client } from "../../src/mod.ts";
 import { runsAllSetups } from "../helpers/all_setups.ts";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { allReleases, latestRelease, obstacleToReleasedBuilds, releasedFiles } from "../helpers/released_build.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
 
 const current = fileURLToPath(new URL("../../examples", import.meta.url));
-const binary = proaBinary();
 
 interface Program {
   /** What it has printed so far. */
@@ -70,7 +69,7 @@ async function onNode(examples: string, body: (scene: Scene) => Promise<void>): 
 
 function started(service: string, file: string, args: readonly string[]): Program {
   const [program, ...before] = file.endsWith(".sh") ? [file] : [process.execPath, file];
-  const env = { PROA_ENDPOINTS: service, PATH: `${dirname(binary)}:${process.env["PATH"] ?? ""}` };
+  const env = { PROA_ENDPOINTS: service, PATH };
   const child = spawn(program ?? "", [...before, ...args], { env, stdio: ["ignore", "pipe", "inherit"] });
   let text = "";
   child.stdout.setEncoding("utf8").on("data", (more: string) => (text += more));

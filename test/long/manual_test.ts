@@ -1,11 +1,11 @@
 /** The console examples of the manual print what they show. Each page runs at a terminal against a new demo. */
 import { expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { withDemo } from "../e2e/local_demo.ts";
 import { deviations, stepsOf } from "../e2e/transcript.ts";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 
@@ -54,7 +54,7 @@ for (const { page, setup = "true", nodes = 1 } of pages) {
       writeFileSync(transcript, [`$ { ${setup.replaceAll("\n", " ")}; } >/dev/null 2>&1`, ...lines].join("\n"));
       const env = {
         ...demo.environment,
-        PATH: `${dirname(proaBinary())}:${process.env.PATH}`,
+        PATH,
         XDG_CONFIG_HOME: demo.home,
         NO_COLOR: "1",
       };

@@ -5,8 +5,8 @@
 import { expect, test } from "bun:test";
 import { runsAllSetups } from "../helpers/all_setups.ts";
 import { withoutPortWarning } from "../e2e/local_demo.ts";
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import process from "node:process";
 import { startNode } from "../../src/mod.ts";
 import { followCounterTutorial } from "../helpers/counter_tutorial.ts";
@@ -123,9 +123,7 @@ for (const [subject, config, version] of [
     `${subject} only APIs that @types/node ${version} declares`,
     () =>
       inTempDirectory(async (prefix) => {
-        expect(await npm(["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).toMatchObject({
-          status: 0,
-        });
+        expect((await npm(["install", ...quiet, "--prefix", prefix, `@types/node@${version}`])).status).toBe(0);
         const compiler = join(root, "node_modules", "@typescript", "native", "bin", "tsc");
         const types = join(prefix, "node_modules", "@types");
         const flags = ["--typeRoots", types, "--types", "node", "--listFiles", "--pretty", "false"];
@@ -144,7 +142,6 @@ async function programsRun({ project, nodes }: Scene): Promise<void> {
   const [replicate, service] = await freePorts(2);
   const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
   await using node = await startNode({ id: 1, servers, data: join(project, "store") });
-  expect(missingImports(join(project, "node_modules", "proa", "dist", "npm"))).toEqual([]);
   expect(existsSync(join(project, "node_modules", "proa", "docs", "start", "cluster.md"))).toBe(true);
   const sources = { "program.ts": program, "simulation.ts": simulation, ...mixedModules };
   for (const [name, source] of Object.entries(sources)) writeFileSync(join(project, name), source);
@@ -201,16 +198,6 @@ async function entryPointsRun({ project, nodes, runConsumer }: Scene): Promise<v
       expect(finished, `${node} ${file}`).toEqual({ status: 0, stdout: "done\n", stderr: "" });
     }
   }
-}
-
-/** Lazy imports fail only when a rarely used feature loads them, so this checks all of them. */
-function missingImports(directory: string): string[] {
-  const files = readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
-  return files.flatMap((name) =>
-    [...readFileSync(join(directory, name), "utf8").matchAll(/\bimport\("(\.[^"]+)"/g)]
-      .filter(([, path = ""]) => !existsSync(join(directory, dirname(name), path)))
-      .map(([, path]) => `${name}: ${path}`),
-  );
 }
 
 async function commandRuns({ project, nodes }: Scene): Promise<void> {

@@ -29,29 +29,17 @@ function withRealEtcd(size: number, use: (...ports: number[]) => Promise<void>):
     const url = (at: number): string => `http://127.0.0.1:${ports[at]}`;
     const names = Array.from({ length: size }, (_, at) => `n${at}`);
     const cluster = names.map((name, at) => `${name}=${url(size + at)}`).join();
-    const nodes = names.map((name, at) =>
-      spawn(
-        "etcd",
-        [
-          ...[`--name=${name}`, "--bcrypt-cost=4", "--unsafe-no-fsync"],
-          `--data-dir=${directory}/${name}`,
-          `--initial-cluster=${cluster}`,
-          `--listen-client-urls=${url(at)}`,
-          `--advertise-client-urls=${url(at)}`,
-          `--listen-peer-urls=${url(size + at)}`,
-          `--initial-advertise-peer-urls=${url(size + at)}`,
-        ],
-        { stdio: "ignore" },
-      ),
-    );
+    const nodes = names.map((name, at) => {
+      const member = [`--name=${name}`, `--data-dir=${directory}/${name}`, `--initial-cluster=${cluster}`];
+      const client = [`--listen-client-urls=${url(at)}`, `--advertise-client-urls=${url(at)}`];
+      const peer = [`--listen-peer-urls=${url(size + at)}`, `--initial-advertise-peer-urls=${url(size + at)}`];
+      return spawn("etcd", [...member, ...client, ...peer, "--bcrypt-cost=4", "--unsafe-no-fsync"], {
+        stdio: "ignore",
+      });
+    });
     try {
       for (const at of names.keys())
-        await until("etcd is healthy", () =>
-          fetch(`${url(at)}/health`).then(
-            ({ ok }) => ok,
-            () => false,
-          ),
-        );
+        await until("etcd is healthy", async () => (await fetch(`${url(at)}/health`).catch(() => null))?.ok === true);
       await use(...ports.slice(0, size));
     } finally {
       for (const node of nodes) node.kill("SIGKILL");

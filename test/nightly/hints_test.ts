@@ -1,15 +1,12 @@
 /** Runs a failing command, then the command that its hint or finding suggests, then the first command again. */
 import { expect, test } from "bun:test";
-import { dirname } from "node:path";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
-import { proaBinary } from "../helpers/binary.ts";
+import { PATH } from "../helpers/binary.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { type LocalHost, withHosts } from "../e2e/host.ts";
 import { type LocalDemo, withDemo } from "../e2e/local_demo.ts";
-
-const PATH = `${dirname(proaBinary())}:${process.env["PATH"] ?? ""}`;
 
 function shellOf(demo: LocalDemo) {
   const env = { ...demo.environment, PATH, XDG_CONFIG_HOME: demo.home, PROA_PASSWORD: "pw", TERM: "dumb" };
