@@ -61,6 +61,7 @@ import { HttpClient, type HttpClientOptions } from "./http/client.ts";
 import { keyHistory, revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
 import { HistoryPin } from "./history_pin.ts";
+import { pageSize } from "../lib/simulation.ts";
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -216,7 +217,7 @@ export class Client {
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
     checkFields(options, shapes.range, "scan options");
     const { end } = rangeOf(selection);
-    const { timeoutMs, signal, consistency, keysOnly, limit = pageKeysMax } = options;
+    const { timeoutMs, signal, consistency, keysOnly, limit = pageSize(pageKeysMax) } = options;
     let { revision } = options.at === undefined ? options : await this.pinned(options);
     const pin = HistoryPin.of(options) ?? new HistoryPin();
     for (let rest: Selection | null = selection; rest !== null;) {
@@ -255,7 +256,7 @@ export class Client {
     if (options.initial === true) {
       if (from !== null) throw invalidCall("Cannot watch: from and initial are mutually exclusive");
       const read = (page: KeyRange, revision: number | null): Promise<RangePage> => {
-        const query = { ...page, limit: pageKeysMax, keysOnly: false, revision };
+        const query = { ...page, limit: pageSize(pageKeysMax), keysOnly: false, revision };
         return this.run(rangeOperation(query, "linearizable"), pin.add({ signal }));
       };
       const state = only === "delete" ? emptyRange : range; // existing keys are reported as puts

@@ -5,6 +5,7 @@
 import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import { NotAppliedError } from "./outcomes.ts";
+import { mark } from "../lib/simulation.ts";
 
 const pinOption = Symbol("history pin");
 
@@ -34,6 +35,7 @@ export function historyOf({ cluster_id: clusterId, group = 0 }: NodeReport): str
 export const otherHistoryText = "the cluster or space was restored or replaced";
 
 export function otherHistoryError(operationName: string): NotAppliedError {
+  mark("client: cluster was restored");
   return new NotAppliedError("COMPACTED", `Cannot ${operationName}: ${otherHistoryText}, and has another history`, {
     reason: "other_history",
     hint: "read the keys again, and continue from that revision",

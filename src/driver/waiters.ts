@@ -7,6 +7,7 @@ import { RingQueue } from "../lib/ring_queue.ts";
 import type { EntryId, Index, Millis, NodeId } from "../raft/mod.ts";
 import type { PayloadFormat } from "./state_machine.ts";
 import type { BatchPart } from "./batcher.ts";
+import { mark } from "../lib/simulation.ts";
 
 interface Waiter {
   readonly id: EntryId;
@@ -20,6 +21,11 @@ export class Waiters {
   deadline: Millis = Infinity;
 
   constructor(private readonly format: PayloadFormat) {}
+
+  /** The oldest entry for which a request waits. */
+  get firstIndex(): Index {
+    return this.queue.peek()?.id.index ?? Infinity;
+  }
 
   add(id: EntryId, parts: readonly BatchPart[]): void {
     const newest = this.queue.length === 0 ? undefined : this.queue.at(this.queue.length - 1);
@@ -41,6 +47,7 @@ export class Waiters {
     this.queue.shift();
     if (first.id.term !== id.term) {
       // Another leader's entry is committed here, so ours never can be.
+      mark("write: entry replaced by another leader");
       for (const part of first.parts) part.done({ kind: "notApplied", reason: "notLeader", leader });
       return;
     }
@@ -78,6 +85,7 @@ export class Waiters {
     for (let remaining = this.queue.length; remaining > 0; remaining--) {
       const waiter = this.queue.shift();
       assert(waiter !== undefined, "the queue is shorter than it said");
+      mark("write: pending when its node leads again");
       if (inLog(waiter.id)) this.queue.push(waiter);
       else for (const part of waiter.parts) part.done({ kind: "unknown", reason: "leadershipLost" });
     }

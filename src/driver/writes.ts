@@ -14,6 +14,7 @@ import { reject, rejectAsNonLeader } from "./rejections.ts";
 import type { WriteCheck, WriteRequest } from "./requests.ts";
 import { Waiters } from "./waiters.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** A request up to this size is checked on arrival, which costs about as much as its validation. Bytes. */
 const immediateCheckBytesMax = 16 * 1024;
@@ -150,6 +151,7 @@ export class Writes {
 
   /** A snapshot replaced everything up to `index`. */
   onSkipped(index: Index): void {
+    if (this.waiters.firstIndex <= index) mark("write: entry skipped by a snapshot");
     this.waiters.onSkipped(index);
   }
 

@@ -12,6 +12,7 @@ import type { ServiceContext } from "./context.ts";
 import { nodeTimeoutMs } from "./limits.ts";
 import { deliver, isCausedByContent, type ServiceOutcome, type ServiceRequest } from "./request.ts";
 import type { RouteOutcome } from "./routing/router.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** Appends one command or query. It may throw a {@link ProaError}. */
 export type Encode = (writer: ByteWriter) => void;
@@ -138,6 +139,7 @@ export class Coalescer {
 
   /** Runs each call separately. Nothing was applied, and the cause may be one call, such as a put over the quota. */
   private split(batch: OpenBatch, deadline: number): void {
+    mark("coalescer: batch split");
     const { pipeline, clock } = this.context;
     const timeoutMs = Math.max(1, Math.floor(deadline - clock.now()));
     for (const call of batch.calls)

@@ -31,6 +31,7 @@ import type { Router } from "./routing/router.ts";
 import { Validator } from "./validator.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { mark } from "../lib/simulation.ts";
 
 export interface PipelineOptions {
   readonly node: NodeService;
@@ -115,6 +116,7 @@ export class Pipeline {
         return this.refreshOrDeny(copyForRetry(attempt), outcome.error);
       if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
       const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
+      if (body === null) mark("request id: reused for another request");
       if (body === null) this.fail(attempt, reusedError());
       else attempt.done(this.complete(request, rules, { ...outcome, body }));
     });
@@ -168,6 +170,7 @@ export class Pipeline {
 
   /** The first request that uses a newer feature raises the level, provided that it is valid and permitted. */
   private raiseLevel(attempt: Attempt, level: number): void {
+    mark("pipeline: request raises the feature level");
     const { request, deadline } = attempt;
     const { access, raiseLevel } = this.options;
     const invalid = this.validator.check(request, level);

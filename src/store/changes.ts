@@ -15,6 +15,7 @@ import type { ReadableChanges, ReadableKeys } from "./readable_keys.ts";
 import { lowerBound, noRow, type Row, upperBound } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
 import { gapAround } from "./skipped_revisions.ts";
+import { mark, pageSize } from "../lib/simulation.ts";
 
 /** Stops before the change that would exceed the response size limit, but always includes the first change. */
 export function serveChanges(keys: ReadableKeys, query: ChangesQuery, responses: ByteWriter, budget: WorkBudget): void {
@@ -35,7 +36,7 @@ export function serveChanges(keys: ReadableKeys, query: ChangesQuery, responses:
   const matches = filterOf(keys, query);
   const changes: Change[] = [];
   const begin = firstFrom(history, query.from);
-  const end = Math.min(history.length, begin + changesScanMax);
+  const end = Math.min(history.length, begin + pageSize(changesScanMax));
   let bytes = 0;
   let offset = begin;
   for (; offset < end; offset++) {
@@ -57,12 +58,13 @@ function serveCompactedRevision(
   responses: ByteWriter,
   budget: WorkBudget,
 ): void {
+  mark("watch: starts at the compacted revision");
   const { from, only } = query;
   const { keys: changed } = keys.compactedKeys;
   const [start, end] = [keyText(query.start), query.end === null ? null : keyText(query.end)];
   const tombstone = { createRevision: 0, modRevision: from.revision, version: 0, lease: 0, value: new Uint8Array(0) };
   const changes: Change[] = [];
-  const last = Math.min(changed.length, from.skip + changesScanMax);
+  const last = Math.min(changed.length, from.skip + pageSize(changesScanMax));
   let { skip } = from;
   for (let bytes = 0; skip < last && bytes < changesResponseBytesMax; skip++) {
     const text = changed[skip] ?? "";

@@ -43,6 +43,7 @@ import { Spaces } from "./spaces.ts";
 import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
 import { commandCost, encodingCost, copyCost, type WorkBudget, runWithinBudget, type Work } from "./work.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** A mutable result, reused for each command. */
 export type MutableResult = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
@@ -248,10 +249,12 @@ function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, 
   const lookup = state.sessions.find(once);
   switch (lookup.kind) {
     case "answered":
+      mark("request id: stored response returned");
       result.body = lookup.answer;
       context.budget.spend(copyCost(lookup.answer.length));
       return;
     case "expired":
+      mark("request id: expired");
       result.status = "requestExpired";
       return;
     case "new": {

@@ -9,6 +9,7 @@ import { type MutableResult, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, type WorkBudget, type Work } from "./work.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** Limit on the query results of all transactions in one entry. Bytes. */
 const resultsBytesMax = 64 * 1024 * 1024;
@@ -42,6 +43,7 @@ export function rejectAllAsOutdated(
 }
 
 function rejectAsOutdated(revision: number, result: MutableResult): void {
+  mark("write: authorized under an outdated policy");
   result.status = "rulesChanged";
   result.revision = revision;
   result.modRevision = 0;

@@ -8,6 +8,7 @@ import { LeaseAliases } from "./lease_aliases.ts";
 import { LeaseKeys } from "./lease_keys.ts";
 import { newOrderedKeys } from "./memory/mod.ts";
 import { hashOfNumbers, StateHash } from "./state_hash.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** What a node needs to track a lease's remaining time. */
 export interface LeaseTime extends LeaseRenewalId {
@@ -141,6 +142,7 @@ export class Leases implements LeaseIndex {
   /** The lease, if it was not renewed since that moment. */
   at({ id, renewal }: LeaseRenewalId): Lease | null {
     const lease = this.get(id);
+    if (lease !== null && lease.renewal !== renewal) mark("lease: renewal overtakes its expiry");
     return lease?.renewal === renewal ? lease : null;
   }
 
@@ -217,6 +219,7 @@ export class Leases implements LeaseIndex {
     const keys = this.unclaimed.get(id) ?? new LeaseKeys();
     const isValid = id > 0 && !this.byId.has(id) && granted <= renewal && remainingMs <= ttlMs;
     if (!isValid || (bound && keys.size === 0)) return false;
+    mark("lease: restored from a snapshot");
     this.unclaimed.delete(id);
     this.add({ id, ttlMs, remainingMs, renewal, granted, bound, restarts, keys });
     return true;

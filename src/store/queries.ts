@@ -15,6 +15,7 @@ import type { ReadableKeys, KeyVisitor } from "./readable_keys.ts";
 import { noRow } from "./memory/mod.ts";
 import type { WorkBudget } from "./work.ts";
 import { gapAround } from "./skipped_revisions.ts";
+import { pageSize } from "../lib/simulation.ts";
 
 export function serveGet(keys: ReadableKeys, query: GetQuery, responses: ByteWriter): void {
   const { revision } = keys;
@@ -48,7 +49,7 @@ export function serveHistory(keys: ReadableKeys, query: HistoryQuery, responses:
 export function serveCount(keys: ReadableKeys, query: CountQuery, responses: ByteWriter, budget: WorkBudget): boolean {
   const revision = query.revision ?? keys.revision;
   if (!isReadable(keys, revision, responses)) return false;
-  const total = keys.countAt(revision, query, countedKeysMax, budget);
+  const total = keys.countAt(revision, query, pageSize(countedKeysMax), budget);
   if (total !== null) {
     writeCountResponse(responses, { revision: keys.revision, count: total, next: null });
     return false;
@@ -58,7 +59,7 @@ export function serveCount(keys: ReadableKeys, query: CountQuery, responses: Byt
   const rest: { next: Uint8Array | null } = { next: null };
   const visit: KeyVisitor = (key, row) => {
     if (row !== noRow) count++;
-    if (++visited < countedKeysMax) return true;
+    if (++visited < pageSize(countedKeysMax)) return true;
     rest.next = successor(keys.table.bytes(key));
     return false;
   };

@@ -32,6 +32,7 @@ import { revisionBefore } from "./skipped_revisions.ts";
 import type { Spaces } from "./spaces.ts";
 import { StoreState } from "./store_state.ts";
 import { commandCost, WorkBudget } from "./work.ts";
+import { mark } from "../lib/simulation.ts";
 
 /** The factor by which the history may exceed its memory limit while clients are paginating. */
 const heldBytesFactor = 4;
@@ -166,6 +167,7 @@ export class Store implements StateMachine {
       const applier = new EntryApplier(state, { index: entry.index, stamp, commands }, results, budget);
       const summary = summarizeStore(state);
       if (applier.run()) return true;
+      mark("store: entry applied in slices");
       this.inFlight = { applier, before: new PriorStore(summary, state) };
       return false;
     }

@@ -3,6 +3,7 @@ import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { LeaseValidity } from "./validity.ts";
 import { isOtherHistory, otherHistoryText } from "../history_pin.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export interface KeepAliveOptions {
   readonly validity: LeaseValidity;
@@ -58,6 +59,7 @@ export class KeepAlive {
   lose(reason: string, cause?: ProaError): void {
     if (this.ended) return;
     this.stop();
+    mark("client: lease lost");
     this.options.onLost(reason, cause);
   }
 

@@ -19,6 +19,7 @@ import { grantOperation, renewOperation, revokeOperation } from "./operations.ts
 import { LeaseValidity } from "./validity.ts";
 import type { WaitLimit } from "./wait_limit.ts";
 import { HistoryPin, isOtherHistory } from "../history_pin.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** The client methods that a lock uses. */
 export interface LockClient extends OperationRunner {
@@ -160,6 +161,7 @@ export class LockWaiter {
         throw limit.signal.aborted ? limit.signal.reason : error;
       }
     }
+    mark("client: lock queue joined again");
     void this.abandon();
     return false;
   }

@@ -19,6 +19,7 @@ import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, Router } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** The timeout and abort signal of a call. */
 export interface CallLimits {
@@ -260,6 +261,7 @@ export class Pipeline {
 
   /** Resends a frame in several parts. None of its calls has taken effect. */
   private split({ calls }: Frame): void {
+    mark("client: frame split");
     const size = Math.ceil(calls.length / splitPartsMax);
     const parts: Frame[] = [];
     for (const [at, call] of calls.entries()) {
@@ -272,6 +274,7 @@ export class Pipeline {
 
   /** Resends reads in the smallest batches: the response may have been too large for the node or the connection. */
   private retryReads(frame: Frame): void {
+    mark("client: reads sent again");
     this.responseBytes = defaultCommandLimits.valueBytesMax;
     for (const call of frame.calls) {
       if (call.phase === "ended") continue;
@@ -374,6 +377,7 @@ class RequestIds {
 
   /** Like {@link next}, but starts a new session. Used after a request was rejected because of its session. */
   renewed(appliedIndex: number): RequestId {
+    mark("client: session renewed");
     this.born = appliedIndex;
     return this.next(appliedIndex);
   }

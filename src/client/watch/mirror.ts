@@ -4,6 +4,7 @@ import type { KeyStore } from "../keys/key_store.ts";
 import { percentEncode } from "../keys/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /**
  * Yields the current keys under `prefix` as `initial` events, and then their changes. Yields `"reload"` and starts again
@@ -22,6 +23,7 @@ export async function* mirrorEvents(
       const isOutage = isReload && isTransient(error) && error.code !== "STOPPING"; // STOPPING: the client was closed
       if (!isOutage && error.code !== "COMPACTED" && error.code !== "FUTURE_REVISION") throw error;
     }
+    mark("client: copy loaded again");
     yield "reload";
   }
 }

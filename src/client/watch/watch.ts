@@ -17,6 +17,7 @@ import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../re
 import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, Router } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
@@ -106,6 +107,7 @@ export async function* watchRange(
  * while no node can confirm the revision.
  */
 async function rejectFutureRevision({ newest }: WatchRequest, from: number): Promise<void> {
+  mark("client: watch ahead of its node");
   try {
     const revision = await newest();
     if (revision + 1 < from) throw outcomeError(futureRevisionError(from, revision));

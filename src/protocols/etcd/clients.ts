@@ -10,6 +10,7 @@ import { type ChangesQuery, defaultSpace } from "../../wire/mod.ts";
 import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
 import { requestTimeoutMs, StoreAccess } from "./store_access.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** The size of the client cache. The oldest entry is evicted first. */
 const clientsMax = 10_000;
@@ -133,6 +134,7 @@ class ClientsOfSpace {
       const now = service.clock.now();
       if (!isUsable || freshness.hasLeaseAt(now)) return done(isUsable ? outcome.body : null);
       // This node decides who sees the changes. Without a current policy, each watch asks the host in its own name.
+      mark("etcd: remote changes wait for a newer policy");
       const body = new Uint8Array(outcome.body);
       freshness.hold({
         isReady: () => freshness.hasLeaseAt(now) || freshness.isCutOff,

@@ -12,6 +12,7 @@ import {
   type TxnResponse,
 } from "./proto/kv_messages.ts";
 import type { StoreAccess } from "./store_access.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export type TxnResult = Omit<TxnResponse, "header"> & { readonly revision: number };
 
@@ -47,6 +48,7 @@ export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConf
     if (!readsOnConflict) return { revision: result.revision, succeeded: false, responses: [] };
     // The put changed nothing, so the transaction takes effect at this read, provided that the condition still fails.
     const { revision, state } = await readKey(store, key);
+    if ((state?.modRevision ?? 0) === ifRevision) mark("etcd: condition holds again after a conflict");
     if ((state?.modRevision ?? 0) === ifRevision) continue;
     const kvs = state === null ? [] : [keyValueOf(key, state)];
     const range = { header: { revision }, kvs, more: false, count: kvs.length };

@@ -15,6 +15,7 @@ import { sendEncoded, type Sink, type StreamReceiver } from "./rpc.ts";
 import { done, written } from "./commands.ts";
 import { writeMessage, writeVarint } from "./proto/binary.ts";
 import { LeaseKeepAliveResponse } from "./proto/cluster_messages.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /**
  * The unanswered renewals at which a stream is paused, and a lower number that applies while all streams together are
@@ -94,6 +95,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
       await this.renew(batch, ttls).catch((error: unknown) => {
         const hasLeaderFailed = error instanceof ProaError && error.code === "OUTCOME_UNKNOWN";
         if (!hasLeaderFailed || this.isClosed) throw error;
+        mark("etcd: renewal repeated");
         return this.renew(batch, ttls);
       });
       keepAuthenticated(context);
@@ -106,7 +108,7 @@ export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
   private async renew(batch: readonly Id[], ttls: Map<Id, number>): Promise<void> {
     const ids = [...new Set(batch.filter((id) => !ttls.has(id)))];
     const requests: Promise<void>[] = [];
-    while (ids.length > 0) requests.push(this.commit(ids.splice(0, renewalsPerRequest), ttls));
+    while (ids.length > 0) requests.push(this.commit(ids.splice(0, pageSize(renewalsPerRequest)), ttls));
     await Promise.all(requests);
   }
 

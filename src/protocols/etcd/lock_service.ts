@@ -7,6 +7,7 @@ import { LockRequest, LockResponse, UnlockRequest, UnlockResponse } from "./prot
 import { enqueue, ClientLiveness, queueCall, waitForTurn } from "./queue_keys.ts";
 import type { Rpc } from "./rpc.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export function lockService(): readonly Rpc[] {
   return [
@@ -36,5 +37,6 @@ export function lockService(): readonly Rpc[] {
 
 /** A contender's lease expired while it waited, which deleted its key. */
 export function sessionExpired(): EtcdError {
+  mark("etcd: lease of a waiter ended");
   return new EtcdError(grpcCodes.unknown, "mutex: session is expired");
 }

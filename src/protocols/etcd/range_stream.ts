@@ -10,6 +10,7 @@ import type { KeyRange } from "../../wire/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import { successor } from "../../lib/key_order.ts";
 import { keepAuthenticated } from "./permission.ts";
+import { pageSize } from "../../lib/simulation.ts";
 
 /** A message ends at the first key after this size, which stays below the 4 MiB that gRPC clients accept by default. */
 const messageBytes = 512 * 1024;
@@ -34,7 +35,7 @@ export async function* rangeParts(request: RangeRequest, context: EtcdContext): 
     const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
     await resolveLeaseIds(context, page);
     for (const kv of page) {
-      if (bytes >= messageBytes) {
+      if (bytes >= pageSize(messageBytes)) {
         yield { range_response: { kvs, header: null, more: false, count: 0 } };
         [kvs, bytes] = [[], 0];
       }

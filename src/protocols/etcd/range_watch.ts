@@ -14,6 +14,7 @@ import { rangeOf } from "./key_values.ts";
 import type { WatchCreateRequest } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { encodeEvent, type Recipient, type WatchOutbox } from "./watch_outbox.ts";
+import { pageSize } from "../../lib/simulation.ts";
 
 /** The most revisions in one response from the history, as in etcd. */
 const batchRevisionsMax = 1000;
@@ -120,7 +121,10 @@ export class RangeWatch implements Subscriber, Recipient {
       for (const change of page.changes) {
         const { modRevision } = change.state;
         if (!this.wants(change)) continue;
-        if (modRevision !== batch.revision && (batch.bytes >= bytesMax || batch.revisions++ === batchRevisionsMax))
+        if (
+          modRevision !== batch.revision &&
+          (batch.bytes >= bytesMax || batch.revisions++ === pageSize(batchRevisionsMax))
+        )
           return this.finish(batch.events, modRevision);
         const event = encodeEvent(change, this.range.previous);
         batch.events.push(event);

@@ -17,6 +17,7 @@ import { keyValueOf, noBytes, rangeOf } from "./key_values.ts";
 import { type KeyValue, type RangeRequest, type RangeResponse, sortOrders, sortTargets } from "./proto/kv_messages.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 export const keyOverheadBytes = 32;
@@ -145,6 +146,7 @@ export class RangeReader {
       } catch (error) {
         // A read of the current revision starts again if that revision is compacted between two pages.
         if (isPinned || !(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+        mark("etcd: range restarted after a compaction");
         [this.at, this.revision] = [null, 0];
       }
     }
@@ -175,7 +177,7 @@ export class RangeReader {
     for (let start = range.start; ;) {
       const page = await this.page(
         { start, end: range.end },
-        { limit: Math.min(left ?? Infinity, pageKeysMax), keysOnly },
+        { limit: Math.min(left ?? Infinity, pageSize(pageKeysMax)), keysOnly },
       );
       yield page;
       await spend(page.items.length + 1);
@@ -205,8 +207,8 @@ export class RangeReader {
   async withValues(kvs: readonly KeyValue[]): Promise<readonly KeyValue[]> {
     const found: KeyValue[] = [];
     const budget = new ResponseBudget(this.store);
-    for (let begin = 0; begin < kvs.length; begin += valuesPerBatch) {
-      const keys = kvs.slice(begin, begin + valuesPerBatch);
+    for (let begin = 0; begin < kvs.length; begin += pageSize(valuesPerBatch)) {
+      const keys = kvs.slice(begin, begin + pageSize(valuesPerBatch));
       const responses = await this.query((writer) => {
         for (const { key } of keys) writeGetAt(writer, { key, revision: this.at });
       }, keys.length);

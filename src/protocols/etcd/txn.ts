@@ -30,6 +30,7 @@ import { comparisonOf, conditionFor, holds, isRelated, type ObservedKey, type Ob
 import { TxnPlan } from "./txn_plan.ts";
 import { checkRequestSize } from "./request_size.ts";
 import { exceedsQuota, rejectOverQuota } from "./quota.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
@@ -135,6 +136,7 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
     await plan.readHistorical(store);
     const result = await write(context, { compare, then: plan.bytes, else: noBytes });
     const { succeeded, operations: results } = readTxnResult(result.body ?? noBytes);
+    if (!succeeded) mark("etcd: transaction evaluated again");
     if (!succeeded) continue; // a key changed since the read, so evaluate again
     const { revision, changed } = result;
     return assemble(decision, await plan.responses(store, { operations: results, revision, changed }), revision);
@@ -209,8 +211,8 @@ async function readObservedState(
   const observed = new Map<string, ObservedKey>();
   const consistency = consistencyOf(request);
   let first: number | null = null;
-  for (let start = 0; start < requested.length; start += getsPerRequest) {
-    const page = requested.slice(start, start + getsPerRequest);
+  for (let start = 0; start < requested.length; start += pageSize(getsPerRequest)) {
+    const page = requested.slice(start, start + pageSize(getsPerRequest));
     const at = first;
     const responses = await store.read(
       (writer) => page.forEach((key) => writeGetAt(writer, { key, revision: at })),

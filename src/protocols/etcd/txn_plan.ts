@@ -20,6 +20,7 @@ import type { KeyValue, PutRequest, RangeRequest, RequestOp, ResponseOp } from "
 import { filterAndSort, type FoundRange, RangeReader, readRange, ResponseBudget } from "./ranges.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { ObservedKey } from "./txn_compare.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /** The store's result for a branch. */
 export interface BranchResult {
@@ -82,6 +83,7 @@ export class TxnPlan {
       let [keys, past] = [logged ?? [], range && this.historical.get(range)];
       if (logged === null && queried !== null) {
         // The range was too large for the log, so it is read now.
+        mark("etcd: range read after its transaction");
         const written = this.operations.slice(0, position).flatMap(writtenRange);
         const earlier = written.filter((one) => startsBeforeEnd(one, queried) && startsBeforeEnd(queried, one));
         await spend(position);
@@ -125,7 +127,7 @@ export class TxnPlan {
       const keysOnly = operation.request_range?.count_only === true;
       writeTxnQuery(
         branch,
-        written((writer) => writeRange(writer, { ...range, limit: this.rangeKeysMax, keysOnly })),
+        written((writer) => writeRange(writer, { ...range, limit: pageSize(this.rangeKeysMax), keysOnly })),
       );
       this.count++;
     }

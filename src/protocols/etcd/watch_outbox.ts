@@ -10,6 +10,7 @@ import { eventTypes, WatchResponse } from "./proto/kv_messages.ts";
 import type { Id } from "./proto/schema.ts";
 import { sendEncoded, type Sink } from "./rpc.ts";
 import { messageBytesMaxOf } from "./settings.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /** Events are queued while the client has more than this unread. Bytes. */
 const unreadBytesMax = 256 * 1024;
@@ -71,11 +72,11 @@ export class WatchOutbox {
 
   /** Whether every event was sent and the client has room for more. */
   get isIdle(): boolean {
-    return this.queued.size === 0 && !this.isSending && this.sink.unreadBytes <= unreadBytesMax;
+    return this.queued.size === 0 && !this.isSending && this.sink.unreadBytes <= pageSize(unreadBytesMax);
   }
 
   get isFull(): boolean {
-    return this.queuedBytes > queuedBytesMax;
+    return this.queuedBytes > pageSize(queuedBytesMax);
   }
 
   /** Sends a response without events. */
@@ -88,6 +89,7 @@ export class WatchOutbox {
   /** Takes ownership of `batch`. */
   add(recipient: Recipient, batch: Batch): void {
     if (this.isIdle) return this.send(recipient, batch);
+    mark("etcd: events queued for a slow client");
     const earlier = this.queued.get(recipient);
     if (earlier === undefined) this.queued.set(recipient, batch);
     else earlier.revision = batch.revision;
@@ -105,7 +107,7 @@ export class WatchOutbox {
   flush(): void {
     if (this.isSending) return;
     for (const [recipient, batch] of this.queued) {
-      if (this.sink.unreadBytes > unreadBytesMax) return;
+      if (this.sink.unreadBytes > pageSize(unreadBytesMax)) return;
       this.queued.delete(recipient);
       this.send(recipient, batch);
     }

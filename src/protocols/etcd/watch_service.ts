@@ -13,6 +13,7 @@ import { queryOf, RangeWatch, type WatchOwner } from "./range_watch.ts";
 import { type Rpc, type Sink, streaming, type StreamReceiver } from "./rpc.ts";
 import { WatchOutbox } from "./watch_outbox.ts";
 import { deny } from "../../service/call.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** The ID in a progress response for the whole stream, and in the refusal of a watch. */
 const noWatch = -1;
@@ -199,6 +200,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     let hasStarted = watches.size > 0;
     for (const { feed, startRevision } of watches.values()) {
       if (feed !== null && feed.revision < revision) {
+        mark("etcd: progress waits for the change feed");
         this.cancelProgressWait = feed.onceAdvanced(() => this.respondToProgress());
         return;
       }

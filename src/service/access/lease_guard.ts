@@ -28,6 +28,7 @@ import type { ServiceRequest } from "../request.ts";
 import type { Access } from "./access.ts";
 import { anonymousCaller } from "./caller.ts";
 import { type Denial, leaseGrantHint } from "./grant_hints.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export interface GuardedWrite {
   /** The commands as they are written to the log. */
@@ -120,6 +121,7 @@ export class LeaseGuard {
 
 /** Names no key, because the user may not know that the key exists. */
 function foreignLeaseError(user: string, id: number, denial: Denial): ProaError {
+  mark("access: key attached to a foreign lease");
   const reason = `user ${user} lacks permission to write a key that is attached to it`;
   return new ProaError("FORBIDDEN", `Cannot attach a key to lease ${id}: ${reason}`, {
     hint: `use a lease of your own, or ${leaseGrantHint(user, { id, access: "write" }, denial)}`,

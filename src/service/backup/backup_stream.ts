@@ -7,6 +7,7 @@ import { type Call, newestRevision, remainingMs, streamGuard } from "../call.ts"
 import { openSnapshot } from "../cluster/snapshots.ts";
 import { nodeTimeoutMs } from "../limits.ts";
 import { groupZero } from "../group.ts";
+import { mark } from "../../lib/simulation.ts";
 
 type Consistency = "linearizable" | "stale";
 type Chunk = Uint8Array<ArrayBuffer>;
@@ -81,6 +82,7 @@ async function openSpace(call: Call, consistency: Consistency): Promise<Readable
   const { context, caller, deadline, forwardedTo } = call;
   const { node, router, group } = context;
   if (node.hosts(group)) return (await openSnapshot(call, consistency)).stream();
+  mark("backup: space fetched from its host");
   const mayEncrypt = node.view(groupZero).level >= featureLevels.encryption; // older nodes reject the parameter
   const path = `/v1/snapshot?consistency=${consistency}${mayEncrypt ? "&encryption=none" : ""}`;
   const request = { action: "save a snapshot", group, caller, deadline, forwardedTo, method: "GET", path };
@@ -104,6 +106,7 @@ async function* copy(
 
 function toMissingSpace({ name }: Space, error: unknown): MissingSpace {
   if (!(error instanceof ProaError)) throw error;
+  mark("backup: space missing");
   return { space: name, reason: error.message };
 }
 

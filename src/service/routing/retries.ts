@@ -3,6 +3,7 @@ import { ByteReader } from "../../lib/byte_reader.ts";
 import { CorruptError, ProaError } from "../../lib/errors.ts";
 import type { RejectionReason } from "../../store/groups/mod.ts";
 import { type ServiceRequest, skipResponse } from "../request.ts";
+import { mark } from "../../lib/simulation.ts";
 
 /** Whether a request that was rejected for `reason` may be held and tried again. */
 export function mayWait({ waitsIfOverloaded }: ServiceRequest, reason: RejectionReason): boolean {
@@ -40,6 +41,7 @@ export function retryReason(error: ProaError): RejectionReason | null {
 }
 
 export function tooManyHops(hops: number): ProaError {
+  mark("router: too many hops");
   return new ProaError(
     "TOO_MANY_HOPS",
     `Cannot reach the leader: the request was forwarded by ${hops} nodes, and none of them is the leader`,

@@ -53,6 +53,7 @@ import { hasAllResults, mayWait, retryReason, tooManyHops } from "./retries.ts";
 import type { ServicePlatform } from "../platform.ts";
 import type { Logger } from "../../lib/logger.ts";
 import { ForwardMonitor } from "./forward_monitor.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export interface RouterOptions {
   readonly node: NodeService;
@@ -248,6 +249,7 @@ export class Router {
     this.cancelRetryTimer?.();
     this.connections.close();
     for (const pending of this.deadlines.clear()) {
+      mark("router: request pending at a stop");
       const mayBeProposed = pending.phase === "local" && pending.request.kind === "write";
       if (mayBeProposed) this.fail(pending, unknownError({ kind: "stopping" }));
       else this.reject(pending, "stopping", null);
@@ -296,6 +298,7 @@ export class Router {
     const proposal = pending.proposed ? { ...request, inFrame: false } : request;
     pending.proposed = true;
     const error = this.proposer.propose(proposal, (outcome) => this.onWritten(pending, outcome));
+    if (error === "later") mark("router: write waits for the keys of a lease");
     if (error === "later") this.holdUntilCaughtUp(pending);
     else if (error !== null) this.fail(pending, error);
   }
@@ -311,6 +314,7 @@ export class Router {
 
   /** Unlike {@link hold}, also holds a forwarded request, because it has reached the right node. */
   private holdUntilCaughtUp(pending: Pending): void {
+    mark("router: request waits for a newer policy");
     this.options.access.freshness.once(this.retry);
     this.enqueue(pending, "behind");
   }
@@ -345,6 +349,7 @@ export class Router {
   /** Tries a different host on each attempt, because a host may be down. */
   private forwardToHost(pending: Pending): void {
     const hosts = this.options.node.locate(pending.request.group);
+    if (pending.hostsTried > 0) mark("router: second host tried");
     const host = hosts[pending.hostsTried++ % hosts.length];
     if (host === undefined) this.hold(pending, noLeader);
     else this.forwardTo(pending, host);
@@ -395,6 +400,7 @@ export class Router {
 
   /** The outcome is unknown. A read is sent again; a write never is. */
   private onLost(pending: Pending, leader: NodeId, detail: string): void {
+    mark("router: forwarded request lost");
     if (pending.request.kind === "write")
       return this.fail(pending, unknownError({ kind: "connection", leader, detail }));
     this.deadlines.add(pending);

@@ -15,6 +15,7 @@ import {
   readChangesResponse,
 } from "../../wire/mod.ts";
 import { RangeIndex } from "./range_index.ts";
+import { mark } from "../../lib/simulation.ts";
 
 export interface Subscriber {
   readonly range: KeyRange;
@@ -115,6 +116,7 @@ export class ChangeFeed {
 
   /** Delivers the changes up to `revision` now, because they are about to be compacted. */
   drainTo(revision: number): void {
+    if (this.revision < revision && this.canRead) mark("watch: changes delivered before a compaction");
     while (this.revision < revision && this.canRead) this.read();
   }
 
@@ -151,6 +153,7 @@ export class ChangeFeed {
     const endsInFirstRevision = next.skip > 0 && next.revision === revision;
     if (skip > 0 || endsInFirstRevision) {
       // The feed does not buffer a revision that is larger than a page.
+      mark("watch: revision larger than a page");
       for (const { subscriber } of this.match(changes, revision)) this.drop(subscriber);
       this.next = endsInFirstRevision ? next : { revision: revision + 1, skip: 0 };
       return;

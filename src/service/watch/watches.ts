@@ -14,6 +14,7 @@ import { notCaughtUpError, rejectionError } from "../errors.ts";
 import { nodeTimeoutMs, type ServiceLimits } from "../limits.ts";
 import type { ServiceOutcome } from "../request.ts";
 import { ChangeFeed, type Subscriber } from "./change_feed.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 export interface WatchesOptions {
   readonly node: NodeService;
@@ -166,7 +167,7 @@ export class Watches {
     this.wakeDeferred = true;
     this.options.clock.defer(() => {
       this.wakeDeferred = false;
-      const first = [...this.woken.values().take(wakeBatchMax)];
+      const first = [...this.woken.values().take(pageSize(wakeBatchMax))];
       for (const waiting of first) this.woken.delete(waiting);
       for (const waiting of first) if (this.waiting.has(waiting)) this.read(waiting, false);
       this.deferWake();
@@ -200,6 +201,7 @@ export class Watches {
   private mayRead(): boolean {
     const { access, group } = this.options;
     if (access.freshness.mayRead(group)) return true;
+    mark("watch: waits for a newer policy");
     access.freshness.once(this.resume);
     return false;
   }

@@ -16,6 +16,7 @@ import type { LeaseClock, LeaseListener, LeaseTime, StateMachine } from "../mod.
 import type { Millis } from "../../raft/mod.ts";
 import { type LeaseCheckpoint, writeLease } from "../../wire/mod.ts";
 import type { Propose } from "../../driver/mod.ts";
+import { mark, pageSize } from "../../lib/simulation.ts";
 
 /** The maximum interval between checkpoints, which is otherwise half of the TTL. Milliseconds. */
 const checkpointIntervalMsMax = 5 * 60_000;
@@ -136,7 +137,7 @@ export class LeaseExpiryManager implements LeaseListener, LeaseClock {
   private takeDue(now: Millis): readonly Timer[] {
     const dueTimers: Timer[] = [];
     for (let timer = this.heap.peek(); timer !== undefined && timer.due <= now; timer = this.heap.peek()) {
-      if (dueTimers.length === leasesPerProposalMax) break;
+      if (dueTimers.length === pageSize(leasesPerProposalMax)) break;
       this.heap.delete(timer);
       dueTimers.push(timer);
     }
@@ -150,6 +151,7 @@ export class LeaseExpiryManager implements LeaseListener, LeaseClock {
   private reschedule(dueTimers: readonly Timer[], proposedAt: Millis): void {
     for (const timer of dueTimers) {
       if (this.timers.get(timer.id) !== timer) continue; // it ended, or was renewed
+      if (timer.endsAt <= proposedAt) mark("lease: expiry proposed again");
       timer.due = dueOf(timer, proposedAt);
       this.heap.add(timer);
     }

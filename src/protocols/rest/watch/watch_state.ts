@@ -5,6 +5,7 @@ import { successor } from "../../../lib/key_order.ts";
 import { submit } from "../../../service/call.ts";
 import { type KeyRange, readRangeResponse, writeRange } from "../../../wire/mod.ts";
 import type { Exchange } from "../request/exchange.ts";
+import { pageSize } from "../../../lib/simulation.ts";
 
 /** One page of the state, at the revision of the first one. */
 interface StatePage {
@@ -56,7 +57,7 @@ export class WatchState {
 
 function readPage(exchange: Exchange, range: KeyRange, revision: number | null): Promise<StatePage> {
   const writer = new ByteWriter();
-  writeRange(writer, { ...range, limit: pageKeysMax, keysOnly: false, revision });
+  writeRange(writer, { ...range, limit: pageSize(pageKeysMax), keysOnly: false, revision });
   const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
   return submit(exchange, batch, (reader) => {
     const { revision, more, items } = readRangeResponse(reader);

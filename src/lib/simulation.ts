@@ -1,0 +1,65 @@
+/** The two ways in which the product helps `proa sim --whole` to reach its rare branches. Neither acts outside a run. */
+
+/** The rare branches. The simulator reports those that its runs have not reached. */
+export const markNames = [
+  "access: key attached to a foreign lease",
+  "backup: space fetched from its host",
+  "backup: space missing",
+  "client: cluster was restored",
+  "client: copy loaded again",
+  "client: frame split",
+  "client: lease lost",
+  "client: lock queue joined again",
+  "client: reads sent again",
+  "client: session renewed",
+  "client: watch ahead of its node",
+  "coalescer: batch split",
+  "etcd: condition holds again after a conflict",
+  "etcd: events queued for a slow client",
+  "etcd: lease of a waiter ended",
+  "etcd: progress waits for the change feed",
+  "etcd: range read after its transaction",
+  "etcd: range restarted after a compaction",
+  "etcd: remote changes wait for a newer policy",
+  "etcd: renewal repeated",
+  "etcd: transaction evaluated again",
+  "lease: expiry proposed again",
+  "lease: renewal overtakes its expiry",
+  "lease: restored from a snapshot",
+  "pipeline: request raises the feature level",
+  "request id: expired",
+  "request id: reused for another request",
+  "request id: stored response returned",
+  "router: forwarded request lost",
+  "router: request pending at a stop",
+  "router: request waits for a newer policy",
+  "router: second host tried",
+  "router: too many hops",
+  "router: write waits for the keys of a lease",
+  "store: entry applied in slices",
+  "watch: changes delivered before a compaction",
+  "watch: revision larger than a page",
+  "watch: starts at the compacted revision",
+  "watch: waits for a newer policy",
+  "write: authorized under an outdated policy",
+  "write: entry replaced by another leader",
+  "write: entry skipped by a snapshot",
+  "write: pending when its node leads again",
+] as const;
+
+export type MarkName = (typeof markNames)[number];
+
+/** Only the simulator changes this. */
+export const simulation: { onMark: ((name: MarkName) => void) | null; pageSizeMax: number } = {
+  onMark: null,
+  pageSizeMax: Infinity,
+};
+
+export function mark(name: MarkName): void {
+  simulation.onMark?.(name);
+}
+
+/** The size of a page, batch or buffer that must not affect any result. Some runs lower it, so that a few keys fill it. */
+export function pageSize(usual: number): number {
+  return Math.min(usual, simulation.pageSizeMax);
+}
