@@ -1,5 +1,5 @@
 /** Opens a snapshot of a space that this node hosts. */
-import { reauthorize, newestRevision, streamGuard } from "../call.ts";
+import { reauthorize, awaitApplied, newestRevision, streamGuard } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { operation } from "../operation.ts";
 import type { SnapshotStream } from "./snapshot_streams.ts";
@@ -12,6 +12,8 @@ export const openSnapshot = operation<"linearizable" | "stale", SnapshotStream>(
   async run(call, consistency) {
     const { snapshots, group } = call.context;
     await newestRevision(call, consistency);
+    // That read may have been forwarded, but the snapshot is of the local replica.
+    if (consistency === "linearizable") await awaitApplied(call);
     const snapshot = await snapshots.open(group);
     try {
       // The space may have advanced while the snapshot was opened, and the policy must be at least as new.
