@@ -60,11 +60,11 @@ function readPage(exchange: Exchange, range: KeyRange, revision: number | null):
   writeRange(writer, { ...range, limit: pageSize(pageKeysMax), keysOnly: false, revision });
   const batch = { kind: "read", consistency: "linearizable", count: 1, body: writer.peek() } as const;
   return submit(exchange, batch, (reader) => {
-    const { revision, more, items } = readRangeResponse(reader);
+    const { revision: newest, more, items } = readRangeResponse(reader);
     const events = items.map(({ key, state }) =>
       eventJson({ key, modRevision: state.modRevision, now: state, previous: null }),
     );
     const last = items.at(-1);
-    return { revision, events, next: more && last !== undefined ? successor(last.key) : null };
+    return { revision: revision ?? newest, events, next: more && last !== undefined ? successor(last.key) : null };
   });
 }
