@@ -75,7 +75,9 @@ export async function* watchRange(
   let reported = position.revision - 1;
   let pending: { readonly revision: number; readonly events: WatchEvent[] } | null = null;
   for (let isFirst = true; ; isFirst = false) {
-    const { changes, next, revision: reached } = await fetchChanges(request, { from: position, isFirst }, dependencies);
+    // Only a matching change ends a poll early, and the rest of a revision may have none.
+    const isShort = isFirst || position.skip > 0;
+    const { changes, next, revision: reached } = await fetchChanges(request, { from: position, isShort }, dependencies);
     if (reached + 1 < position.revision) await rejectFutureRevision(request, position.revision);
     const pacer = new Pacer(dependencies.clock);
     for (const change of changes) {
@@ -124,11 +126,11 @@ export function isTransient(error: unknown): boolean {
 /** Fetches the next batch of changes from any node, retrying until one responds. */
 async function fetchChanges(
   request: WatchRequest,
-  { from, isFirst }: { readonly from: ChangesPosition; readonly isFirst: boolean },
+  { from, isShort }: { readonly from: ChangesPosition; readonly isShort: boolean },
   dependencies: WatchDependencies,
 ): Promise<ChangesResponse> {
   const { router, clock } = dependencies;
-  const timeoutMs = isFirst ? firstPollMs : pollMs;
+  const timeoutMs = isShort ? firstPollMs : pollMs;
   const writer = new ByteWriter();
   writeChanges(writer, { ...request, from });
   const query = writer.take();

@@ -90,6 +90,8 @@ class Watch {
   private first: ChangesResponse | null = null;
   private cancelPoll: () => void = () => undefined;
   private reported: number;
+  /** The revision of the last event, if that event had `more`. */
+  private unfinished: number | null = null;
 
   constructor(
     query: ChangesQuery,
@@ -133,13 +135,17 @@ class Watch {
       if (isLast) this.state = null;
       return text;
     }
-    const { changes, next } = this.first ?? (await this.poll(keepAliveMs));
+    const { changes, next } = this.first ?? (await this.poll(this.unfinished === null ? keepAliveMs : 1));
     this.first = null;
     this.query = { ...this.query, from: next };
     const newest = next.revision - 1;
-    if (changes.length > 0) {
+    // The rest of a revision may have no matching change. An event without changes then completes it.
+    const { unfinished } = this;
+    const isCompleted = unfinished !== null && unfinished <= newest && changes[0]?.state.modRevision !== unfinished;
+    if (changes.length > 0 || isCompleted) {
       this.reported = newest;
-      return revisionsText(changes, next);
+      this.unfinished = changes.at(-1)?.state.modRevision === next.revision ? next.revision : null;
+      return (isCompleted ? eventText(unfinished, [], false) : "") + revisionsText(changes, next);
     }
     if (!this.withProgress || next.skip > 0 || newest <= this.reported) return `: revision ${newest}\n\n`;
     this.reported = newest;
@@ -170,11 +176,14 @@ function revisionsText(changes: readonly Change[], next: ChangesPosition): strin
     const revision = changes[at]?.state.modRevision ?? 0;
     const begin = at;
     while (changes[at]?.state.modRevision === revision) at++;
-    const more = next.revision === revision;
-    const data = { revision, events: changes.slice(begin, at).map(jsonOf), ...(more && { more }) };
-    text += `${more ? "" : `id: ${revision}\n`}data: ${JSON.stringify(data)}\n\n`;
+    text += eventText(revision, changes.slice(begin, at), next.revision === revision);
   }
   return text;
+}
+
+function eventText(revision: number, changes: readonly Change[], more: boolean): string {
+  const data = { revision, events: changes.map(jsonOf), ...(more && { more }) };
+  return `${more ? "" : `id: ${revision}\n`}data: ${JSON.stringify(data)}\n\n`;
 }
 
 function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unknown>> {
