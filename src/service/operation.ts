@@ -52,13 +52,14 @@ export function requireLeader({ context: { node, group } }: Call): void {
 }
 
 async function route<Input, Output>(
-  { action, forward, run }: OperationDefinition<Input, Output>,
+  definition: OperationDefinition<Input, Output>,
   call: Call,
   input: Input,
 ): Promise<Output> {
+  const { action, forward, run } = definition;
   if (forward === undefined) return run(call, input);
   const { context, caller, deadline, forwardedTo } = call;
-  const { node, router, group } = context;
+  const { node, router, group, access } = context;
   await confirmPolicy(call); // such an operation may act on the leader without a log entry that could be rejected
   try {
     if (node.hosts(group)) return await run(call, input);
@@ -67,6 +68,7 @@ async function route<Input, Output>(
   }
   const { path, body } = forward(input);
   const json = new TextEncoder().encode(JSON.stringify(body));
+  const { rules } = access;
   const response = await router.forward({
     action,
     group,
@@ -77,6 +79,11 @@ async function route<Input, Output>(
     path,
     body: json,
   });
+  // The other node rejects the delegation token if it has applied a new secret before this node.
+  if (response.error?.code === "UNAUTHORIZED") {
+    await access.catchUp();
+    if (access.rules !== rules) return route(definition, call, input);
+  }
   if (response.error !== null) throw deny(call, response.error);
   return (response.body instanceof Uint8Array ? parseJson(response.body) : null) as Output;
 }

@@ -114,6 +114,9 @@ export class Pipeline {
       // The leader may have applied a policy that this node has not seen yet.
       if (outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED")
         return this.refreshOrDeny(copyForRetry(attempt), outcome.error);
+      // A password is not verified while authentication is disabled, so a new policy may deny the caller by mistake.
+      const late = request.kind === "read" && access.rules !== rules ? this.denialOf(request) : null;
+      if (late?.code === "UNAUTHORIZED") return this.refreshOrDeny(attempt, late);
       if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
       const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
       if (body === null) mark("request id: reused for another request");

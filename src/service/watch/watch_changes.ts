@@ -14,19 +14,27 @@ export function watchChanges(context: ServiceContext, poll: WatchPoll, done: OnO
   };
   let isCancelled = false;
   let cancel: (() => void) | undefined;
-  const invalid = validateQuery(query);
-  if (invalid !== null) end(failed(validationError(invalid)));
-  else
+  const start = (): void =>
     access.decide(
       caller,
       () => access.authorizeQuery(caller, query, space),
       (denial) => {
         if (isCancelled) return;
-        if (denial !== null) end(failed(denial));
-        else if (node.hosts(group)) cancel = spaces.contextOf({ name: space, id: group }).watches.poll(poll, end);
-        else cancel = router.poll(group, poll, end);
+        if (denial !== null) return end(failed(denial));
+        const { rules } = access;
+        // A password is not verified while authentication is disabled, so a new policy may deny the caller by mistake.
+        const onPolled: OnOutcome = (outcome) =>
+          outcome.kind === "failed" && outcome.error.code === "UNAUTHORIZED" && access.rules !== rules
+            ? start()
+            : end(outcome);
+        cancel = node.hosts(group)
+          ? spaces.contextOf({ name: space, id: group }).watches.poll(poll, onPolled)
+          : router.poll(group, poll, onPolled);
       },
     );
+  const invalid = validateQuery(query);
+  if (invalid === null) start();
+  else end(failed(validationError(invalid)));
   return () => {
     isCancelled = true;
     cancel?.();
