@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { readHistoryResponse, readResult, writeCompact, writeHistory, featureLevels } from "../../wire/mod.ts";
-import { type Call, submit, submitHere } from "../call.ts";
+import { type Call, awaitApplied, submit, submitHere } from "../call.ts";
 import { operation, requireLeader } from "../operation.ts";
 import { groupZero } from "../group.ts";
 
@@ -20,6 +20,8 @@ export const compactHistory = operation<number, { readonly revision: number; rea
 
 /** Returns the store's revision. Throws FUTURE_REVISION, or COMPACTED if the revision is already compacted. */
 async function compact(call: Call, target: number): Promise<number> {
+  // This node may have been deposed, or may not have applied the writes of its predecessor.
+  if (target > call.context.node.view(call.context.group).revision) await awaitApplied(call);
   const { revision, compactedRevision } = await revisionBounds(call);
   if (target > revision)
     throw new ProaError(
@@ -36,7 +38,6 @@ async function compact(call: Call, target: number): Promise<number> {
   return revision;
 }
 
-/** Read locally. This node is the leader, so it has applied every write that it acknowledged. */
 async function revisionBounds(call: Call): Promise<{ readonly revision: number; readonly compactedRevision: number }> {
   const writer = new ByteWriter(32);
   writeHistory(writer, { key: Uint8Array.of(0), below: null, limit: 1 });
