@@ -44,6 +44,7 @@ import { runTxn } from "./txn.ts";
 import { exceedsQuota, rejectOverQuota } from "./quota.ts";
 import { serverStream } from "./server_stream.ts";
 import { rangeParts } from "./range_stream.ts";
+import { afterChange } from "../../service/call.ts";
 
 export function kvService(): readonly Rpc[] {
   const range = unary(["/etcdserverpb.KV/Range", "/v3/kv/range"], RangeRequest, RangeResponse, handleRange);
@@ -51,7 +52,7 @@ export function kvService(): readonly Rpc[] {
     checkRequestSize(context.settings, request);
     if (exceedsQuota(context, request)) return rejectOverQuota(context, request);
     const { revision, previous } = await putKey(context, request);
-    await resolveLeaseIds(context, [previous]);
+    await afterChange(resolveLeaseIds(context, [previous]));
     return { header: headerOf(context, revision), prev_kv: request.prev_kv ? previous : null };
   });
   const remove = unary(
@@ -61,13 +62,13 @@ export function kvService(): readonly Rpc[] {
     async (request, { context }) => {
       checkRequestSize(context.settings, request);
       const { revision, deleted, previous } = await deleteKeys(context.store, request);
-      await resolveLeaseIds(context, previous);
+      await afterChange(resolveLeaseIds(context, previous));
       return { header: headerOf(context, revision), deleted, prev_kvs: previous };
     },
   );
   const txn = unary(["/etcdserverpb.KV/Txn", "/v3/kv/txn"], TxnRequest, TxnResponse, async (request, { context }) => {
     const { revision, ...answer } = await runTxn(context, request);
-    await resolveLeaseIds(context, keyValuesIn(answer.responses));
+    await afterChange(resolveLeaseIds(context, keyValuesIn(answer.responses)));
     return { ...answer, header: headerOf(context, revision) };
   });
   const compaction = unary(
@@ -173,7 +174,11 @@ export async function deleteKeys(
     return { revision, deleted, previous: await mapInSlices(found.items, (item) => keyValueOf(item.key, item.state)) };
   // The deleted keys did not fit into one response, so read them at the previous revision.
   const before = new RangeReader(store, "linearizable", revision - 1);
-  return { revision, deleted, previous: (await before.items(range, { limit: null, keysOnly: false })).kvs };
+  return {
+    revision,
+    deleted,
+    previous: (await afterChange(before.items(range, { limit: null, keysOnly: false }))).kvs,
+  };
 }
 
 /** Discards the history before `revision`. Returns the store's revision. */

@@ -28,7 +28,7 @@ import { leaseOf, noBytes } from "./key_values.ts";
 import { grant } from "./lease_service.ts";
 import type { KeyValue } from "./proto/kv_messages.ts";
 import type { Fields, Id, MessageType } from "./proto/schema.ts";
-import { RangeReader } from "./ranges.ts";
+import { RangeReader, atCurrentRevision } from "./ranges.ts";
 import { type UnaryHandler, unary, type UnaryRpc } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 
@@ -186,9 +186,14 @@ export async function listWaiters(
   store: StoreAccess,
   name: Uint8Array,
 ): Promise<{ readonly queue: readonly KeyValue[]; readonly revision: number }> {
-  const reader = new RangeReader(store, "linearizable", null);
-  const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly: false });
-  return { queue: await sortInSlices(kvs, (a, b) => a.create_revision - b.create_revision), revision: reader.revision };
+  return atCurrentRevision(store, async () => {
+    const reader = new RangeReader(store, "linearizable", null);
+    const { kvs } = await reader.items(queueOf(name), { limit: null, keysOnly: false });
+    return {
+      queue: await sortInSlices(kvs, (a, b) => a.create_revision - b.create_revision),
+      revision: reader.revision,
+    };
+  });
 }
 
 /** The keys of all contenders for `name`. */

@@ -38,7 +38,27 @@ export function checkRange(request: RangeRequest): void {
 export async function readRange(store: StoreAccess, request: RangeRequest): Promise<FoundRange> {
   checkRange(request);
   if (request.revision < 0) throw etcdError("compacted");
-  const reader = new RangeReader(store, request.serializable ? "stale" : "linearizable", request.revision || null);
+  const read = (): Promise<FoundRange> =>
+    readWith(
+      new RangeReader(store, request.serializable ? "stale" : "linearizable", request.revision || null),
+      request,
+    );
+  return request.revision === 0 ? atCurrentRevision(store, read) : read();
+}
+
+/** Runs reads that pin the current revision, and starts again if that revision is compacted between two of them. */
+export async function atCurrentRevision<T>(store: StoreAccess, read: () => Promise<T>): Promise<T> {
+  for (const retry = store.retries(); ; retry()) {
+    try {
+      return await read();
+    } catch (error) {
+      if (!(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
+      mark("etcd: range restarted after a compaction");
+    }
+  }
+}
+
+async function readWith(reader: RangeReader, request: RangeRequest): Promise<FoundRange> {
   const range = rangeOf(request.key, request.range_end);
   if (request.count_only) {
     const count = await reader.count(range);
@@ -136,23 +156,6 @@ export class RangeReader {
 
   /** All keys of the range, or the first `limit` of them, and whether there are more. */
   async items(
-    range: KeyRange,
-    options: { readonly limit: number | null; readonly keysOnly: boolean },
-  ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {
-    const isPinned = this.at !== null;
-    for (const retry = this.store.retries(); ; retry()) {
-      try {
-        return await this.collect(range, options);
-      } catch (error) {
-        // A read of the current revision starts again if that revision is compacted between two pages.
-        if (isPinned || !(error instanceof ProaError) || error.code !== "COMPACTED") throw error;
-        mark("etcd: range restarted after a compaction");
-        [this.at, this.revision] = [null, 0];
-      }
-    }
-  }
-
-  private async collect(
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
   ): Promise<{ readonly kvs: readonly KeyValue[]; readonly more: boolean }> {

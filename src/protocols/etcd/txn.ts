@@ -23,7 +23,7 @@ import { EtcdError, etcdError } from "./errors.ts";
 import { ensurePermitted, permissionsOfTxn } from "./key_permissions.ts";
 import { keyValueOf, noBytes, rangeOf, textOf } from "./key_values.ts";
 import type { Compare, KeyValue, RequestOp, ResponseOp, TxnRequest } from "./proto/kv_messages.ts";
-import { RangeReader, readRange, ResponseBudget } from "./ranges.ts";
+import { RangeReader, atCurrentRevision, readRange, ResponseBudget } from "./ranges.ts";
 import type { Append, StoreAccess } from "./store_access.ts";
 import { checkTxn } from "./txn_checks.ts";
 import { comparisonOf, conditionFor, holds, isRelated, type ObservedKey, type ObservedState } from "./txn_compare.ts";
@@ -31,6 +31,7 @@ import { TxnPlan } from "./txn_plan.ts";
 import { checkRequestSize } from "./request_size.ts";
 import { exceedsQuota, rejectOverQuota } from "./quota.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
+import { afterChange } from "../../service/call.ts";
 
 /** The service layer limits the queries of one request. */
 const getsPerRequest = 512;
@@ -52,7 +53,9 @@ export async function runTxn(context: EtcdContext, request: TxnRequest): Promise
   const result = await write(context, { compare, then: then.bytes, else: otherwise.bytes });
   const { succeeded, operations } = readTxnResult(result.body ?? noBytes);
   const chosen = succeeded ? then : otherwise;
-  const responses = await chosen.responses(store, { operations, revision: result.revision, changed: result.changed });
+  const responses = await afterChange(
+    chosen.responses(store, { operations, revision: result.revision, changed: result.changed }),
+  );
   return { revision: result.revision, succeeded, responses };
 }
 
@@ -119,12 +122,15 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
   await ensurePermitted(context, needed);
   let needsPrevious = false;
   for (const retry = store.retries(); ; retry()) {
-    const observed = await readObservedState(store, request, needsPrevious);
+    const observed = await atCurrentRevision(store, () => readObservedState(store, request, needsPrevious));
     await ensurePermitted(context, needed); // the read may have brought a newer policy
     const operations: RequestOp[] = [];
     const decision = decide(request, observed, operations);
-    if (operations.every(({ request_range: range }) => range !== null))
-      return assemble(decision, await readAll(store, operations, observed.revision), observed.revision);
+    if (operations.every(({ request_range: range }) => range !== null)) {
+      const responses = await readAll(store, operations, observed.revision);
+      if (responses === null) continue;
+      return assemble(decision, responses, observed.revision);
+    }
     const compare = conditionsOf(observed);
     const plan = new TxnPlan(operations, observed.keys);
     if (Math.max(compare.length, plan.count) > storeLimitOf(context)) {
@@ -139,7 +145,11 @@ async function decideAndRun(context: EtcdContext, request: TxnRequest): Promise<
     if (!succeeded) mark("etcd: transaction evaluated again");
     if (!succeeded) continue; // a key changed since the read, so evaluate again
     const { revision, changed } = result;
-    return assemble(decision, await plan.responses(store, { operations: results, revision, changed }), revision);
+    return assemble(
+      decision,
+      await afterChange(plan.responses(store, { operations: results, revision, changed })),
+      revision,
+    );
   }
 }
 
@@ -186,12 +196,22 @@ function assemble({ succeeded, parts }: Decision, responses: readonly ResponseOp
   };
 }
 
-async function readAll(store: StoreAccess, operations: readonly RequestOp[], revision: number): Promise<ResponseOp[]> {
+/** Null if `revision` was compacted meanwhile. */
+async function readAll(
+  store: StoreAccess,
+  operations: readonly RequestOp[],
+  revision: number,
+): Promise<ResponseOp[] | null> {
   const responses: ResponseOp[] = [];
   const budget = new ResponseBudget(store);
   for (const { request_range: range } of operations) {
     if (range === null) continue;
-    const { kvs, more, count } = await readRange(store, { ...range, revision: range.revision || revision });
+    const found = await readRange(store, { ...range, revision: range.revision || revision }).catch((error: unknown) => {
+      if (range.revision === 0 && error instanceof ProaError && error.code === "COMPACTED") return null;
+      throw error;
+    });
+    if (found === null) return null;
+    const { kvs, more, count } = found;
     budget.spend(kvs);
     responses.push({ response_range: { kvs, more, count, header: { revision } } });
   }

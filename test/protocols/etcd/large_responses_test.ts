@@ -1,11 +1,11 @@
 /** Responses that are read, sorted and encoded in slices equal those that are built at once. */
 import { expect, test } from "bun:test";
 import { written } from "../../../src/protocols/etcd/commands.ts";
-import { writeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
+import { decodeMessage, writeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
-import { TxnResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
+import { RangeRequest, TxnResponse } from "../../../src/protocols/etcd/proto/kv_messages.ts";
 import { encodeInSlices, jsonTextInSlices } from "../../../src/protocols/etcd/proto/large_messages.ts";
-import { RangeReader } from "../../../src/protocols/etcd/ranges.ts";
+import { readRange } from "../../../src/protocols/etcd/ranges.ts";
 import { StoreAccess } from "../../../src/protocols/etcd/store_access.ts";
 import { anonymousCaller } from "../../../src/service/access/caller.ts";
 import { jsonInSlices, sortInSlices } from "../../../src/service/slices.ts";
@@ -81,7 +81,7 @@ test("a read of the current revision survives a compaction between two of its pa
       if (++reads === 2) await post(client, "kv/compaction", { revision: (await put(client, "kz", "")).revision });
       return store.read(...args);
     };
-    const reader = new RangeReader(interrupted, "linearizable", null);
-    const { kvs } = await reader.items({ start: bytes("k"), end: null }, { limit: null, keysOnly: true });
-    expect([kvs.length, reader.revision]).toEqual([5001, 5002]);
+    const request = { ...decodeMessage(RangeRequest, bytes("")), key: bytes("k"), range_end: bytes("l") };
+    const { kvs, revision } = await readRange(interrupted, request);
+    expect([kvs.length, revision]).toEqual([5001, 5002]);
   }));
