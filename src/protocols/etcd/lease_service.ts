@@ -2,6 +2,8 @@
 import { successor } from "../../lib/key_order.ts";
 import {
   type LeaseResponse,
+  type LeaseView,
+  aliasedIdMin,
   leasesPageMax,
   leaseTtlMsMax,
   readGrantedLease,
@@ -141,15 +143,25 @@ async function timeToLive(
 
 async function allLeases(context: EtcdContext): Promise<readonly { readonly ID: Id }[]> {
   const { store } = context;
-  const leases: { lease: Id }[] = [];
+  for (const retry = store.retries(); ; retry()) {
+    const stored = await storedLeases(store);
+    const leases = stored.map(({ id }): { lease: Id } => ({ lease: id }));
+    await resolveLeaseIds(context, leases, { isLocal: false });
+    // A lease that has ended since the listing has no alias any more.
+    const unresolved = stored.filter(({ id }, at) => id >= aliasedIdMin && leases[at]?.lease === id);
+    const remaining = new Set(unresolved.length === 0 ? [] : (await storedLeases(store)).map(({ granted }) => granted));
+    if (unresolved.every(({ granted }) => remaining.has(granted))) return leases.map(({ lease }) => ({ ID: lease }));
+  }
+}
+
+async function storedLeases(store: StoreAccess): Promise<readonly LeaseView[]> {
+  const leases: LeaseView[] = [];
   for (let after = 0; ;) {
     const query = { after, limit: leasesPageMax };
     const response = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
-    for (const { id } of response.leases) leases.push({ lease: id });
+    leases.push(...response.leases);
     const last = response.leases.at(-1);
-    if (!response.more || last === undefined) break;
+    if (!response.more || last === undefined) return leases;
     after = last.granted;
   }
-  await resolveLeaseIds(context, leases, { isLocal: false });
-  return leases.map(({ lease }) => ({ ID: lease }));
 }
