@@ -26,13 +26,13 @@ export function parseTarget(url: string): Target {
   return { path: target.slice(0, question), query: target.slice(question + 1) };
 }
 
-/** Query parameters by name, undecoded. */
+/** Query parameters by name. Reserved characters are still escaped. */
 export type Query = ReadonlyMap<string, string>;
 
 /** Parses a query. Only the names in `known` are allowed, each at most once. */
 export function parseQuery(query: string, known: readonly string[]): Query {
   const parameters = new Map<string, string>();
-  for (const part of query.split("&")) {
+  for (const part of withPlainUnreserved(query).split("&")) {
     if (part === "") continue;
     const equals = part.indexOf("=");
     const name = equals === -1 ? part : part.slice(0, equals);
@@ -41,6 +41,14 @@ export function parseQuery(query: string, known: readonly string[]): Query {
     parameters.set(name, equals === -1 ? "" : part.slice(equals + 1));
   }
   return parameters;
+}
+
+/** An escaped letter, digit or `-._~` is the same as the character itself (RFC 3986 §6.2.2.2). */
+function withPlainUnreserved(query: string): string {
+  return query.replace(/%(..)/g, (escape, hex: string) => {
+    const character = String.fromCharCode(Number(`0x${hex}`));
+    return /[\w.~-]/.test(character) ? character : escape;
+  });
 }
 
 /** The bytes of the parameter `name`, null without it. A `+` is a space, as everywhere in queries. */
