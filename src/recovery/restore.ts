@@ -6,6 +6,7 @@ import type { NodeId, Membership, EntryId, GroupId } from "../raft/mod.ts";
 import {
   type RestoreOptions,
   type MissingSpace,
+  type BackupFile,
   type DirectoryLocation,
   rejectEtcdDirectory,
   restoreDirectory,
@@ -93,9 +94,14 @@ export function restoreBackup(location: DirectoryLocation, request: RestoreReque
   );
 }
 
+/** The contents of that directory, for a backup that is already open. */
+export function restoreOf(backup: BackupFile, request: Omit<RestoreRequest, keyof BackupAccess>): Restored {
+  return newCluster(loadBackup(backup, backup.verify()), request);
+}
+
 function newCluster(
   { digest, main, others, missing: recorded, losses }: LoadedBackup,
-  request: RestoreRequest,
+  request: Omit<RestoreRequest, keyof BackupAccess>,
 ): Restored {
   const {
     id,
@@ -169,19 +175,23 @@ export function restoredGroup(
   return { group, index: base.index, term: base.term, termBump, entries, membership, copyImage };
 }
 
-function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
+function loadBackup({ main, others, missing }: BackupFile, digest: string): LoadedBackup {
   const load = (saved: SavedSnapshot): SavedStore => {
     const state = replicaOf(saved);
     if (state === null) return { ...saved.meta, store: storeOf(saved) };
     return { ...saved.meta, store: new Store(), replica: { state, cluster: saved.facts.cluster } };
   };
+  return {
+    digest,
+    main: load(main),
+    others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
+    missing,
+  };
+}
+
+function loadFile(file: BackupSource, { skipHashCheck = false } = {}): Promise<LoadedBackup> {
   return withBackup<LoadedBackup>(file, {
-    proa: ({ main, others, missing }, digest) => ({
-      digest,
-      main: load(main),
-      others: new Map([...others].map(([space, saved]) => [space, load(saved)])),
-      missing,
-    }),
+    proa: loadBackup,
     etcd: (bytes) => {
       const { store, digest, losses } = readEtcdSnapshot(bytes, { skipHashCheck });
       return { digest, main: { store, index: store.appliedIndex, term: 1 }, others: new Map(), missing: [], losses };

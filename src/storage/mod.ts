@@ -38,6 +38,8 @@ export {
   restoreDirectory,
   type RestoredGroup,
   type RestoreOptions,
+  restoredLogOf,
+  writeRestoredSnapshot,
 } from "./restored_directory.ts";
 export {
   headBytesMax,

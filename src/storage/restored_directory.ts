@@ -4,7 +4,7 @@
 import { chownSync, existsSync, rmSync, statSync, rmdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
-import type { Entry, GroupId, Index, Membership, Term } from "../raft/mod.ts";
+import type { Entry, GroupId, Index, Membership, Persist, Term } from "../raft/mod.ts";
 import { snapshotsDirectory } from "./data_directory.ts";
 import { type DirectoryLocation, lockFile, lockDirectory, directoryInUse } from "./directory_lock.ts";
 import { createDirectory, wrapFileErrors, namesIn } from "./files.ts";
@@ -16,6 +16,7 @@ import { quarantineFile } from "./quarantine.ts";
 import { incompleteMarks, markIncomplete, markComplete } from "./incomplete_recovery.ts";
 import { lockOutEtcd } from "./etcd_directory.ts";
 import { writeStateFile, securityFile } from "./state_files.ts";
+import type { SnapshotStore } from "./snapshots.ts";
 
 export interface RestoreOptions extends RestoredGroup {
   readonly owner: Owner;
@@ -128,32 +129,10 @@ export function createRestoredDirectory(
   const storage = openSqliteStorage(location);
   try {
     const snapshots = openSnapshotFiles(join(directory, snapshotsDirectory));
-    for (const { copyImage, group, index, term, membership } of groups) {
-      if (index === 0) continue;
-      const writer = snapshots.create({ group, index, term, membership });
-      try {
-        copyImage((slice) => writer.append(slice));
-        writer.commit();
-      } finally {
-        writer.abort();
-      }
-    }
+    for (const group of groups) writeRestoredSnapshot(snapshots, group);
     storage.claim(encodeIdentity(identity));
     for (const { group, membership } of groups) storage.load(group, membership);
-    storage.persist(
-      groups.map(({ group, index, term, membership, entries = [], termBump = 0 }) => {
-        const entryId = { index, term };
-        return {
-          group,
-          seq: 1,
-          hardState: { term: (entries.at(-1)?.term ?? term) + termBump, vote: null },
-          truncateFrom: null,
-          compaction: index === 0 ? null : { compacted: entryId, snapshot: entryId, membership },
-          entries,
-          sendWhenDurable: [],
-        };
-      }),
-    );
+    storage.persist(groups.map(restoredLogOf));
     for (const { group, entries = [] } of groups)
       for (const { index, term } of entries.slice(-1)) storage.noteCommitted(group, { index, term });
     writeIdentity(directory, identity);
@@ -161,4 +140,32 @@ export function createRestoredDirectory(
   } finally {
     storage.close();
   }
+}
+
+export function writeRestoredSnapshot(
+  snapshots: SnapshotStore,
+  { copyImage, group, index, term, membership }: RestoredGroup,
+): void {
+  if (index === 0) return;
+  const writer = snapshots.create({ group, index, term, membership });
+  try {
+    copyImage((slice) => writer.append(slice));
+    writer.commit();
+  } finally {
+    writer.abort();
+  }
+}
+
+/** The first write to the log of a restored group. */
+export function restoredLogOf({ group, index, term, membership, entries = [], termBump = 0 }: RestoredGroup): Persist {
+  const entryId = { index, term };
+  return {
+    group,
+    seq: 1,
+    hardState: { term: (entries.at(-1)?.term ?? term) + termBump, vote: null },
+    truncateFrom: null,
+    compaction: index === 0 ? null : { compacted: entryId, snapshot: entryId, membership },
+    entries,
+    sendWhenDurable: [],
+  };
 }
