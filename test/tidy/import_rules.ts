@@ -72,7 +72,7 @@ const reaches: Readonly<Record<string, Reach>> = {
   sim: {
     uses: ["events", "raft_app", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],
-    builtins: [],
+    builtins: ["node:util"],
   },
 };
 

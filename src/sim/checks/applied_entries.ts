@@ -20,7 +20,7 @@ export class AppliedEntries {
    * I5: every incarnation of every node applies the same entries in the same order, without gaps, and reaches the same
    * state.
    */
-  onApplied(entry: Entry, stateHash: string): void {
+  onApplied(entry: Pick<Entry, "index" | "term" | "checksum">, stateHash: string): void {
     const { index, term, checksum } = entry;
     check(index <= this.commitIndex(), "I5", () => `${index}@${term} was applied before it was committed (I5)`);
     const known = this.applied[index - 1];

@@ -30,7 +30,22 @@ export class RecordedTimes {
   private latest = 0;
   private latestBefore = 0;
 
+  /** A restored store has times from another log. */
+  isChecked = true;
+
+  secondOf(revision: number): number | null {
+    return this.seconds[revision] ?? null;
+  }
+
+  /** The last revision up to `newest` that was written in the second of `timeMs`, or before. */
+  revisionAt(timeMs: number, newest: number): number {
+    let revision = newest;
+    while (revision > 1 && (this.secondOf(revision) ?? 0) > timeMs / 1000) revision--;
+    return revision;
+  }
+
   onApplied(entry: Entry, store: Store): void {
+    if (!this.isChecked) return;
     if (entry.index > this.appliedIndex) this.onFirstApplied(entry, store);
     if (this.latest === 0) return;
     const { revision } = store;

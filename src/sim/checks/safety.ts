@@ -62,6 +62,14 @@ export class Safety {
     });
   }
 
+  /** For a restored group, whose log begins after a snapshot. */
+  beginAfter({ index, term }: EntryId, stateHash: string): void {
+    while (this.committed.length < index) {
+      this.committed.push({ term, byTerm: term });
+      this.applied.onApplied({ index: this.committed.length, term, checksum: 0 }, stateHash);
+    }
+  }
+
   /** How many terms had a leader. */
   get elections(): number {
     return this.leaderships.size;

@@ -27,6 +27,10 @@ export class WatchedGroups {
     return this.groups.values();
   }
 
+  clear(): void {
+    this.groups.clear();
+  }
+
   of(group: GroupId): WatchedGroup {
     const watched = this.groups.get(group);
     assert(watched !== undefined, "the group was never founded");

@@ -8,34 +8,32 @@ import {
   CommandCursor,
   type LeaseCommand,
   type RequestId,
+  decodeAsUser,
   decodeCompact,
   decodeLease,
   decodeOnce,
   decodeRules,
   decodeSpaceChange,
+  decodeWithRights,
+  defaultSettings,
+  defaultSpace,
   payloadCursor,
   payloadStamp,
   requestIdText,
-  type RulesChange,
   type Space,
   type SpaceChange,
 } from "../../wire/mod.ts";
 import { type CommandResponse, describeResponse } from "../workload/responses.ts";
 import { type Command, commandAt, describeCommand, sameCommand, valuesOf } from "../workload/commands.ts";
-import type { Query } from "../workload/operations.ts";
+import { type Query, spanOf } from "../workload/operations.ts";
 import { describeHistorical, type HistoricalQuery } from "../workload/historical_queries.ts";
-import { ReferenceLeases } from "./reference_leases.ts";
+import { type Permission, covers, permissionOf } from "./reference_policy.ts";
+import { ReferenceRequests } from "./reference_requests.ts";
+import { type Plan, driftMax } from "../run/plan.ts";
 import { historicalText } from "./reference_history.ts";
-import { ReferenceStore } from "./reference_store.ts";
+import { type Lease, ReferenceStore } from "./reference_store.ts";
 import { describeFound, type FoundKey, type ValueId } from "../workload/versions.ts";
 import { check } from "../run/violation.ts";
-
-interface StoreCounters {
-  readonly revision: number;
-  readonly compactedRevision: number;
-  /** The number of changes so far. */
-  readonly changes: number;
-}
 
 interface ExecutedCommand {
   readonly command: Command;
@@ -43,42 +41,78 @@ interface ExecutedCommand {
 }
 
 export class Reference {
-  private readonly leases: ReferenceLeases;
-  private readonly store: ReferenceStore;
-  /** The store's counters after each entry. Invariant: `countersByIndex[i]` is after entry i. */
-  private readonly countersByIndex: StoreCounters[] = [{ revision: 1, compactedRevision: 1, changes: 0 }];
-  /** Invariant: `executed[i]` is what entry i did. */
-  private readonly executed: (readonly ExecutedCommand[])[] = [[]];
-  private readonly rules = new ReferenceRules();
+  /** The store after each command that changed it. An index of this list is a position. */
+  readonly states: ReferenceStore[] = [new ReferenceStore()];
   readonly spaces = new ReferenceSpaces();
-  private readonly indexOfId = new Map<string, Index>();
+  /** The revisions to which clients have asked to compact. */
+  readonly requestedCompactions = new Set<number>();
+  /** The kinds of the commands in the log. */
+  readonly commandKinds = new Set<string>();
+  onExpired: (lease: Lease) => void = () => undefined;
+  /** Invariant: `positions[i]` is the position after entry i. */
+  private readonly positions = [0];
+  /** Invariant: `executed[i]` is what entry i did. */
+  private readonly executed: ExecutedCommand[][] = [[]];
+  private requests = new ReferenceRequests();
   private readonly indexOfValue = new Map<ValueId, Index>();
+  private readonly written = new Set<ValueId>();
   private readonly rejected = new Set<ValueId>();
+  /** When the first node began to apply the next entry. */
+  private nextStartedAt: Millis | null = null;
+  /** The entry that is applied, and when the first node began and finished it. */
+  private entry = { index: 0, startedAt: 0, endedAt: 0 };
 
-  /** With `clocksJump`, the time at which a lease may end is unknown. */
-  constructor({ clocksJump }: { readonly clocksJump: boolean }) {
-    this.leases = new ReferenceLeases(clocksJump);
-    this.store = new ReferenceStore(this.leases);
+  constructor(private readonly plan: Pick<Plan, "faults" | "isWhole">) {}
+
+  /** Begins with the state that `saved` had after entry `index`, and with the counters that a restore has advanced. */
+  restore(saved: Reference, index: Index, counters: Pick<ReferenceStore, "revision" | "leaseSequence">): void {
+    this.states[0] = Object.assign(saved.stateAt(saved.positionOf(index)).copy(), counters);
+    while (this.appliedIndex < index) this.positions.push(0);
+    this.requests = saved.requests.at(index);
+    for (const one of saved.spaces.directories) if (one.index <= index) this.spaces.change(one.change, one.index);
+  }
+
+  /** The position of the current state. */
+  get position(): number {
+    return this.states.length - 1;
+  }
+
+  get store(): ReferenceStore {
+    return this.stateAt(this.position);
+  }
+
+  stateAt(position: number): ReferenceStore {
+    const state = this.states[position];
+    assert(state !== undefined, "the reference has not reached this position");
+    return state;
+  }
+
+  /** The position after entry `index`. */
+  positionOf(index: Index): number {
+    const position = this.positions[index];
+    check(position !== undefined, "I5", () => `a response reflects entry ${index}, which no node has applied (I5)`);
+    return position;
   }
 
   /** How many leases have not ended. */
   get leaseCount(): number {
-    return this.leases.size;
+    return this.store.leases.size;
   }
 
   /** The keys that were deleted with their leases, and their values at that time. */
   get deletedWithLease(): readonly { readonly key: string; readonly value: ValueId }[] {
-    return this.store.deletedWithLease;
+    const deleted = this.store.changesAfter(0).filter(({ cause }) => cause !== "command");
+    return deleted.map(({ key, previous }) => ({ key, value: previous?.value ?? 0 }));
   }
 
   /** The last entry that was applied anywhere. */
   get appliedIndex(): Index {
-    return this.countersByIndex.length - 1;
+    return this.positions.length - 1;
   }
 
   /** The revision of the store after entry `index`. */
   revisionAt(index: Index): number {
-    return this.countersByIndex[index]?.revision ?? 0;
+    return this.stateAt(this.positionOf(index)).revision;
   }
 
   /** Whether the commands were applied on any node, judged by their values. Commands without values may have been. */
@@ -89,63 +123,121 @@ export class Reference {
 
   /** Whether a key ever had this value. */
   hasWritten(value: ValueId): boolean {
-    return this.store.written.has(value);
+    return this.written.has(value);
   }
 
-  /** Called when any node begins to apply an entry. */
+  /** Called when any node begins to apply an entry. A node counts a lease from the slice that grants or renews it. */
   onApplying({ index }: Entry, now: Millis): void {
-    if (index > this.appliedIndex) this.leases.onApplying(now);
+    if (index > this.appliedIndex) this.nextStartedAt ??= now;
   }
 
-  /** Applies the next entry. Called when the first node applies it. */
-  apply(entry: Entry, now: Millis): void {
-    this.leases.onApplied(now);
-    assert(entry.index === this.countersByIndex.length, "the reference sees every entry once, in order");
-    const done: ExecutedCommand[] = [];
-    if (entry.kind === "commands") {
-      for (const command of this.commandsOf(entry)) {
-        this.onApplied(command, entry.index);
-        done.push({ command, response: this.store.execute(command, entry.index) });
-      }
+  /** Applies the next entry. Called when the first node has applied it. */
+  apply({ index, kind, payload }: Entry, now: Millis): void {
+    assert(index === this.appliedIndex + 1, "the reference sees every entry once, in order");
+    this.entry = { index, startedAt: this.nextStartedAt ?? now, endedAt: now };
+    this.nextStartedAt = null;
+    this.executed[index] = [];
+    if (kind === "commands") {
+      for (const cursor = payloadCursor(payload); cursor.next();)
+        if (!this.store.policy.isOutdated(payloadStamp(payload)) || isLeaderCommand(cursor))
+          this.applyCommand(cursor, null);
     }
-    const { revision, compactedRevision, log } = this.store;
-    this.countersByIndex.push({ revision, compactedRevision, changes: log.length });
-    this.executed.push(done);
+    this.positions.push(this.position);
   }
 
-  /** The commands of `entry` that take effect. A request with an id counts only the first time it appears (I10). */
-  private *commandsOf(entry: Entry): Generator<Command> {
-    const stamp = payloadStamp(entry.payload);
-    for (const cursor = payloadCursor(entry.payload); cursor.next();) {
-      if (this.rules.isOutdated(stamp) && !isLeaderCommand(cursor)) continue;
-      if (cursor.kind === "rules") this.rules.change(decodeRules(cursor.body()));
-      if (cursor.kind === "space") this.spaces.change(decodeSpaceChange(cursor.body()), entry.index);
-      if (cursor.kind === "lease") this.onLease(decodeLease(cursor.body()), entry.index);
-      if (cursor.kind === "compact") this.store.compact(decodeCompact(cursor.body()));
-      if (cursor.kind !== "once") {
-        const command = commandAt(cursor);
-        if (command !== null) yield command;
-        continue;
+  /** With `permissions`, the command was sent by a user who has only those. */
+  private applyCommand(cursor: CommandCursor, permissions: readonly Permission[] | null): void {
+    const { index } = this.entry;
+    const { policy, settings } = this.store;
+    this.commandKinds.add(cursor.kind);
+    switch (cursor.kind) {
+      case "once": {
+        const { commands, born, session, seq } = decodeOnce(cursor.body());
+        if (!this.requests.admit({ born, session, seq }, index, settings.request_answers)) return;
+        for (const nested = new CommandCursor(commands); nested.next();) this.applyCommand(nested, permissions);
+        return;
       }
-      const { commands, ...id } = decodeOnce(cursor.body());
-      const name = requestIdText(id);
-      if (this.indexOfId.has(name)) continue;
-      this.indexOfId.set(name, entry.index);
-      for (const nested = new CommandCursor(commands); nested.next();) {
-        const command = commandAt(nested);
-        if (command !== null) yield command;
+      case "as": {
+        const { user, command } = decodeAsUser(cursor.body());
+        return this.applyCommand(command, policy.enabled ? policy.permissionsOf(user, defaultSpace) : null);
       }
+      case "within": {
+        const { rights, command } = decodeWithRights(cursor.body());
+        return this.applyCommand(command, rights.map(permissionOf));
+      }
+      case "rules":
+        return this.step((store) => store.changePolicy(decodeRules(cursor.body())));
+      case "space":
+        return this.spaces.change(decodeSpaceChange(cursor.body()), index);
+      case "compact":
+        return this.compact(decodeCompact(cursor.body()));
+      case "lease":
+        return this.applyLease(decodeLease(cursor.body()), permissions);
+      default:
+        return this.execute(commandAt(cursor));
     }
   }
 
-  /** Handles the lease commands that leaders generate. */
-  private onLease(command: LeaseCommand, index: Index): void {
-    if (command.kind === "expire") this.store.expire(command, index);
+  private applyLease(request: LeaseCommand, permissions: readonly Permission[] | null): void {
+    if (request.kind === "checkpoint") return this.step((store) => request.leases.map((one) => store.checkpoint(one)));
+    if (request.kind === "expire") return this.expire(request);
+    if (permissions !== null && request.kind !== "grant") {
+      const keys = this.store.keysOn(request.id);
+      const writable = keys.filter((key) => covers(permissions, "write", spanOf({ key })));
+      if (writable.length < (request.kind === "renew" ? Math.min(1, keys.length) : keys.length)) return;
+    }
+    this.execute({ kind: "lease", request });
+  }
+
+  /** A leader's expiry ends the lease, unless the lease was renewed since. Fails if it is early. */
+  private expire({ id, renewal }: { readonly id: number; readonly renewal: number }): void {
+    const lease = this.store.leases.get(id);
+    if (lease?.renewal !== renewal) return;
+    const { faults } = this.plan;
+    const elapsedMs = this.entry.endedAt - lease.startedAt;
+    // If clocks jump, their error is unbounded, so the time at which a lease may end is unknown.
+    const rateMax = faults.has("leaps") ? Infinity : faults.has("drift") ? 1 + driftMax : 1;
+    const isDue = elapsedMs >= lease.ttlMs / rateMax - 0.001;
+    check(isDue, "lease", () => `lease ${id} of ${lease.ttlMs} ms ended after ${elapsedMs} ms`);
+    this.onExpired(lease);
+    this.step((store) => store.endLease(id, "expiry"));
+  }
+
+  /** A compaction that no client asked for must retain at least what some setting required. */
+  private compact(revision: number): void {
+    const { history_bytes: bytesMax } = defaultSettings;
+    const isAllowed = ({ settings }: ReferenceStore): boolean =>
+      revision <= this.store.revision - (settings.history_bytes === bytesMax ? settings.history_revisions : 0);
+    check(
+      this.requestedCompactions.has(revision) ||
+        this.plan.faults.has("alarms") ||
+        this.states.findLast(isAllowed) !== undefined,
+      "compaction",
+      () => `compacted to ${revision} of ${this.store.revision}, which retains less than the settings require`,
+    );
+    this.step((store) => (store.compactedRevision = Math.max(store.compactedRevision, revision)));
+  }
+
+  private execute(command: Command | null): void {
+    if (command === null) return;
+    const { index } = this.entry;
+    const { revision } = this.store;
+    // The service layer may propose a value again after a failed condition. The checks of calls cover that mode.
+    if (!this.plan.isWhole) this.onApplied(command, index);
+    this.step((store) => this.executed[index]?.push({ command, response: store.execute(command) }));
+    for (const { version } of this.store.changesAfter(revision)) if (version !== null) this.written.add(version.value);
+  }
+
+  private step(change: (store: ReferenceStore) => unknown): void {
+    const next = this.store.copy();
+    next.entry = this.entry;
+    change(next);
+    if (next.hasChangedSince(this.store)) this.states.push(next);
   }
 
   /** The entry in which the request with this id took effect. */
   indexOfRequest(id: RequestId): Index {
-    const index = this.indexOfId.get(requestIdText(id));
+    const index = this.requests.indexOf(id);
     check(index !== undefined, "I10", () => `${requestIdText(id)} was answered and is not in the log (I10)`);
     return index;
   }
@@ -193,23 +285,23 @@ export class Reference {
     response: { readonly index: Index; readonly revision: number; readonly found: readonly FoundKey[] },
   ): void {
     const { index, revision, found } = response;
-    check(index <= this.appliedIndex, "I5", () => `a read was answered at ${index}, which no node has applied (I5)`);
     const expectedRevision = this.revisionAt(index);
     check(
       revision === expectedRevision,
       "C5",
       () => `revision ${revision} at ${index} should be ${expectedRevision} (C5)`,
     );
-    const [actual, expected] = [describeFound(found), describeFound(this.store.foundAt(query, index))];
+    const [actual, expected] = [
+      describeFound(found),
+      describeFound(this.stateAt(this.positionOf(index)).find(spanOf(query))),
+    ];
     check(actual === expected, "C5", () => `at ${index} a node reads ${actual} instead of ${expected} (C5)`);
   }
 
   /** Checks the response to a history query at `index`. */
   checkHistorical(query: HistoricalQuery, response: { readonly index: Index; readonly text: string }): void {
     const { index, text } = response;
-    const counters = this.countersByIndex[index];
-    check(counters !== undefined, "I5", () => `a read was answered at ${index}, which no node has applied (I5)`);
-    const expected = historicalText(query, { ...counters, changes: this.store.log.slice(0, counters.changes) });
+    const expected = historicalText(query, this.stateAt(this.positionOf(index)));
     check(
       text === expected,
       "C5",
@@ -241,51 +333,24 @@ function isLeaderCommand(cursor: CommandCursor): boolean {
   return ["expire", "checkpoint"].includes(decodeLease(cursor.body()).kind);
 }
 
-/**
- * Decides which commands the access rules let take effect. An independent model of src/auth/rules.ts, covering the
- * changes that the "rules" fault makes.
- */
-class ReferenceRules {
-  private revision = 0;
-  private hasUser = false;
-  private isEnforced = false;
-
-  /** Whether commands authorized under the rules revision `stamp` must be authorized again. */
-  isOutdated(stamp: number): boolean {
-    return this.isEnforced && stamp !== this.revision;
-  }
-
-  /** Applies the changes of one command, unless they conflict with the current state. */
-  change(changes: readonly RulesChange[]): void {
-    const isPossible = changes.every(({ kind }) => {
-      if (kind === "addUser") return !this.hasUser;
-      if (kind === "enable") return !this.isEnforced;
-      if (kind === "disable") return this.isEnforced;
-      return this.hasUser || changes.length > 1;
-    });
-    if (!isPossible) return;
-    this.revision++;
-    for (const { kind } of changes) {
-      if (kind === "addUser") this.hasUser = true;
-      if (kind === "enable") this.isEnforced = true;
-      if (kind === "disable") this.isEnforced = false;
-    }
-  }
-}
-
 /** The space directory according to the log: an independent model of src/store/spaces.ts. */
 class ReferenceSpaces {
   private readonly names = new Map<number, string>();
   private createdCount = 0;
   /** The directory from each index on, newest last. */
-  private readonly directories: { readonly index: Index; readonly text: string }[] = [];
+  readonly directories: { readonly index: Index; readonly change: SpaceChange; readonly text: string }[] = [];
 
   change(change: SpaceChange, index: Index): void {
     const { names } = this;
     if (change.kind === "remove") names.delete(change.id);
     else if (change.kind === "create" && ![...names.values()].includes(change.name))
       names.set(++this.createdCount, change.name);
-    this.directories.push({ index, text: textOf(names) });
+    this.directories.push({ index, change, text: textOf(names) });
+  }
+
+  /** The group of the space with this name, if it exists. */
+  idOf(name: string): number | undefined {
+    return [...this.names].find(([, other]) => other === name)?.[0];
   }
 
   /** C5: checks the list of a node that has applied up to `index`. */

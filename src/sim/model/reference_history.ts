@@ -8,7 +8,8 @@ import {
   type HistoricalQuery,
   type WatchQuery,
 } from "../workload/historical_queries.ts";
-import { describeVersion, type KeyVersion } from "../workload/versions.ts";
+import { describeVersion, type FoundKey, type KeyVersion } from "../workload/versions.ts";
+import { type KeySpan, spanOf } from "../workload/operations.ts";
 
 /** A key that was put or deleted. */
 export interface Change {
@@ -18,23 +19,26 @@ export interface Change {
   readonly version: KeyVersion | null;
   /** The previous version; null if the key did not exist. */
   readonly previous: KeyVersion | null;
+  /** `revoke` and `expiry`: the key was deleted with its lease. */
+  readonly cause: "command" | "revoke" | "expiry";
+  /** The preceding change, of any key. */
+  readonly earlier: Change | null;
 }
 
-/** A store as it was after some entry. */
+/** A store as it was after some command. */
 export interface HistoricalView {
   readonly revision: number;
   readonly compactedRevision: number;
-  /** All changes up to that entry, in order. */
-  readonly changes: readonly Change[];
+  changesAfter(revision: number): readonly Change[];
+  find(span: KeySpan, revision: number): readonly FoundKey[];
 }
 
-/** The expected response to `query`, as text (past_queries.ts). */
+/** The expected response to `query`, as text (historical_queries.ts). */
 export function historicalText(query: HistoricalQuery, view: HistoricalView): string {
   switch (query.kind) {
     case "getAt":
-      return textAt(view, query.revision, (key) => key === query.key);
     case "rangeAt":
-      return textAt(view, query.revision, (key) => key >= query.start && key < query.end);
+      return textAt(view, query.revision, spanOf(query));
     case "history":
       return historyText(view, query);
     case "changes":
@@ -44,42 +48,42 @@ export function historicalText(query: HistoricalQuery, view: HistoricalView): st
   }
 }
 
-function textAt(
-  { revision, compactedRevision, changes }: HistoricalView,
-  requestedRevision: number,
-  isIn: (key: string) => boolean,
-): string {
+function textAt(view: HistoricalView, requestedRevision: number, span: KeySpan): string {
+  const { revision, compactedRevision } = view;
   if (requestedRevision > revision) return futureText(revision);
   if (requestedRevision < compactedRevision) return compactedText(compactedRevision);
-  const latest = new Map<string, KeyVersion | null>();
-  for (const change of changes)
-    if (change.revision <= requestedRevision && isIn(change.key)) latest.set(change.key, change.version);
-  const keys = [...latest.keys()].sort();
-  const found = keys.flatMap((key) => {
-    const version = latest.get(key) ?? null;
-    return version === null ? [] : [`${key}=${describeVersion(version)}`];
-  });
+  const found = view.find(span, requestedRevision).map(({ key, version }) => `${key}=${describeVersion(version)}`);
   return foundText(revision, found);
 }
 
-/** Newest first, down to the version visible at the oldest readable revision. */
-function historyText(view: HistoricalView, query: HistoricalQuery & { readonly kind: "history" }): string {
-  const { revision, compactedRevision, changes } = view;
-  const { key, below, limit } = query;
+/** The versions of a key before `below`, newest first, down to the version visible at the oldest readable revision. */
+export function versionsOf(view: HistoricalView, key: string, below = Infinity): readonly Change[] {
   const readable: Change[] = [];
-  for (const change of changes.filter((one) => one.key === key).reverse()) {
-    const isOldest = change.revision <= compactedRevision;
+  for (const change of view
+    .changesAfter(0)
+    .filter((one) => one.key === key)
+    .reverse()) {
+    const isOldest = change.revision <= view.compactedRevision;
     if (!isOldest || change.version !== null) readable.push(change);
     if (isOldest) break;
   }
-  const wanted = readable.filter((change) => below === null || change.revision < below);
-  const shown = wanted.slice(0, limit ?? Infinity).map(changeText);
-  return `${foundText(revision, shown)} above ${compactedRevision}, ${wanted.length > shown.length}`;
+  return readable.filter((change) => change.revision < below);
 }
 
-function changesText({ revision, compactedRevision, changes }: HistoricalView, query: WatchQuery): string {
+function historyText(
+  view: HistoricalView,
+  { key, below, limit }: HistoricalQuery & { readonly kind: "history" },
+): string {
+  const wanted = versionsOf(view, key, below ?? Infinity);
+  const shown = wanted.slice(0, limit ?? Infinity).map(changeText);
+  return `${foundText(view.revision, shown)} above ${view.compactedRevision}, ${wanted.length > shown.length}`;
+}
+
+function changesText(view: HistoricalView, query: WatchQuery): string {
+  const { revision, compactedRevision } = view;
   const { start, end, only, from } = query;
   if (from.revision <= compactedRevision) return compactedText(compactedRevision);
+  const changes = view.changesAfter(from.revision - 1);
   const first = changes.filter((change) => change.revision === from.revision).slice(from.skip);
   const later = changes.filter((change) => change.revision > from.revision);
   const wanted = [...first, ...later].filter(({ key, version }) => {

@@ -1,65 +1,140 @@
 /**
- * The reference store: every version of every key, by the entry that wrote it. It deliberately reimplements `src/store` as
- * an independent model: with shared code, both would have the same bugs and agree.
+ * One state of the reference store. It deliberately reimplements `src/store` as an independent model: with shared code,
+ * both would have the same bugs and agree. A command replaces fields and changes no object, so copies are cheap.
  */
+import { isDeepStrictEqual } from "node:util";
 import { assert, unreachable } from "../../lib/assert.ts";
-import type { Index } from "../../raft/mod.ts";
-import { defaultSettings, type LeaseRenewalId } from "../../wire/mod.ts";
+import type { Index, Millis } from "../../raft/mod.ts";
+import { defaultSettings, type LeaseCheckpoint, type RulesChange } from "../../wire/mod.ts";
 import type { CommandResponse, OperationResponse } from "../workload/responses.ts";
-import type { Command, SetCommand } from "../workload/commands.ts";
-import type { LeaseRequestCommand } from "../workload/lease_commands.ts";
-import { isQuery, type Operation, type Query, type SimpleCommand } from "../workload/operations.ts";
-import type { ReferenceLeases } from "./reference_leases.ts";
+import type { Command } from "../workload/commands.ts";
+import type { LeaseRequestCommand, LeaseResponse } from "../workload/lease_commands.ts";
+import { isIn, isQuery, type KeySpan, type Operation, type SimpleCommand, spanOf } from "../workload/operations.ts";
 import type { Change } from "./reference_history.ts";
+import { type PolicyRejection, ReferencePolicy } from "./reference_policy.ts";
 import type { Condition, Transaction } from "../workload/transactions.ts";
-import { check } from "../run/violation.ts";
-import { compareValues, type FoundKey, type KeyVersion, type ValueId } from "../workload/versions.ts";
+import { compareValues, type FoundKey, type KeyVersion } from "../workload/versions.ts";
 
-interface IndexedChange {
-  readonly index: Index;
-  /** Null: the key was deleted. */
-  readonly version: KeyVersion | null;
+export interface Lease {
+  readonly id: number;
+  readonly ttlMs: number;
+  /** Ends with its last key. */
+  readonly bound: boolean;
+  /** Whether each new leader restarts the TTL, as in etcd. */
+  readonly restarts: boolean;
+  /** The sequence numbers of its grant, and of its grant or latest renewal. */
+  readonly granted: number;
+  readonly renewal: number;
+  /** When the first node began to apply that grant or renewal. No client counts from a later time. */
+  readonly startedAt: Millis;
+  /** The remaining time according to the log, and the entry that recorded it. */
+  readonly remainingMs: number;
+  readonly recordedIndex: Index;
 }
 
 export class ReferenceStore {
+  /** The entry that is applied, and when the first node began to apply it. */
+  entry = { index: 0, startedAt: 0 };
   revision = 1;
   /** The oldest readable revision. */
   compactedRevision = 1;
-  /** The lowest revision retention ever configured; 0 once a byte limit applies as well. */
-  private retentionMin = defaultSettings.history_revisions;
-  /** Every change of every key, in order. */
-  readonly log: Change[] = [];
-  /** Every value that was ever written to a key. */
-  readonly written = new Set<ValueId>();
-  /** The keys that were deleted with their leases, and their values at that time. */
-  readonly deletedWithLease: { readonly key: string; readonly value: ValueId }[] = [];
-  /** The changes of each key, in index order. */
-  private readonly changes = new Map<string, IndexedChange[]>();
+  settings = defaultSettings;
+  policy = new ReferencePolicy();
+  keys: ReadonlyMap<string, KeyVersion> = new Map();
+  /** In the order of their grants. */
+  leases: ReadonlyMap<number, Lease> = new Map();
+  /** How many grants and renewals there were. */
+  leaseSequence = 0;
+  private lastChange: Change | null = null;
 
-  constructor(readonly leases: ReferenceLeases) {}
+  copy(): ReferenceStore {
+    const prototype: object = ReferenceStore.prototype;
+    return Object.assign(Object.create(prototype) as ReferenceStore, this);
+  }
 
-  /** Applies a command of entry `index`. Commands must be passed in log order. */
-  execute(command: Command, index: Index): CommandResponse {
-    const response = this.executeCommand(command, index);
-    this.leases.endUnused((id) => this.keysOn(id).length > 0);
+  /** Whether a command has changed this copy of `original`. */
+  hasChangedSince(original: ReferenceStore): boolean {
+    return contents.some((name) => this[name] !== original[name]);
+  }
+
+  equals(other: ReferenceStore): boolean {
+    return contents.every((name) => this[name] === other[name] || isDeepStrictEqual(this[name], other[name]));
+  }
+
+  /** The changes after `revision`, in order. */
+  changesAfter(revision: number): readonly Change[] {
+    const changes: Change[] = [];
+    for (let one = this.lastChange; one !== null && one.revision > revision; one = one.earlier) changes.push(one);
+    return changes.reverse();
+  }
+
+  /** The keys of a span in order, as they were at `revision`. */
+  find(span: KeySpan, revision = this.revision): readonly FoundKey[] {
+    const versions = new Map<string, KeyVersion | null>(this.keys);
+    for (const { key, previous } of this.changesAfter(revision).toReversed()) versions.set(key, previous);
+    const found: FoundKey[] = [];
+    for (const [key, version] of versions) if (version !== null && isIn(key, span)) found.push({ key, version });
+    return found.sort((a, b) => (a.key < b.key ? -1 : 1));
+  }
+
+  keysOn(lease: number): readonly string[] {
+    return [...this.keys.keys()].filter((key) => this.keys.get(key)?.lease === lease).sort();
+  }
+
+  execute(command: Command): CommandResponse {
+    const response = this.executeCommand(command);
+    for (const { id, bound } of this.leases.values())
+      if (bound && this.keysOn(id).length === 0) this.endLease(id, "revoke");
     return response;
   }
 
-  private executeCommand(command: Command, index: Index): CommandResponse {
-    if (command.kind === "txn") return this.executeTxn(command, index);
-    if (command.kind === "set") return this.set(command);
-    if (command.kind === "lease") return this.executeLease(command, index);
+  /** Returns null if the changes were applied. */
+  changePolicy(changes: readonly RulesChange[]): PolicyRejection | null {
+    const after = this.policy.after(changes);
+    if (typeof after === "string") return after;
+    this.policy = after;
+    return null;
+  }
+
+  /** Records the remaining time of a lease, unless it was renewed since. */
+  checkpoint({ id, renewal, remainingMs }: LeaseCheckpoint): void {
+    const lease = this.leases.get(id);
+    if (lease?.renewal === renewal && remainingMs < lease.remainingMs)
+      this.leases = withEntry(this.leases, id, { ...lease, remainingMs, recordedIndex: this.entry.index });
+  }
+
+  /** Deletes a lease and its keys in one revision, and returns the number of keys. */
+  endLease(id: number, cause: "revoke" | "expiry"): number {
+    const keys = this.keysOn(id);
+    if (keys.length > 0) this.revision++;
+    for (const key of keys) this.add({ key, version: null, revision: this.revision, cause });
+    this.leases = withEntry(this.leases, id, null);
+    return keys.length;
+  }
+
+  holds(condition: Condition): boolean {
+    const { key, end = `${key}\0` } = condition;
+    const found = this.find({ start: key, end });
+    return found.length === 0 ? holdsFor(null, condition) : found.every(({ version }) => holdsFor(version, condition));
+  }
+
+  private executeCommand(command: Command): CommandResponse {
+    if (command.kind === "txn") return this.executeTxn(command);
+    if (command.kind === "lease") return this.executeLease(command);
+    if (command.kind === "set") {
+      this.settings = { ...this.settings, ...command.settings };
+      return this.emptyResponse;
+    }
     const ifRevision = command.kind === "deleteRange" ? null : command.ifRevision;
-    const modRevision = command.kind === "deleteRange" ? 0 : (this.latest(command.key)?.modRevision ?? 0);
+    const modRevision = command.kind === "deleteRange" ? 0 : (this.keys.get(command.key)?.modRevision ?? 0);
     if (ifRevision !== null && ifRevision !== modRevision)
       return { ...this.emptyResponse, status: "preconditionFailed", modRevision };
     const missing = this.missingLease([command]);
     if (missing !== null) return missing;
     const ttlMs = command.kind === "put" ? command.ttlMs : 0;
-    const lease = ttlMs > 0 ? this.leases.grant(0, ttlMs, true) : null;
+    const lease = ttlMs > 0 ? this.grant({ id: 0, ttlMs, bound: true, restarts: false }) : null;
     const revision = this.revision + 1;
-    const changed = this.change(command, { index, revision, lease: lease?.id ?? null });
-    if (changed > 0) this.revision = revision;
+    const changed = this.change(command, revision, lease?.id);
     return { ...this.emptyResponse, modRevision: command.kind === "put" ? revision : 0, changed, lease };
   }
 
@@ -75,69 +150,35 @@ export class ReferenceStore {
     return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id: missing.lease } };
   }
 
-  private executeLease({ request }: LeaseRequestCommand, index: Index): CommandResponse {
+  private executeLease({ request }: LeaseRequestCommand): CommandResponse {
+    const { id } = request;
+    const lease = this.leases.get(id);
     if (request.kind === "grant") {
-      const lease = this.leases.grant(request.id, request.ttlMs, false);
-      return lease === null ? { ...this.emptyResponse, status: "leaseExists" } : { ...this.emptyResponse, lease };
+      if (lease !== undefined) return { ...this.emptyResponse, status: "leaseExists" };
+      const restarts = request.etcd !== undefined;
+      return { ...this.emptyResponse, lease: this.grant({ id, ttlMs: request.ttlMs, bound: false, restarts }) };
     }
-    if (!this.leases.has(request.id))
-      return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id: request.id } };
-    if (request.kind === "renew") return { ...this.emptyResponse, lease: this.leases.renew(request.id) };
-    const changed = this.endLease(request.id, index);
+    if (lease === undefined) return { ...this.emptyResponse, status: "leaseNotFound", lease: { kind: "missing", id } };
+    if (request.kind === "renew") return { ...this.emptyResponse, lease: this.start(lease, ++this.leaseSequence) };
+    const changed = this.endLease(id, "revoke");
     return { ...this.emptyResponse, changed };
   }
 
-  /** Applies a leader's expiry of a lease. */
-  expire(expiry: LeaseRenewalId, index: Index): void {
-    if (this.leases.expires(expiry)) this.endLease(expiry.id, index);
+  private grant(lease: Pick<Lease, "id" | "ttlMs" | "bound" | "restarts">): LeaseResponse {
+    do this.leaseSequence++;
+    while (lease.id === 0 && this.leases.has(this.leaseSequence));
+    const granted = this.leaseSequence;
+    return this.start({ ...lease, id: lease.id === 0 ? granted : lease.id, granted }, granted);
   }
 
-  /** Deletes the keys of a lease in one revision, and returns how many. */
-  private endLease(id: number, index: Index): number {
-    const keysToDelete = this.keysOn(id);
-    if (keysToDelete.length > 0) this.revision++;
-    for (const key of keysToDelete) {
-      const version = this.latest(key);
-      if (version !== null) this.deletedWithLease.push({ key, value: version.value });
-      this.add(key, null, { index, revision: this.revision });
-    }
-    this.leases.end(id);
-    return keysToDelete.length;
+  private start(lease: Pick<Lease, "id" | "ttlMs" | "bound" | "restarts" | "granted">, renewal: number): LeaseResponse {
+    const { id, ttlMs } = lease;
+    const { index: recordedIndex, startedAt } = this.entry;
+    this.leases = withEntry(this.leases, id, { ...lease, renewal, startedAt, remainingMs: ttlMs, recordedIndex });
+    return { kind: "granted", id, ttlMs };
   }
 
-  private keysOn(lease: number): readonly string[] {
-    return [...this.changes.keys()].filter((key) => this.latest(key)?.lease === lease).sort();
-  }
-
-  /** The keys that a query asks for as they were after entry `index`. */
-  foundAt(query: Query, index: Index): readonly FoundKey[] {
-    return this.keysOf(query).flatMap((key) => {
-      const version = this.changes.get(key)?.findLast((change) => change.index <= index)?.version ?? null;
-      return version === null ? [] : [{ key, version }];
-    });
-  }
-
-  private set({ settings }: SetCommand): CommandResponse {
-    const { history_revisions, history_bytes } = settings;
-    this.retentionMin = Math.min(
-      this.retentionMin,
-      history_revisions ?? Infinity,
-      history_bytes === undefined ? Infinity : 0,
-    );
-    return this.emptyResponse;
-  }
-
-  /** Applies a leader's compaction, and checks that it retains at least what some setting required. */
-  compact(revision: number): void {
-    check(
-      revision <= this.revision - this.retentionMin,
-      "compaction",
-      () => `compacted to ${revision} of ${this.revision}, of which at least ${this.retentionMin} are to be kept`,
-    );
-    this.compactedRevision = Math.max(this.compactedRevision, revision);
-  }
-
-  private executeTxn(txn: Transaction, index: Index): CommandResponse {
+  private executeTxn(txn: Transaction): CommandResponse {
     const succeeded = txn.conditions.every((condition) => this.holds(condition));
     const branch = succeeded ? txn.then : txn.else;
     const missing = this.missingLease(branch);
@@ -145,82 +186,63 @@ export class ReferenceStore {
     const revision = this.revision + 1;
     let changed = 0;
     const executeOperation = (operation: Operation): OperationResponse => {
-      if (isQuery(operation)) return { kind: "query", revision: this.revision, found: this.foundAt(operation, index) };
-      const count = this.change(operation, { index, revision, lease: null });
+      if (isQuery(operation)) return { kind: "query", revision: this.revision, found: this.find(spanOf(operation)) };
+      const count = this.change(operation, revision);
       changed += count;
-      if (count > 0) this.revision = revision;
       return operation.kind === "put" ? { kind: "put", modRevision: revision } : { kind: "delete", deleted: count };
     };
     const operations = branch.map(executeOperation);
     return { ...this.emptyResponse, changed, txn: { succeeded, operations } };
   }
 
-  private holds(condition: Condition): boolean {
-    const { key, end } = condition;
-    if (end === undefined) return this.holdsFor(this.latest(key), condition);
-    const versions = this.keysOf({ kind: "range", start: key, end }).flatMap((found) => this.latest(found) ?? []);
-    return versions.length === 0
-      ? this.holdsFor(null, condition)
-      : versions.every((version) => this.holdsFor(version, condition));
-  }
-
-  private holdsFor(version: KeyVersion | null, { target, relation, operand }: Condition): boolean {
-    const difference = differenceOf(version, target, operand);
-    if (difference === null) return false;
-    switch (relation) {
-      case "=":
-        return difference === 0;
-      case "!=":
-        return difference !== 0;
-      case "<":
-        return difference < 0;
-      case ">":
-        return difference > 0;
-      default:
-        return unreachable(relation);
-    }
-  }
-
-  /**
-   * Applies the command, ignoring its condition, and returns the number of changed keys. `lease` is the lease granted
-   * for them, if any.
-   */
-  private change(
-    command: SimpleCommand,
-    at: { readonly index: Index; readonly revision: number; readonly lease: number | null },
-  ): number {
-    const { revision } = at;
+  /** Applies the command, ignoring its condition, and returns the number of changed keys. */
+  private change(command: SimpleCommand, revision: number, grantedLease?: number): number {
     if (command.kind !== "put") {
-      const keysToDelete = command.kind === "delete" ? [command.key] : this.keysOf({ ...command, kind: "range" });
-      const present = keysToDelete.filter((key) => this.latest(key) !== null);
-      for (const key of present) this.add(key, null, at);
-      return present.length;
+      const found = this.find(spanOf(command));
+      for (const { key } of found) this.add({ key, version: null, revision, cause: "command" });
+      return found.length;
     }
     const { key, value, length } = command;
-    const before = this.latest(key);
+    const before = this.keys.get(key);
     const createRevision = before?.createRevision ?? revision;
-    const lease = at.lease ?? command.lease;
+    const lease = grantedLease ?? command.lease;
     const count = (before?.version ?? 0) + 1;
     const version = { value, length, createRevision, modRevision: revision, version: count, lease };
-    this.add(key, version, at);
-    this.written.add(value);
+    this.add({ key, version, revision, cause: "command" });
     return 1;
   }
 
-  private add(key: string, version: KeyVersion | null, at: { readonly index: Index; readonly revision: number }): void {
-    this.log.push({ key, revision: at.revision, version, previous: this.latest(key) });
-    let changes = this.changes.get(key);
-    if (changes === undefined) this.changes.set(key, (changes = []));
-    changes.push({ index: at.index, version });
+  private add({ key, version, revision, cause }: Omit<Change, "previous" | "earlier">): void {
+    this.lastChange = { key, version, revision, cause, previous: this.keys.get(key) ?? null, earlier: this.lastChange };
+    this.keys = withEntry(this.keys, key, version);
+    this.revision = revision;
   }
+}
 
-  private latest(key: string): KeyVersion | null {
-    return this.changes.get(key)?.at(-1)?.version ?? null;
-  }
+const contents = ["revision", "compactedRevision", "leaseSequence", "keys", "leases", "settings", "policy"] as const;
 
-  private keysOf(query: Query): readonly string[] {
-    if (query.kind === "get") return [query.key];
-    return [...this.changes.keys()].filter((key) => key >= query.start && key < query.end).sort();
+/** A copy in which `key` has the value, or is deleted. */
+function withEntry<K, V>(map: ReadonlyMap<K, V>, key: K, value: V | null): ReadonlyMap<K, V> {
+  const copy = new Map(map);
+  if (value === null) copy.delete(key);
+  else copy.set(key, value);
+  return copy;
+}
+
+function holdsFor(version: KeyVersion | null, { target, relation, operand }: Condition): boolean {
+  const difference = differenceOf(version, target, operand);
+  if (difference === null) return false;
+  switch (relation) {
+    case "=":
+      return difference === 0;
+    case "!=":
+      return difference !== 0;
+    case "<":
+      return difference < 0;
+    case ">":
+      return difference > 0;
+    default:
+      return unreachable(relation);
   }
 }
 

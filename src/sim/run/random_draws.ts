@@ -29,9 +29,8 @@ export function waitMs(random: Random, meanMs: number): number {
 }
 
 export function pick<T>(random: Random, values: readonly T[]): T {
-  const value = values[random.integer(0, values.length - 1)];
-  assert(value !== undefined, "nothing to pick from");
-  return value;
+  assert(values.length > 0, "nothing to pick from");
+  return values[random.integer(0, values.length - 1)] as T;
 }
 
 /** The same values in random order. */

@@ -33,6 +33,29 @@ export type Query =
 /** An operation of a transaction. */
 export type Operation = SimpleCommand | Query;
 
+/** All keys with `start` ≤ key < `end`. Keys are text with one character for each byte. */
+export interface KeySpan {
+  readonly start: string;
+  readonly end: string;
+}
+
+/** The end of a span without an upper bound. */
+export const openEnd = "\uffff";
+
+export function spanOf(selection: KeySpan | { readonly key: string }): KeySpan {
+  return "key" in selection ? { start: selection.key, end: `${selection.key}\0` } : selection;
+}
+
+export function isIn(key: string, { start, end }: KeySpan): boolean {
+  return key >= start && key < end;
+}
+
+/** Whether both operations write to the same key, and one of them puts it. A transaction must not do that. */
+export function conflicts(a: Operation, b: Operation): boolean {
+  if (isQuery(a) || isQuery(b)) return false;
+  return (a.kind === "put" && isIn(a.key, spanOf(b))) || (b.kind === "put" && isIn(b.key, spanOf(a)));
+}
+
 export function isQuery(operation: Operation): operation is Query {
   return operation.kind === "get" || operation.kind === "range";
 }
@@ -72,7 +95,7 @@ export function simpleCommandAt(cursor: CommandCursor): SimpleCommand | null {
     case "delete":
       return { kind: "delete", key: cursor.keyText(), ifRevision: cursor.ifRevision };
     case "deleteRange":
-      return { kind: "deleteRange", start: cursor.keyText(), end: cursor.endText() ?? "\uffff" };
+      return { kind: "deleteRange", start: cursor.keyText(), end: cursor.endText() ?? openEnd };
     case "compact":
     case "set":
     case "txn":

@@ -5,7 +5,15 @@ import type { CommandResponse } from "./responses.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import type { Command } from "./commands.ts";
 import type { LeaseRequest } from "./lease_commands.ts";
-import { type LeaseOptions, isQuery, noLease, type Operation, type Query, type SimpleCommand } from "./operations.ts";
+import {
+  type LeaseOptions,
+  conflicts,
+  isQuery,
+  noLease,
+  type Operation,
+  type Query,
+  type SimpleCommand,
+} from "./operations.ts";
 import type { Plan } from "../run/plan.ts";
 import type { Condition, Transaction } from "./transactions.ts";
 import { type FoundKey, type KeyVersion, type NamedValue, type ValueId, valueIdBytes } from "./versions.ts";
@@ -125,8 +133,7 @@ export class RequestGenerator {
       const operation = happens(random, 0.25)
         ? this.query(random)
         : withoutTtl(this.simple(random, { conditions: false }));
-      if (isQuery(operation) || branch.every((other) => isQuery(other) || !conflicts(operation, other)))
-        branch.push(operation);
+      if (!branch.some((other) => conflicts(operation, other))) branch.push(operation);
     }
     return branch;
   }
@@ -180,15 +187,4 @@ export class RequestGenerator {
 /** A transaction grants no leases. */
 function withoutTtl(command: SimpleCommand): SimpleCommand {
   return command.kind === "put" ? { ...command, ttlMs: 0 } : command;
-}
-
-/** Whether two commands write to the same key, and one of them puts it. */
-function conflicts(a: SimpleCommand, b: SimpleCommand): boolean {
-  if (a.kind === "put") return b.kind === "deleteRange" ? isIn(a.key, b) : a.key === b.key;
-  if (b.kind !== "put") return false;
-  return a.kind === "deleteRange" ? isIn(b.key, a) : a.key === b.key;
-}
-
-function isIn(key: string, { start, end }: { readonly start: string; readonly end: string }): boolean {
-  return key >= start && key < end;
 }

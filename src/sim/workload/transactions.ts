@@ -18,6 +18,7 @@ import {
   describeSimple,
   encodeQuery,
   isQuery,
+  openEnd,
   type Operation,
   type Query,
   simpleCommandAt,
@@ -68,10 +69,10 @@ function encodeBranch(branch: readonly Operation[]): Uint8Array {
 /** The inverse of {@link writeTransaction}. */
 export function transactionOf(body: Uint8Array): Transaction {
   const { compare, then, else: otherwise } = decodeTxn(body);
-  const conditions = compare.map(({ key, end = null, target, relation, operand }): Condition => {
+  const conditions = compare.map(({ key, end, target, relation, operand }): Condition => {
     return {
       key: keyText(key),
-      ...(end !== null && { end: keyText(end) }),
+      ...(end !== undefined && { end: endText(end) }),
       target,
       relation,
       operand: typeof operand === "number" ? operand : namedValue(operand),
@@ -93,8 +94,12 @@ function decodeBranch(bytes: Uint8Array): readonly Operation[] {
 function queryOf(bytes: Uint8Array): Query {
   const query = decodeQuery(bytes);
   if (query.kind === "get") return { kind: "get", key: keyText(query.key) };
-  assert(query.kind === "range" && query.end !== null, "clients put no other query into a transaction");
-  return { kind: "range", start: keyText(query.start), end: keyText(query.end) };
+  assert(query.kind === "range", "clients put no other query into a transaction");
+  return { kind: "range", start: keyText(query.start), end: endText(query.end) };
+}
+
+function endText(end: Uint8Array | null): string {
+  return end === null ? openEnd : keyText(end);
 }
 
 export function describeTransaction({ conditions, then, else: otherwise }: Transaction): string {

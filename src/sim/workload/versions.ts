@@ -1,17 +1,16 @@
 /** Key versions as clients see them. A value is fully described by its id and length. */
-import { assert } from "../../lib/assert.ts";
 import type { KeyState } from "../../wire/mod.ts";
 
 /** Identifies a value; 0 means that the key does not exist. */
 export type ValueId = number;
 
-/** Every value consists of its id, padded with zeros. */
+/** Every value consists of its id, repeated up to its length. */
 export const valueIdBytes = 4;
 
 /** A value that was put, or is compared with. */
 export interface NamedValue {
   readonly value: ValueId;
-  /** Bytes, at least {@link valueIdBytes}. */
+  /** Bytes. Only a value of at least {@link valueIdBytes} is unique. */
   readonly length: number;
 }
 
@@ -30,16 +29,17 @@ export interface FoundKey {
   readonly version: KeyVersion;
 }
 
-export function valueBytes({ value, length }: NamedValue): Uint8Array {
-  const bytes = new Uint8Array(Math.max(valueIdBytes, length));
-  for (let i = 0; i < valueIdBytes; i++) bytes[i] = value >>> (24 - 8 * i);
+export function valueBytes({ value, length }: NamedValue): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(length);
+  for (let i = 0; i < length; i++) bytes[i] = value >>> (24 - 8 * (i % valueIdBytes));
   return bytes;
 }
 
+/** The inverse of {@link valueBytes}. Other bytes get the id -1, which no client writes. */
 export function namedValue(bytes: Uint8Array): NamedValue {
-  assert(bytes.length >= valueIdBytes, "no put of the simulator writes so short a value");
   let value = 0;
   for (let i = 0; i < valueIdBytes; i++) value = value * 256 + (bytes[i] ?? 0);
+  for (let i = valueIdBytes; i < bytes.length; i++) if (bytes[i] !== bytes[i - valueIdBytes]) value = -1;
   return { value, length: bytes.length };
 }
 

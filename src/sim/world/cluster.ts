@@ -32,8 +32,8 @@ export class Cluster {
   readonly network: SimNetwork;
   readonly groups: WatchedGroups;
   /** The checkers of the group of `default`. */
-  readonly safety: Safety;
-  readonly reference: Reference;
+  safety: Safety;
+  reference: Reference;
   readonly history: History;
   /** All machines in id order: the initial members, then those that may join. */
   readonly machines: readonly Host[];
@@ -47,6 +47,7 @@ export class Cluster {
   isQuiet = false;
   /** The number of machine crashes and stops. */
   crashes = 0;
+  private readonly environment: HostEnvironment;
   private readonly restarts: Random;
   /** The number of writes submitted to disks. */
   private writes = 0;
@@ -68,18 +69,19 @@ export class Cluster {
       reference: this.reference,
       history: this.history,
     } = this.groups.getOrBootstrap(0, () => founders));
+    const idBytes = clusterIdBytes(clusterId);
     this.network = new SimNetwork({
       seed: plan.seed,
-      clusterId: clusterIdBytes(clusterId),
+      clusterId: idBytes,
       timeline,
       trace: this.trace,
       conditions: healthyConditions(plan.delayMs),
     });
-    const environment: HostEnvironment = {
+    this.environment = {
       plan,
       founders,
       clusterId,
-      clusterIdBytes: clusterIdBytes(clusterId),
+      clusterIdBytes: idBytes,
       timeline,
       trace: this.trace,
       network: this.network,
@@ -90,12 +92,20 @@ export class Cluster {
       onDown: (host: Host) => this.onDown(host),
       onWritten: (host: Host) => this.onWritten(host),
     };
-    this.machines = ids.map((id) => new Host(id, environment));
+    this.machines = ids.map((id) => new Host(id, this.environment));
     this.hosts = this.machines.slice(0, plan.nodes);
   }
 
   start(): void {
     for (const host of this.hosts) host.boot();
+  }
+
+  /** Gives the machines, which must be down, empty disks for another cluster. The checkers begin again. */
+  refound(id: string, founders: Membership): void {
+    Object.assign(this.environment, { clusterId: id, founders }).clusterIdBytes.set(clusterIdBytes(id));
+    this.groups.clear();
+    ({ safety: this.safety, reference: this.reference } = this.groups.getOrBootstrap(0, () => founders));
+    for (const host of this.hosts) host.wipe();
   }
 
   protected newNode(config: NodeConfig, ports: NodePorts & { readonly clock: SimClock }): Node {
@@ -109,7 +119,7 @@ export class Cluster {
 
   private watch(group: GroupId, founders: Membership): WatchedGroup {
     const { plan } = this;
-    const reference = new Reference({ clocksJump: plan.faults.has("leaps") });
+    const reference = new Reference(plan);
     const safety = new Safety(founders, {
       durableOf: (id) => this.host(id).disk.durableOf(group),
       everStored: (id, entry) => this.host(id).disks.everStored(group, entry),

@@ -17,7 +17,15 @@ import type {
   Restored,
   Term,
 } from "../../raft/mod.ts";
-import { MemorySnapshots, MemoryStorage, type SnapshotStore, type Storage } from "../../storage/mod.ts";
+import {
+  MemorySnapshots,
+  type RestoredGroup,
+  restoredLogOf,
+  writeRestoredSnapshot,
+  MemoryStorage,
+  type SnapshotStore,
+  type Storage,
+} from "../../storage/mod.ts";
 import { happens, pick, waitMs } from "../run/random_draws.ts";
 import { SnapshotDisk } from "./snapshot_disk.ts";
 import type { Timeline } from "./timeline.ts";
@@ -92,6 +100,19 @@ export class SimDisk {
 
   durableOf(group: GroupId): DurableState {
     return logStateOf(this.durableState, group);
+  }
+
+  /** Fills an empty disk as a restore does. */
+  restore(groups: readonly RestoredGroup[]): void {
+    for (const restored of groups) {
+      writeRestoredSnapshot(this.snapshots, restored);
+      this.memory.load(restored.group, restored.membership);
+    }
+    const writes = groups.map(restoredLogOf);
+    this.memory.persist(writes);
+    this.pending.push(writes);
+    this.completeNext();
+    this.crash();
   }
 
   /** Opens the disk for a new incarnation of the node. */

@@ -149,7 +149,7 @@ export class Incarnation {
     const { plan, timeline } = this.environment;
     const store: ObservedStore = new ObservedStore({
       checksSlices: !plan.isWhole,
-      onApplying: (entry) => plan.isWhole || watched.reference.onApplying(entry, timeline.now),
+      onApplying: (entry) => watched.reference.onApplying(entry, timeline.now),
       onApplied: (entry) => {
         this.observe();
         this.environment.onApplied(watched, entry, store);
