@@ -1,4 +1,4 @@
-/** Bugs of the layers above the core. They need `proa sim --whole`. Most have really occurred. */
+/** Bugs of the layers above the core. They need `proa sim --whole`. Many have really occurred. */
 import type { Edit, Mutant } from "./mutant.ts";
 
 function mutant(name: string, ...edits: readonly Edit[]): Mutant {
@@ -95,4 +95,49 @@ export const wholeNodeMutants: readonly Mutant[] = [
     find: "if (predecessors.length < holders)",
     replace: "if (predecessors.length <= holders)",
   }),
+  mutant("a write that a snapshot skipped is reported as not applied", {
+    file: "src/driver/waiters.ts",
+    find: 'first.parts) part.done({ kind: "unknown", reason: "leadershipLost" })',
+    replace: 'first.parts) part.done({ kind: "notApplied", reason: "notLeader", leader: null })',
+  }),
+  mutant("an expiry overrides a renewal", {
+    file: "src/store/lease_commands.ts",
+    find: "leases.at(command)",
+    replace: "leases.get(command.id)",
+  }),
+  mutant("a lease from a snapshot has no timer", {
+    file: "src/store/groups/lease_expiry.ts",
+    find: "this.count(lease, Math.min(",
+    replace: "if (previous !== undefined) this.count(lease, Math.min(",
+  }),
+  mutant("a holder counts its lease from the response", {
+    file: "src/client/leases/keep_alive.ts",
+    find: "confirm(sentAt)",
+    replace: "confirm(timers.now())",
+  }),
+  mutant("a resumed HTTP watch repeats a revision", {
+    file: "src/protocols/rest/watch/watch_routes.ts",
+    find: '"Last-Event-ID") + 1',
+    replace: '"Last-Event-ID")',
+  }),
+  mutant("a nested etcd transaction ignores overwrites", {
+    file: "src/protocols/etcd/txn.ts",
+    find: '"mod_revision", relation: "=", operand: state?.mod_revision',
+    replace: '"create_revision", relation: "=", operand: state?.create_revision',
+  }),
+  mutant("etcd progress overtakes events", {
+    file: "src/protocols/etcd/watch_service.ts",
+    find: "this.isCatchingUp || this.unsynced.size > 0 || ",
+    replace: "",
+  }),
+  mutant("an etcd lock is granted on an ended lease", {
+    file: "src/protocols/etcd/queue_keys.ts",
+    find: "=== waiter.revision)) return false;",
+    replace: "=== waiter.revision)) void 0;",
+  }),
+  mutant(
+    "the backup of a space is stale",
+    { file: "src/service/backup/backup_stream.ts", find: "list.map(probe)", replace: "[]" },
+    { file: "src/service/backup/backup_stream.ts", find: "timeoutMs), consistency)", replace: 'timeoutMs), "stale")' },
+  ),
 ];

@@ -73,6 +73,7 @@ const bodyKinds = {
 
 export type BodyKind = (typeof bodyKinds)[keyof typeof bodyKinds];
 export type CommandKind = "put" | "delete" | "deleteRange" | BodyKind;
+export const commandKinds: readonly CommandKind[] = ["put", "delete", "deleteRange", ...Object.values(bodyKinds)];
 
 const numberOfBodyKind: Readonly<Record<BodyKind, number>> = {
   compact: 3,

@@ -8,6 +8,8 @@ test("whole nodes survive all faults at once, and a seed replays exactly", async
   const first = await runInMode(1, overrides);
   expect(first.failure).toBe(null);
   expect(first.requests.applied).toBeGreaterThan(0);
+  expect(first.unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
+  expect(first.unreached).not.toContain("command put");
   expect(await runInMode(1, overrides, (line) => lines.push(line))).toEqual(first);
   expect(lines.filter((line) => line.includes("fault: ")).length).toBeGreaterThan(3);
 });

@@ -31,6 +31,8 @@ export interface SimSummary {
   readonly failures: readonly SimFailure[];
   /** The command of a smaller run that fails like the first of them; only with `--shrink`, and where one failed. */
   readonly smaller?: string;
+  /** With `--whole`: the routes, parameters, etcd methods, log commands and marks that no run has reached. */
+  readonly unreached?: readonly string[] | undefined;
   readonly virtual_hours: number;
   readonly events: number;
   readonly wall_s: number;

@@ -26,6 +26,7 @@ import {
 
 /** How many lines of a trace are printed unless all are asked for. */
 const traceLinesMax = 60;
+const unreachedLinesMax = 40;
 /** How often progress is printed, and when for the first time. Milliseconds. */
 const progressIntervalMs = 5000;
 const firstProgressMs = 1000;
@@ -39,12 +40,14 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   const settings = { request, overrides, end };
   const runs = request.jobs === 1 ? runInProcess(range, settings) : runInProcesses(range, settings, context);
   const total = { seeds: 0, failures: new Array<SimFailure>(), virtual_hours: 0, events: 0 };
+  let unreached: SimSummary["unreached"];
   let printedAt = startedAt + firstProgressMs - progressIntervalMs;
   for await (const part of runs) {
     total.seeds += part.seeds;
     total.failures.push(...part.failures);
     total.virtual_hours += part.virtual_hours;
     total.events += part.events;
+    unreached = part.unreached?.filter((name) => unreached?.includes(name) ?? true) ?? unreached;
     for (const failure of part.failures) output.note(`seed ${failure.seed} failed: ${failure.message}`);
     const count = range.last - range.first + 1;
     if (performance.now() - printedAt < progressIntervalMs || total.seeds === count) continue; // the end is told by the summary
@@ -57,8 +60,9 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
     first === undefined || end.isSignalled ? null : await failingRunOf(first, { request, overrides, context });
   const smaller =
     request.shrink && failingRun !== null ? { smaller: replayCommand(failingRun.seed, failingRun.overrides) } : {};
-  const summary: SimSummary = { ...total, ...smaller, wall_s: (performance.now() - startedAt) / 1000 };
+  const summary: SimSummary = { ...total, ...smaller, unreached, wall_s: (performance.now() - startedAt) / 1000 };
   if (output.mode === "table" && !end.isSignalled) await maybePrintTrace(failingRun, request, overrides);
+  if (output.mode === "table" && unreached !== undefined && first === undefined) output.note(unreachedText(unreached));
   output.result(summary, () => summaryText(summary));
   end.exitIfSignalled();
   if (summary.failures.length > 0) throw simulationFailedError(summary);
@@ -81,6 +85,7 @@ async function* runInProcess(
       failures: failureOf(result, overrides),
       virtual_hours: result.virtualMs / 3_600_000,
       events: result.events,
+      unreached: result.unreached,
     };
     if (request.first && result.failure !== null) return;
     await new Promise((resolve) => setImmediate(resolve)); // a run never returns to the event loop, so let signal handlers run
@@ -172,6 +177,11 @@ function summaryText({ seeds, failures, smaller, virtual_hours, events, wall_s }
   const replays = failures.map(({ replay, invariant }) => `${replay}   # ${invariant}\n`).join("");
   const shrunk = smaller === undefined ? "" : `smaller: ${smaller}\n`;
   return `${replays}${shrunk}${seeds} seeds, ${failures.length} failed: ${virtual_hours.toFixed(3)} virtual hours, ${events} events, ${wall_s.toFixed(1)} s\n`;
+}
+
+function unreachedText(names: readonly string[]): string {
+  if (names.length > unreachedLinesMax) return `${names.length} calls and marks were not reached; --json lists them`;
+  return ["not reached:", ...names].join("\n  ");
 }
 
 function simulationFailedError({ failures, seeds }: SimSummary): ProaError {

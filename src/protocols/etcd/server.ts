@@ -97,6 +97,8 @@ export interface EtcdServer {
   readonly port: number;
   /** The gRPC methods by path. The simulator calls them without HTTP/2. */
   readonly methods: ReadonlyMap<string, GrpcMethod>;
+  /** Their descriptions, from which the simulator draws requests. */
+  readonly rpcs: readonly Rpc[];
   stop(): Promise<void>;
 }
 
@@ -150,6 +152,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
     port: first.port,
     ports: servers.map(({ port }) => port),
     methods: api.methods,
+    rpcs,
     async stop() {
       reconciler.stop();
       stopWatchingQuota();

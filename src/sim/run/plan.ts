@@ -56,6 +56,10 @@ export const serviceFaultNames = [
   "backup-target",
   "alarms",
   "levels",
+  "blackouts",
+  "lags",
+  "client-pauses",
+  "restores",
 ] as const;
 
 /** The faults of whole nodes. The others concern only the core, or would break an assumption of locks. */

@@ -41,6 +41,8 @@ export interface RunResult {
   readonly changes: number;
   /** Keys for which the linearizability search reached its limit. */
   readonly undecided: number;
+  /** For whole nodes: the calls and marks that the run has not reached. */
+  readonly unreached?: readonly string[];
 }
 
 /** Runs `seed`. `write` receives a trace line for each step, and `onEvent` the events that nodes emit. */

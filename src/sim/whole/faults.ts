@@ -81,6 +81,41 @@ export function wholeFaults(
         return () => (state[resource] = false);
       });
     },
+    // A machine freezes with writes in flight, and the packets for it are dropped, as when a virtual machine migrates.
+    blackouts: (context) => {
+      const { cluster, random, timeoutMs, after, undoAfter } = context;
+      const freeze = (host: Host, triesLeft: number): void => {
+        if (!host.isUp) return;
+        const { log } = host.state;
+        if (log.commitIndex === log.lastIndex && triesLeft > 0)
+          return after(2 * cluster.plan.delayMs, () => freeze(host, triesLeft - 1));
+        host.sleep();
+        const heal = cluster.network.cuts.add(cluster.ids.map((from) => ({ from, to: host.id })));
+        undoAfter(between(random, 1, 5) * timeoutMs, () => {
+          heal();
+          host.wakeUp();
+        });
+      };
+      strike(context, (host) => cluster.up.some(({ isAsleep }) => isAsleep) || freeze(cluster.leader ?? host, 50));
+    },
+    // One replica gets no entries, as behind a backlog, but keeps its leader. The other replicas of its node stay current.
+    lags: (context) => {
+      const { cluster, random } = context;
+      lasting(context, () => {
+        const state = cluster.stateOf(pick(random, cluster.hosts));
+        state.laggingGroup = pick(random, [...cluster.groups.all]).group;
+        return () => (state.laggingGroup = undefined);
+      });
+    },
+    "client-pauses": (context) => {
+      const { cluster, random, repeat, undoAfter } = context;
+      repeat(meanIntervalMs(context) / 2, () => {
+        for (const client of cluster.clients.filter(() => happens(random, 0.3)))
+          undoAfter(between(random, 0, pick(random, [300, 3000])), client.pause());
+      });
+    },
+    // It strikes once, at the end of the run.
+    restores: () => undefined,
     // All nodes start with an older build, and are upgraded one by one.
     levels: (context) => {
       const { cluster, undoAfter } = context;
@@ -96,8 +131,12 @@ export function wholeFaults(
   };
 }
 
+/** A run is short, so one strike is certain. */
 function strike(context: Context, hit: (host: Host) => void): void {
-  context.repeat(meanIntervalMs(context), () => hit(context.cluster.victim(context.random)));
+  const { cluster, random } = context;
+  const once = (): void => hit(cluster.victim(random));
+  context.after(between(random, 0, cluster.plan.faultsMs / 2), once);
+  context.repeat(1.5 * meanIntervalMs(context), once);
 }
 
 /** `begin` returns the function that ends the fault. */

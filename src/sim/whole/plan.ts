@@ -4,12 +4,19 @@ import { streamOf, pick, happens, between } from "../run/random_draws.ts";
 import { defaultLimits } from "../../store/groups/mod.ts";
 import { drawPlan } from "../run/swarm.ts";
 
-/** The shares of runs with users, a second space and changes of members. */
-const shares: Partial<Record<FaultName, number>> = { rules: 0.6, spaces: 0.3, members: 0.25 };
+/** The shares of runs with the faults that are too important to leave to the mix. */
+const shares: Partial<Record<FaultName, number>> = {
+  rules: 0.6,
+  spaces: 0.3,
+  members: 0.2,
+  restores: 0.06,
+  blackouts: 0.15,
+  lags: 0.2,
+};
 
 export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const random = streamOf(seed, "whole plan");
-  const chance = pick(random, [0.05, 0.1, 0.15, 0.25]);
+  const chance = pick(random, [0, 0.05, 0.05, 0.1, 0.1, 0.15, 0.25]);
   const drawn = wholeFaultNames.filter((name) => happens(random, shares[name] ?? chance));
   const nodes = pick(random, [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
   const electionTimeoutMs = pick(random, [300, 400, 400, 500, defaultLimits.electionTimeoutMs]);
@@ -18,7 +25,11 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
   const plan = drawPlan(seed, { nodes, faultsMs, faults: drawn, ...overrides }, wholeFaultNames);
   const snapshotEntries = pick(
     random,
-    plan.faults.has("slow-links") ? [10, 30] : [10, 30, 60, defaultLimits.snapshotEntries],
+    plan.faults.has("slow-links")
+      ? [10, 30]
+      : plan.faults.has("blackouts")
+        ? [3, 5, 30]
+        : [5, 10, 30, 60, defaultLimits.snapshotEntries],
   );
   return {
     ...plan,
@@ -28,7 +39,7 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
     delayMs: pick(random, [0.3, 2, 8]),
     writeMs: pick(random, [0, 1, 8]),
     turnMs: pick(random, [0, 0, 2]),
-    pauseMs: plan.clients * pick(random, [50, 100, 200]),
+    pauseMs: plan.clients * pick(random, [25, 50, 120]),
     limits: {
       ...defaultLimits,
       electionTimeoutMs,
@@ -36,6 +47,7 @@ export function drawWholePlan(seed: number, overrides: PlanOverrides): Plan {
       snapshotEntries,
       trailingEntries: Math.ceil(snapshotEntries / 10),
       applyBytesMax: plan.faults.has("slow-replays") ? 20 : defaultLimits.applyBytesMax,
+      applyKeysMax: pick(random, [2, defaultLimits.applyKeysMax, defaultLimits.applyKeysMax]),
       chunkBytesMax: 2000,
       inflightChunksMax: 4,
     },

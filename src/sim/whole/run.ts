@@ -3,13 +3,24 @@ import { type PlanOverrides, describePlan } from "../run/plan.ts";
 import { type RunResult, resultOf } from "../run/simulation.ts";
 import { drawWholePlan } from "./plan.ts";
 import { WholeCluster } from "./world/whole_cluster.ts";
-import { failureOf } from "../run/violation.ts";
+import { check, failureOf } from "../run/violation.ts";
 import { recoveryMs, Availability } from "./checks/availability.ts";
 import { startFaults } from "../faults/start_faults.ts";
 import { wholeFaults } from "./faults.ts";
 import { healthyConditions } from "../world/network.ts";
 import { runInVirtualTime } from "./world/virtual_time.ts";
 import { Workload } from "./clients/workload.ts";
+import { simulation } from "../../lib/simulation.ts";
+import { parseBackupName } from "../../service/backup/listing.ts";
+import { pick, streamOf } from "../run/random_draws.ts";
+import { Mix } from "./calls/draws.ts";
+import { checkBackup, floorsBefore } from "./checks/backups.ts";
+import { LeaseTimes, leasePollMs } from "./checks/lease_times.ts";
+import { Coverage, etcdMethodName } from "./coverage.ts";
+import { checkRestore } from "./restore.ts";
+import { wallEpochMs } from "./world/platform.ts";
+import { defaultSpace, supportedLevel } from "../../wire/mod.ts";
+import type { Host } from "../world/host.ts";
 
 export async function runWholeSeed(
   seed: number,
@@ -19,21 +30,44 @@ export async function runWholeSeed(
   const plan = drawWholePlan(seed, overrides);
   write?.(`seed ${seed}: ${describePlan(plan)}`);
   const cluster = new WholeCluster(plan, write);
+  const coverage = new Coverage();
+  cluster.sockets.onServed = (method, path) =>
+    method === "gRPC" ? coverage.add("etcd", etcdMethodName(path)) : coverage.addRequest(method, path);
+  const usual = { ...simulation };
+  simulation.onMark = (name) => {
+    coverage.add("mark", name);
+    cluster.trace.note(name.length, () => `mark: ${name}`);
+  };
+  simulation.pageSizeMax = pick(streamOf(seed, "pages"), [1, 2, 3, Infinity, Infinity, Infinity]);
   await runInVirtualTime(cluster, () => runCluster(cluster));
+  Object.assign(simulation, usual);
+  for (const { reference } of cluster.groups.all)
+    for (const kind of reference.commandKinds) coverage.add("command", kind);
   const failure = cluster.failure && failureOf(cluster.failure.error);
   if (failure !== null) write?.(`failed: ${failure.message}`);
   const result = resultOf(cluster, failure, { requests: { ...cluster.calls.counters }, undecided: 0 });
   cluster.trace.end();
   for (const dispose of cluster.sockets.disposals) dispose();
-  return result;
+  return { ...result, unreached: coverage.unreached(cluster.etcdMethods.keys()) };
 }
 
 async function runCluster(cluster: WholeCluster): Promise<void> {
   const { plan } = cluster;
-  const workload = new Workload(cluster);
+  const mix = new Mix(plan);
+  const workload = new Workload(cluster, mix);
+  cluster.etcdOptions = { watchProgressMs: 300 };
+  startChecks(cluster);
   cluster.start();
   await cluster.until(() => cluster.hosts.every(({ node }) => node?.view(0).ready === true), recoveryMs);
-  await workload.start();
+  const hasLevel = ({ node }: Host): boolean => plan.faults.has("levels") || node?.view(0).level === supportedLevel;
+  check(
+    await cluster.until(() => cluster.hosts.every(hasLevel), recoveryMs),
+    "U8",
+    () => "a new cluster has not reached its feature level (U8)",
+  );
+  await workload.operator.setUp();
+  workload.startKeyClients();
+  workload.startOtherClients();
   const endFaults = startFaults(
     cluster,
     wholeFaults((fault, meanMs) => workload.operate(fault, meanMs)),
@@ -45,7 +79,7 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   cluster.network.conditions = healthyConditions(plan.delayMs);
   cluster.trace.note(0, () => "the faults end");
   await workload.stopOperating();
-  const availability = new Availability(cluster);
+  const availability = new Availability(cluster, mix);
   await availability.checkRecovery();
   await availability.checkCatchUp();
   await availability.checkLastingFault();
@@ -53,4 +87,24 @@ async function runCluster(cluster: WholeCluster): Promise<void> {
   await workload.stop();
   await availability.checkCatchUp();
   await workload.checkResults();
+  await workload.checkScheduledBackups();
+  if (plan.faults.has("restores")) await checkRestore(cluster, mix);
+}
+
+/** The checks that no client makes. */
+function startChecks(cluster: WholeCluster): void {
+  const { timeline, plan } = cluster;
+  cluster.leaseTimes = new LeaseTimes(cluster);
+  const poll = (): void => {
+    cluster.leaseTimes?.poll();
+    cluster.calls.noteCutOffNodes();
+    timeline.after(leasePollMs, poll);
+  };
+  poll();
+  cluster.checksRetention = cluster.isCalm(defaultSpace) && !plan.faults.has("backup-target");
+  cluster.onBackup = (name, bytes) => {
+    const { at = 0, complete = false } = parseBackupName(name) ?? {};
+    const floors = floorsBefore(cluster.ledger, plan.faults.has("wall-clocks") ? 0 : at - wallEpochMs);
+    checkBackup(cluster.ledger, bytes, { space: null, floors, missing: complete ? [] : null });
+  };
 }

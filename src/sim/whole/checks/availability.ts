@@ -2,16 +2,16 @@
 import type { Host } from "../../world/host.ts";
 import { Session, errorOfCall } from "../clients/session.ts";
 import type { Random } from "../../../lib/random.ts";
-import { KeyClient } from "../clients/key_client.ts";
+import type { Mix } from "../calls/draws.ts";
+import { rootOnly } from "./access.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import { streamOf, pick, happens } from "../../run/random_draws.ts";
 import { membersOf } from "../../../raft/mod.ts";
-import { type ProtocolName, protocolNames } from "../clients/key_protocols.ts";
+import { Caller, type ProtocolName, plainCall, protocolNames, protocols } from "../clients/caller.ts";
 import { check } from "../../run/violation.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { otherSpace } from "./ledger.ts";
 import type { FaultName } from "../../run/plan.ts";
-import { type ClientCall, nameOf } from "./calls.ts";
+import { type CallRecord, nameOf } from "./calls.ts";
 import { linksBetween } from "../../world/links.ts";
 import { shiftWallClock, moveToNewAddress, slowDown } from "../faults.ts";
 import { transferLeader } from "../../faults/leadership_faults.ts";
@@ -34,9 +34,12 @@ interface LastingFault {
 
 export class Availability {
   private readonly random: Random;
-  private readonly probes = new Map<string, KeyClient>();
+  private readonly probes = new Map<string, Caller>();
 
-  constructor(private readonly cluster: WholeCluster) {
+  constructor(
+    private readonly cluster: WholeCluster,
+    private readonly mix: Mix,
+  ) {
     this.random = streamOf(cluster.plan.seed, "availability");
   }
 
@@ -55,7 +58,7 @@ export class Availability {
       for (const operation of ["put", "get"] as const) {
         for (
           let error;
-          (error = await probe.call(operation, host)) !== null && this.members.includes(host);
+          (error = await probe.call(plainCall(protocol, operation), host)) !== null && this.members.includes(host);
           await cluster.sleep(200)
         ) {
           const { message } = error;
@@ -68,7 +71,7 @@ export class Availability {
         }
       }
     };
-    const spaces = [defaultSpace, ...(cluster.ledger.of(otherSpace).appliedIndex > 0 ? [otherSpace] : [])];
+    const { spaces } = cluster.ledger;
     await Promise.all(
       this.members.map((host, at) =>
         succeed(pick(random, protocolNames), host, spaces[(at + cluster.plan.seed) % spaces.length] ?? defaultSpace),
@@ -89,7 +92,7 @@ export class Availability {
   async checkLastingFault(): Promise<void> {
     const { cluster, random } = this;
     const candidates = Object.entries(lastingFaults).filter(([name]) => cluster.plan.faults.has(name as FaultName));
-    if (candidates.length === 0 || happens(random, 0.5)) return;
+    if (candidates.length === 0 || happens(random, 0.6)) return;
     // A graceful stop that began during the faults may still be draining.
     const isStopping = (host: Host): boolean => cluster.wholeNodeOf(host)?.isStopping === true;
     const isSettled = (): boolean => this.leaderOf(this.members) !== null && !this.members.some(isStopping);
@@ -102,16 +105,16 @@ export class Availability {
     const startedAt = cluster.timeline.now;
     // These may have run into a connection that an earlier fault has left silent.
     const earlier = new Set(cluster.calls.pending);
-    const fault = await start(cluster, victim);
+    const fault = await start(cluster, victim, this.mix);
     const others = this.members.filter((host) => host !== fault.lost);
     let isOver = false;
     const keepWriting = async (host: Host): Promise<void> => {
       for (; !isOver; await cluster.sleep(name === "slow-links" ? 50 : 500))
-        await this.probe("rest", host, defaultSpace, 10_000).call("put", host);
+        await this.probe("rest", host, defaultSpace, 10_000).call(plainCall("rest", "put"), host);
     };
     for (const host of others) cluster.spawn(keepWriting(host));
     if (fault.mayDisable === true) await cluster.sleep(detectionMs);
-    else await this.checkFailover(others, (call) => !earlier.has(call) && call.node !== victim.id);
+    else await this.checkFailover(others, (record) => !earlier.has(record) && record.call.host !== victim);
     const hasNoticed = cluster.timeline.now - startedAt >= detectionMs;
     await Promise.all(
       (hasNoticed ? this.members : others).map((host) =>
@@ -131,17 +134,17 @@ export class Availability {
   }
 
   /** The nodes elect a leader, and no call keeps waiting for the old one. */
-  private async checkFailover(hosts: readonly Host[], isChecked: (call: ClientCall) => boolean): Promise<void> {
+  private async checkFailover(hosts: readonly Host[], isChecked: (call: CallRecord) => boolean): Promise<void> {
     const { cluster } = this;
     const hasLeader = await cluster.until(() => this.leaderOf(hosts) !== null, recoveryMs);
     check(hasLeader, "U8", () => `a majority has no leader after ${recoveryMs} ms (U8)`);
     const waiting = [...cluster.calls.pending]
       .filter(isChecked)
       .filter(
-        ({ node, space, need }) =>
-          space === defaultSpace && need.access !== "root" && hosts.some(({ id }) => id === node),
+        ({ call, space }) =>
+          space === defaultSpace && call.needs !== rootOnly && hosts.some((host) => host === call.host),
       );
-    const stuck = (): ClientCall | undefined => waiting.find((call) => cluster.calls.pending.has(call));
+    const stuck = (): CallRecord | undefined => waiting.find((call) => cluster.calls.pending.has(call));
     // A connection between two nodes may still be silent, which only a timeout reveals.
     if (cluster.plan.faults.has("silence")) return;
     await cluster.until(() => stuck() === undefined, failoverMs);
@@ -162,21 +165,21 @@ export class Availability {
     while (reason !== null && mustBeReady && this.cluster.timeline.now < deadline)
       reason = await this.cluster.sleep(200).then(ask);
     check(reason === null || !mustBeReady, "U8", () => `n${host.id} is not ready: ${reason?.message} (U8)`);
-    const error = reason === null ? await probe.call("put", host) : null;
+    const error = reason === null ? await probe.call(plainCall("rest", "put"), host) : null;
     check(error === null, "U11", () => `n${host.id} is ready, but a write fails: ${error?.message} (U11)`);
   }
 
-  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): KeyClient {
+  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): Caller {
     const name = `the ${protocol} probe of n${host.id} in ${space}`;
-    const options = { user: "root", space, timeoutMs, usesToken: protocol === "etcd" } as const;
+    const options = { user: "root", space, timeoutMs, ...protocols[protocol].options } as const;
     const probe =
-      this.probes.get(`${name} ${timeoutMs}`) ?? new KeyClient(new Session(this.cluster, name, options), protocol);
+      this.probes.get(`${name} ${timeoutMs}`) ?? new Caller(new Session(this.cluster, name, options), this.mix);
     this.probes.set(`${name} ${timeoutMs}`, probe);
     return probe;
   }
 }
 
-type StartFault = (cluster: WholeCluster, victim: Host) => LastingFault | Promise<LastingFault>;
+type StartFault = (cluster: WholeCluster, victim: Host, mix: Mix) => LastingFault | Promise<LastingFault>;
 
 const lastingFaults: Partial<Record<FaultName, StartFault>> = {
   pauses(_, lost) {
@@ -207,15 +210,15 @@ const lastingFaults: Partial<Record<FaultName, StartFault>> = {
     return { undo: () => undefined };
   },
   // The node misses enough to need a snapshot, and gets it over a slow link.
-  async "slow-links"(cluster, lost) {
+  async "slow-links"(cluster, lost, mix) {
     const heal = cluster.network.cuts.add(linksBetween([lost.id], cluster.ids));
     const needed = lost.state.log.lastIndex + 1;
-    const writer = new KeyClient(
+    const writer = new Caller(
       new Session(cluster, "writer", { user: "root", space: defaultSpace, timeoutMs: 1000 }),
-      "library",
+      mix,
     );
     for (let writes = 0; writes < 100 && (cluster.leader?.state.log.firstIndex ?? 0) <= needed; writes++)
-      await writer.call("put", lost).then(() => cluster.sleep(20));
+      await writer.call(plainCall("library", "put"), lost).then(() => cluster.sleep(20));
     heal();
     return { lost, undo: slowDown(cluster, lost.id) };
   },

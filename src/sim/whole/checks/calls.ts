@@ -1,168 +1,259 @@
 /**
- * Checks each call as its client sees it, against the ledger. A write carries a unique marker, so its effect can be
- * recognized. Revisions give the order of linearization, so no search is needed.
+ * Checks each call as its client sees it. The reference runs the call on each state that the store had while the call was
+ * pending. One of them must give the client's response, and must lead to the next state if the call changes anything.
  */
-import type { Ledger, KeyChange } from "./ledger.ts";
-import type { Trace } from "../../run/trace.ts";
-import type { Rules } from "../../../auth/rules.ts";
-import type { RequestCounters } from "../../workload/clients.ts";
+import { type ErrorCode, ProaError } from "../../../lib/errors.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { ProaError } from "../../../lib/errors.ts";
+import type { Reference } from "../../model/reference.ts";
+import type { ReferenceStore } from "../../model/reference_store.ts";
 import { check } from "../../run/violation.ts";
+import type { RequestCounters } from "../../workload/clients.ts";
+import type { Cluster } from "../../world/cluster.ts";
+import type { Host } from "../../world/host.ts";
+import { type Identity, type Requirement, allows } from "./access.ts";
+import type { Ledger } from "./ledger.ts";
+import { matches, show } from "./matches.ts";
 
-/** Who makes a call. */
-export interface Identity {
-  /** Null: no credentials. */
-  readonly user: string | null;
-  /** For a token: the policies that may have signed it. */
-  readonly signers?: readonly Rules[];
+export interface Call {
+  readonly name: string;
+  readonly input?: unknown;
+  /** Resolves to the response. Rejects with a `ProaError`. */
+  readonly send: () => Promise<unknown>;
+  /**
+   * Runs the call on a copy of a state, and returns what the response must match. An error is expected as `{ error,
+   * message, revision }`. `next` is the following state, for what the node chooses. Without this, any result is valid.
+   */
+  readonly expect?: (store: ReferenceStore, next: ReferenceStore) => unknown;
+  /** Null: the call needs no credentials. */
+  readonly needs: Requirement | null;
+  /** The node that gets the call, unless the client chooses a node. */
+  readonly host?: Host | undefined;
+  /** Whether the node may respond from its own state, however old. */
+  readonly isStale?: boolean;
+  /** Whether the call concerns `default`, whatever the space of the client. */
+  readonly isOfCluster?: boolean;
+  /** Errors that the reference does not predict. */
+  readonly tolerates?: readonly ErrorCode[];
+  /** Shared by calls that must take effect in order. */
+  readonly sequence?: { position: number };
+  /** Whether the call has changed something that the reference lacks. */
+  readonly hasEffect?: () => boolean;
 }
 
-export type Need = { readonly access: "root" } | { readonly access: "read" | "write"; readonly key: string };
-
-export interface CallRequest {
-  readonly description: string;
-  readonly identity: Identity;
-  readonly space: string;
-  readonly need: Need;
-  /** The node that gets the call, if the client does not choose one itself. */
-  readonly node?: number | undefined;
-  /** For a stale read: what the node must have applied before it may respond. */
-  readonly floors?: Floors | undefined;
-}
-
+/** The oldest position and policy revision that a response may reflect. */
 export interface Floors {
-  readonly revision: number;
-  /** An index of {@link Ledger.policies}. */
+  readonly position: number;
   readonly policy: number;
 }
 
-export interface ClientCall extends CallRequest {
-  readonly marker: string;
-  readonly floors: Floors;
-  isRefused: boolean;
-  hasEffect: boolean;
+export interface CallRecord {
+  readonly number: number;
+  readonly call: Call;
+  readonly identity: Identity;
+  readonly space: string;
+  readonly reference: Reference;
+  readonly startedAt: number;
+  floors: Floors;
+  outcome: "unknown" | "refused" | "answered";
+  /** For an answered call: the positions of the states that it may have created. */
+  readonly effects: number[];
 }
+
+export interface CallWorld extends Pick<Cluster, "trace" | "timeline" | "hosts" | "plan"> {
+  readonly ledger: Ledger;
+  /** Whether nothing can keep the nodes from serving `space`. */
+  isCalm(space: string): boolean;
+  stateOf(host: Host): { readonly joinedAt: Floors | null };
+}
+
+/** The errors that describe the state of the store or the request, and not that of the cluster. */
+const resultCodes: ReadonlySet<ErrorCode> = new Set([
+  ...(["NOT_FOUND", "ALREADY_EXISTS", "PRECONDITION_FAILED", "LEASE_NOT_FOUND", "LEASE_EXISTS"] as const),
+  ...(["COMPACTED", "FUTURE_REVISION", "INVALID_REQUEST", "REQUEST_REUSED", "TOO_LARGE"] as const),
+]);
+
+/** When a node counts as cut off: a second, less the interval between two looks at the nodes and the drift of their clocks. */
+const cutOffMs = 800;
 
 export class CallChecker {
   readonly counters: RequestCounters = { applied: 0, answered: 0, refused: 0, unknown: 0 };
-  readonly pending = new Set<ClientCall>();
-  /** The newest policy that revoked something and was acknowledged. Only such a policy binds the other spaces. */
-  revokedFloor = 0;
-  private readonly calls = new Map<string, ClientCall>();
+  readonly pending = new Set<CallRecord>();
+  readonly records: CallRecord[] = [];
+  /** The states that only one acknowledged call can have created. */
+  private readonly authors = new Map<ReferenceStore, CallRecord>();
+  /** When each node last knew a leader of `default`, or was down. */
+  private readonly ledAt = new Map<Host, number>();
+  private cutOffPolicy = Infinity;
 
-  constructor(
-    private readonly ledger: Ledger,
-    private readonly trace: Trace,
-  ) {
-    ledger.onEffect = (marker) => this.onEffect(marker);
-  }
+  constructor(private readonly world: CallWorld) {}
 
+  /** A linearizable call that begins now reflects everything that any node has applied. */
   floorsOf(space: string): Floors {
-    const policy = space === defaultSpace ? this.ledger.policies.length - 1 : this.revokedFloor;
-    return { revision: this.ledger.of(space).floor, policy };
+    const { ledger } = this.world;
+    const policy = space === defaultSpace ? ledger.policy.revision : Math.min(ledger.revokedFloor, this.cutOffPolicy);
+    return { position: ledger.of(space).reference.position, policy };
   }
 
-  /** Runs a call, whose `send` checks the result. Returns its error, or null if it succeeded. */
-  async run(request: CallRequest, send: (call: ClientCall) => Promise<unknown>): Promise<ProaError | null> {
-    const floors = request.floors ?? this.floorsOf(request.space);
-    const call = { ...request, floors, marker: `m${this.calls.size}`, isRefused: false, hasEffect: false };
-    this.calls.set(call.marker, call);
-    this.pending.add(call);
-    this.trace.note(this.calls.size, () => `${nameOf(call)} begins`);
-    try {
-      await send(call);
-    } catch (error) {
-      if (!(error instanceof ProaError)) throw error;
-      this.trace.note(error.code.length, () => `${nameOf(call)} fails: ${error.code} ${error.message}`);
-      check(
-        error.code !== "INTERNAL",
-        "U10",
-        () => `${nameOf(call)} failed with an internal error: ${error.message} (U10)`,
-      );
-      if (error.applied === "no") this.refuse(call);
-      this.counters[error.applied === "no" ? "refused" : "unknown"]++;
-      return error;
-    } finally {
-      this.pending.delete(call);
+  /** Returns the error of the call, or null if it has a result. */
+  async run(client: { readonly identity: Identity; readonly space: string }, call: Call): Promise<ProaError | null> {
+    const { trace, timeline, ledger, hosts } = this.world;
+    const space = call.isOfCluster === true ? defaultSpace : client.space;
+    const record: CallRecord = {
+      ...{ number: this.records.length, call, identity: client.identity, space, startedAt: timeline.now },
+      ...{ reference: ledger.of(space).reference, floors: this.floorsOf(space), outcome: "unknown", effects: [] },
+    };
+    const staleFloors = call.isStale === true ? this.staleFloorsOf(space, call.host) : null;
+    const nodes = hosts.map(({ node }) => node);
+    const oldestPolicy = Math.min(...nodes.map((node) => node?.rules(0).revision ?? 0));
+    this.records.push(record);
+    this.pending.add(record);
+    trace.note(record.number, () => `${nameOf(record)} begins`);
+    const response = await call.send().catch((error: unknown) => resultOf(call, error));
+    this.pending.delete(record);
+    record.floors = staleFloors?.() ?? record.floors;
+    if (response instanceof ProaError) {
+      const hasRestarted = this.world.hosts.some(({ node }, at) => node !== nodes[at]);
+      this.onFailed(record, response, hasRestarted ? 0 : oldestPolicy);
+      return response;
     }
-    this.trace.note(1, () => `${nameOf(call)} succeeds`);
-    this.counters[call.hasEffect ? "applied" : "answered"]++;
-    this.checkAllowed(call, floors.policy, () => `${nameOf(call)} succeeded`);
+    trace.note(1, () => `call ${record.number} returns ${show(response)}`);
+    this.onAnswered(record, response);
     return null;
   }
 
-  /** The client was told that the call has no effect. */
-  refuse(call: ClientCall): void {
-    call.isRefused = true;
-    check(!call.hasEffect, "U3", () => `${nameOf(call)} was refused, but has taken effect (U3)`);
+  /** A node that has had no leader of `default` for a second serves the other spaces under the policy that it has. */
+  noteCutOffNodes(): void {
+    const { hosts, timeline } = this.world;
+    this.cutOffPolicy = Infinity;
+    for (const host of hosts) {
+      if (host.node?.view(0).leader !== null) this.ledAt.set(host, timeline.now);
+      else if (timeline.now - (this.ledAt.get(host) ?? 0) >= cutOffMs)
+        this.cutOffPolicy = Math.min(this.cutOffPolicy, host.node.rules(0).revision);
+    }
+    for (const record of this.pending) {
+      if (record.space !== defaultSpace)
+        record.floors = { ...record.floors, policy: Math.min(record.floors.policy, this.cutOffPolicy) };
+    }
   }
 
-  /** The call wrote `value`, or deleted the key, at `revision`. */
-  onWritten(call: ClientCall, key: string, value: string | null, revision: number): void {
-    const version = this.ledger.of(call.space).versionAt(key, revision);
-    const isTrue = version?.revision === revision && version.value === value && revision > call.floors.revision;
-    check(isTrue, "U1", () => `${nameOf(call)} reported a write at revision ${revision} that it did not make (U1)`);
-    this.observe(call, revision);
+  /** Whether a policy that was in force during the call permits it. */
+  isAllowed(record: CallRecord, requirement = record.call.needs): boolean {
+    return this.verdictsOf(record, record.floors.policy, requirement).some((verdict) => verdict);
   }
 
-  /** The call saw the key in a state for which `matches` holds. */
-  onRead(call: ClientCall, key: string, seen: string, matches: (version: KeyChange | undefined) => boolean): void {
-    const revision = this.ledger.of(call.space).find(key, call.floors.revision, matches);
+  /** A node does not go back while it runs, and a new member serves nothing from before it was added. */
+  private staleFloorsOf(space: string, host: Host | undefined): () => Floors {
+    const { group, reference } = this.world.ledger.of(space);
+    const node = host?.node;
+    const joinedAt = (group === 0 && host !== undefined ? this.world.stateOf(host).joinedAt : null) ?? {
+      position: 0,
+      policy: 0,
+    };
+    if (node?.hosts(group) !== true) return () => joinedAt;
+    const replica = node.inspect(group);
+    const position = Math.max(joinedAt.position, reference.positionOf(node.view(group).appliedIndex));
+    const policy = Math.max(joinedAt.policy, node.rules(0).revision);
+    return () =>
+      host?.node === node && node.hosts(group) && node.inspect(group) === replica ? { position, policy } : joinedAt;
+  }
+
+  private *verdictsOf(record: CallRecord, oldestPolicy: number, requirement: Requirement | null): Generator<boolean> {
+    const { identity, space, startedAt: at, reference, floors } = record;
+    for (const policy of this.world.ledger.policiesFrom(oldestPolicy)) {
+      for (const store of reference.states.slice(floors.position))
+        yield requirement === null || allows(policy, identity, { space, at }, (user) => requirement(user, store));
+    }
+  }
+
+  private onFailed(record: CallRecord, { code, message, applied }: ProaError, oldestPolicy: number): void {
+    const { call, space, identity } = record;
+    const text = (): string => `${nameOf(record)} failed with ${code}: ${message}`;
+    this.world.trace.note(code.length, () => `call ${record.number} fails with ${code}: ${message}`);
+    check(code !== "INTERNAL", "U10", () => `${text()} (U10)`);
+    record.outcome = applied === "no" ? "refused" : "unknown";
+    this.counters[record.outcome]++;
+    if (call.expect === undefined || call.tolerates?.includes(code) === true || !this.world.isCalm(space)) return;
+    const mayBeDenied =
+      (identity.token !== undefined && (code === "UNAUTHORIZED" || code === "OUTCOME_UNKNOWN")) ||
+      this.verdictsOf(record, oldestPolicy, call.needs).some((verdict) => !verdict);
     check(
-      revision !== null,
-      "U1",
-      () => `${nameOf(call)} saw ${seen}, which was not true at any time during the call (U1)`,
+      mayBeDenied || code === "REQUEST_EXPIRED",
+      "U8",
+      () => `${text()}, without a fault or a missing permission (U8)`,
     );
-    this.observe(call, revision);
   }
 
-  onListed(call: ClientCall, prefix: string, contents: string, revision: number): void {
-    const ledger = this.ledger.of(call.space);
-    const isTrue =
-      revision >= call.floors.revision &&
-      revision <= ledger.revision &&
-      ledger.contentsAt(prefix, revision) === contents;
+  private onAnswered(record: CallRecord, response: unknown): void {
+    const { call, reference, effects } = record;
+    const { ledger } = this.world;
+    record.outcome = "answered";
+    const position = call.expect === undefined ? null : this.linearize(record, response);
+    this.counters[effects.length > 0 ? "applied" : "answered"]++;
     check(
-      isTrue,
-      "U1",
-      () => `${nameOf(call)} listed "${contents}" at revision ${revision}, which is wrong or too old (U1)`,
+      this.isAllowed(record),
+      "U4",
+      () => `${nameOf(record)} got a result, which every policy in force forbids (U4)`,
     );
-    this.observe(call, revision);
+    if (position === null) return;
+    const [before, after] = [reference.stateAt(position - 1), reference.stateAt(position)];
+    if (after.policy !== before.policy && after.policy.revokes && after.policy.enabled)
+      ledger.revokedFloor = Math.max(ledger.revokedFloor, after.policy.revision);
+    const other = this.authors.get(after) ?? record;
+    // Renewals of one lease may share a command.
+    const isShared = after.leaseSequence !== before.leaseSequence && after.leases.size === before.leases.size;
+    check(
+      other === record || isShared,
+      "U1",
+      () => `${nameOf(record)} and ${nameOf(other)} reported the same change (U1)`,
+    );
+    this.authors.set(after, record);
   }
 
-  /** Some policy from `floor` on must allow the request. */
-  checkAllowed({ identity, space, need }: Omit<CallRequest, "description">, floor: number, what: () => string): void {
-    const isAllowed = this.ledger.policies.slice(floor).some((policy) => allows(policy, identity, space, need));
-    check(isAllowed, "U4", () => `${what()}, although every policy in force forbids it (U4)`);
-  }
-
-  private observe({ space }: ClientCall, revision: number): void {
-    const ledger = this.ledger.of(space);
-    ledger.floor = Math.max(ledger.floor, revision);
-  }
-
-  private onEffect(marker: string): number {
-    const call = this.calls.get(marker);
-    if (call === undefined) return 0;
-    check(!call.hasEffect, "U2", () => `${nameOf(call)} took effect twice (U2)`);
-    check(!call.isRefused, "U3", () => `${nameOf(call)} took effect after it was refused (U3)`);
-    call.hasEffect = true;
-    this.checkAllowed(call, call.floors.policy, () => `${nameOf(call)} took effect`);
-    return call.floors.policy;
+  /** Returns the position of the state that the call has certainly created, if any. */
+  private linearize(record: CallRecord, response: unknown): number | null {
+    const { call, reference, effects } = record;
+    const first = Math.max(record.floors.position, call.sequence?.position ?? 0);
+    const matching: number[] = [];
+    for (let position = reference.position; position >= first; position--) {
+      const { expected, effect } = runAt(record, position);
+      if (effect === "other" || !matches(expected, response)) continue;
+      matching.push(effect === "next" ? position + 1 : position);
+      if (effect === "next") effects.push(position + 1);
+      if (call.isStale === true) break;
+    }
+    check(matching.length > 0, "U1", () => {
+      const { expected, effect } = runAt(record, first);
+      const truth = `${show(expected)}${effect === "other" ? " with a change that the log lacks" : ""}`;
+      return `${nameOf(record)} returned ${show(response)}, which no state during the call explains; the first gives ${truth} (U1)`;
+    });
+    if (call.sequence !== undefined) call.sequence.position = Math.min(...matching);
+    return matching.length === 1 ? (effects[0] ?? null) : null;
   }
 }
 
-export function nameOf({ marker, description, identity, space, node }: ClientCall): string {
-  return `${marker} (${description} as ${identity.user ?? "nobody"} in ${space}${node === undefined ? "" : ` at n${node}`})`;
+/** Runs a call on the state at `position`. Its effect is none, the next state, or a state that never existed. */
+export function runAt(
+  { call, reference }: CallRecord,
+  position: number,
+): { readonly expected: unknown; readonly effect: "none" | "next" | "other" } {
+  const before = reference.stateAt(position);
+  const [store, next] = [before.copy(), reference.states[position + 1] ?? before];
+  store.entry = next.entry;
+  const expected = call.expect?.(store, next);
+  return {
+    expected,
+    effect: !store.hasChangedSince(before) ? "none" : next !== before && store.equals(next) ? "next" : "other",
+  };
 }
 
-function allows(policy: Rules, { user: name, signers }: Identity, space: string, need: Need): boolean {
-  if (!policy.enabled) return true;
-  const user = policy.users.get(name ?? "");
-  if (user === undefined || signers?.every(({ secret }) => Buffer.compare(secret, policy.secret) !== 0) === true)
-    return false;
-  const rights = policy.rightsOf(user, space);
-  if (need.access === "root") return rights.isRoot;
-  return need.access === "read" ? rights.mayReadKey(Buffer.from(need.key)) : rights.mayWriteKey(Buffer.from(need.key));
+function resultOf({ expect, tolerates = [] }: Call, error: unknown): unknown {
+  if (!(error instanceof ProaError)) throw error;
+  const { code, message, revision, applied } = error;
+  const isResult = expect !== undefined && applied === "no" && resultCodes.has(code) && !tolerates.includes(code);
+  return isResult ? { error: code, message, revision } : error;
+}
+
+export function nameOf({ number, call: { name, input, host }, identity, space }: CallRecord): string {
+  const request = input === undefined ? name : `${name} ${show(input)}`;
+  return `call ${number} (${request} as ${identity.user ?? "nobody"} in ${space}${host === undefined ? "" : ` at n${host.id}`})`;
 }

@@ -1,110 +1,154 @@
-/** Clients that compete for one lock, through the library or through the etcd API. */
-import { type Session, errorOfCall } from "./session.ts";
-import type { Host } from "../../world/host.ts";
+/** Clients that compete through the library for a lock, a semaphore or an election, or keep a lease alive (U6). */
+import type { Lock } from "../../../client/leases/lock.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import type { ReferenceStore } from "../../model/reference_store.ts";
+import { driftMax } from "../../run/plan.ts";
 import { waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
-import {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LockRequest,
-  LockResponse,
-  LeaseRevokeRequest,
-  LeaseRevokeResponse,
-} from "../../../protocols/etcd/proto/cluster_messages.ts";
-import { LeaseValidity } from "../../../client/leases/validity.ts";
+import { type FoundKey, valueBytes } from "../../workload/versions.ts";
+import type { Draws } from "../calls/draws.ts";
+import { textOf } from "../calls/library_calls.ts";
+import { rootOnly } from "../checks/access.ts";
+import { matches } from "../checks/matches.ts";
+import type { View } from "./follower.ts";
+import { type Session, errorOfCall } from "./session.ts";
 
-interface Holder {
-  readonly name: string;
-  /** Until when the client may rely on the lock. */
-  readonly heldUntil: () => number;
+const name = "l";
+const queueName = `/proa/lock/${name}`;
+/** Without faults, a waiter learns within this time that it is its turn. Milliseconds. */
+export const handoverMs = 500;
+
+/** The entries of a queue, oldest first. */
+export function queueIn(store: ReferenceStore, prefix: string): readonly FoundKey[] {
+  return store
+    .find({ start: `${prefix}/`, end: `${prefix}0` })
+    .toSorted((a, b) => a.version.createRevision - b.version.createRevision);
 }
 
-const lease = "/etcdserverpb.Lease";
+/** Fails if a client still waited long after the first state in which it was its turn. */
+export function checkHandover({ session, startedAt }: Draws, isTurn: (store: ReferenceStore) => boolean): void {
+  const { cluster, space } = session;
+  if (!cluster.isCalm(space)) return;
+  const first = cluster.ledger
+    .of(space)
+    .reference.states.find((store) => store.entry.startedAt >= startedAt && isTurn(store));
+  const waitedMs = cluster.timeline.now - (first?.entry.startedAt ?? Infinity);
+  check(waitedMs <= handoverMs, "U6", () => `${session.name} still waited ${waitedMs} ms after its turn had come (U6)`);
+}
 
-export class LockContest {
-  private readonly holders = new Set<Holder>();
-  private lastToken = 0;
-
-  constructor(private readonly kind: "library" | "etcd") {}
-
-  async compete(session: Session, isOver: () => boolean): Promise<void> {
-    const { cluster, random } = session;
-    while (!isOver()) {
-      const holding =
-        this.kind === "library" ? this.holdByLibrary(session) : this.holdByEtcd(session, cluster.pickNode(random));
-      await session.onError(await holding.then(() => null, errorOfCall));
-      await cluster.sleep(waitMs(random, 300));
-    }
+/** Acquires, holds and releases once. An election has one holder. */
+export async function holdLock(draw: Draws, holders: number): Promise<void> {
+  const { session, random } = draw;
+  const { cluster, library } = session;
+  const { reference } = cluster.ledger.of(session.space);
+  const own = { value: 0x6c30_3030 + (draw.mix.count % 64) + 256 * ((draw.mix.count++ >> 6) % 64), length: 4 };
+  const value = textOf(valueBytes(own));
+  const heldIn = (store: ReferenceStore) =>
+    queueIn(store, queueName)
+      .slice(0, holders)
+      .find(({ version }) => matches(own, version));
+  const options = { ttlMs: random.integer(1000, 2500), timeoutMs: draw.of([500, 4000, 4000]) };
+  const first = reference.position;
+  const acquiring =
+    holders === 1 && draw.chance(0.4)
+      ? library.election(name).campaign(value, options)
+      : library.lock(name, { ...options, holders, value, onRenewed: (held) => checkValidity(session, held) });
+  const lock = await acquiring.catch(errorOfCall);
+  checkHandover(draw, (store) => heldIn(store) !== undefined);
+  if (lock instanceof ProaError) {
+    const hasLeft = !queueIn(reference.store, queueName).some(({ version }) => matches(own, version));
+    check(
+      hasLeft || lock.code !== "WAIT_TIMEOUT" || !cluster.isCalm(session.space),
+      "U6",
+      () => `${session.name} stays in the queue (U6)`,
+    );
+    throw lock;
   }
+  cluster.trace.note(lock.token, () => `${session.name} holds ${lock.key} with the token ${lock.token}`);
+  const entry = { key: lock.key, version: { createRevision: lock.token } };
+  const wasItsTurn = reference.states.slice(first).some((store) =>
+    queueIn(store, queueName)
+      .slice(0, holders)
+      .some((one) => matches(entry, one)),
+  );
+  check(wasItsTurn, "U6", () => `${session.name} got ${lock.key} with the token ${lock.token} out of turn (U6)`);
+  if (draw.chance(0.3)) cluster.spawn(readQueue(draw));
+  await hold(draw, lock.lost, () => {
+    checkValidity(session, lock);
+    return cluster.timeline.now >= lock.heldUntil;
+  });
+  await lock.release();
+  check(!reference.store.keys.has(lock.key), "U6", () => `${lock.key} exists after its release (U6)`);
+}
 
-  private async holdByLibrary(session: Session): Promise<void> {
-    const { name, random, library } = session;
-    const lock = await library.lock("l", { ttlMs: random.integer(1000, 2500), timeoutMs: 4000 });
-    if (lock.heldUntil > session.cluster.timeline.now) {
-      check(
-        lock.token > this.lastToken,
-        "U6",
-        () => `${name} got the token ${lock.token} after ${this.lastToken} (U6)`,
-      );
-      this.lastToken = lock.token;
-    }
-    await this.hold(session, { name, heldUntil: () => lock.heldUntil });
-    await lock.release();
-  }
+export async function keepLease(draw: Draws): Promise<void> {
+  const { cluster, library, space } = draw.session;
+  const { reference } = cluster.ledger.of(space);
+  const { id } = await library.lease.grant({ ttlMs: draw.random.integer(1000, 2000) });
+  const kept = await library.lease.keepAlive(id);
+  await draw.session.sleep(0);
+  await hold(draw, kept.lost, () => !reference.store.leases.has(id));
+  if (draw.chance(0.5)) return kept.stop();
+  await kept.revoke();
+  check(!reference.store.leases.has(id), "U6", () => `lease ${id} exists after it was revoked (U6)`);
+}
 
-  private async holdByEtcd(session: Session, host: Host): Promise<void> {
-    const { name, cluster, identity, space } = session;
-    const { timeline } = cluster;
-    const sentAt = timeline.now;
-    const { ID, TTL } = await session.etcd(host, [`${lease}/LeaseGrant`, LeaseGrantRequest, LeaseGrantResponse], {
-      TTL: 2,
-    });
-    const validity = new LeaseValidity({ ttlMs: 1000 * TTL, sentAt });
-    let isReleased = false;
-    const renew = async (): Promise<void> => {
-      const request = {
-        description: "etcd renewal",
-        identity,
-        space,
-        node: host.id,
-        need: { access: "write", key: "l" },
-      } as const;
-      const renewedAt = timeline.now;
-      await cluster.calls.run(request, async () => {
-        const response = await session.etcd(
-          host,
-          [`${lease}/LeaseKeepAlive`, LeaseKeepAliveRequest, LeaseKeepAliveResponse],
-          { ID },
-        );
-        if (response.TTL > 0) validity.confirm(renewedAt);
-      });
-    };
-    const keepAlive = async (): Promise<void> => {
-      for (await cluster.sleep(600); !isReleased; await cluster.sleep(600)) await renew();
-    };
-    cluster.spawn(keepAlive());
-    try {
-      await session.etcd(host, ["/v3lockpb.Lock/Lock", LockRequest, LockResponse], {
-        name: Buffer.from("l"),
-        lease: ID,
-      });
-      await this.hold(session, { name, heldUntil: () => validity.expiresAt });
-    } finally {
-      isReleased = true;
-    }
-    await session.etcd(host, [`${lease}/LeaseRevoke`, LeaseRevokeRequest, LeaseRevokeResponse], { ID });
-  }
+export function leaderView({ library }: Session): View {
+  return {
+    of: leaderIn,
+    async follow(signal, onView) {
+      for await (const leader of library.election(name).observe({ signal })) onView(leader);
+    },
+  };
+}
 
-  private async hold({ cluster, random }: Session, holder: Holder): Promise<void> {
-    const { now } = cluster.timeline;
-    if (holder.heldUntil() <= now) return;
-    const other = [...this.holders].find(({ heldUntil }) => heldUntil() > now);
-    check(other === undefined, "U6", () => `${holder.name} got the lock while ${other?.name} holds it (U6)`);
-    cluster.trace.note(6, () => `${holder.name} holds the lock`);
-    this.holders.add(holder);
-    await cluster.sleep(waitMs(random, 800));
-    this.holders.delete(holder);
+/** A holder is told of the loss before its lease can end, and loses nothing without a fault. */
+async function hold({ session, random }: Draws, lost: AbortSignal, mayHaveEnded: () => boolean): Promise<void> {
+  const { cluster, space } = session;
+  for (
+    const until = cluster.timeline.now + waitMs(random, 900);
+    cluster.timeline.now < until && !lost.aborted && !cluster.haveFaultsEnded;
+  ) {
+    const isOver = mayHaveEnded();
+    await session.sleep(isOver ? 1 : 100); // a client that was paused runs its timers first
+    check(!isOver || lost.aborted, "U6", () => `${session.name} was not told that its lease may have ended (U6)`);
   }
+  const isUndisturbed = cluster.isCalm(space) && !cluster.plan.faults.has("rules");
+  check(!lost.aborted || !isUndisturbed, "U6", () => `${session.name} lost its lease without a fault (U6)`);
+}
+
+/** A holder relies on its lock only as long as the store must keep the lease, even if its clock is a tenth faster. */
+function checkValidity({ cluster, space, name: holder }: Session, { key, heldUntil }: Lock): void {
+  const { keys, leases } = cluster.ledger.of(space).reference.store;
+  const lease = leases.get(keys.get(key)?.lease ?? 0);
+  const safeUntil = lease === undefined ? cluster.timeline.now : lease.startedAt + lease.ttlMs / (1 + driftMax);
+  check(heldUntil <= safeUntil, "U6", () => `${holder} relies on its lock ${heldUntil - safeUntil} ms too long (U6)`);
+}
+
+function leaderIn(store: ReferenceStore): unknown {
+  const [first] = queueIn(store, queueName);
+  return first === undefined ? null : { value: textOf(valueBytes(first.version)), token: first.version.createRevision };
+}
+
+function readQueue({ session }: Draws): Promise<unknown> {
+  const { cluster, library } = session;
+  const call = { needs: rootOnly, tolerates: ["COMPACTED"] } as const;
+  return Promise.all([
+    cluster.calls.run(session, {
+      ...call,
+      name: "leader",
+      send: () => library.election(name).leader(),
+      expect: leaderIn,
+    }),
+    cluster.calls.run(session, {
+      ...{ ...call, name: "locks" },
+      send: async () => (await library.locks({ name })).flatMap(({ holders, waiters }) => [...holders, ...waiters]),
+      expect: (store) =>
+        queueIn(store, queueName).map(({ key, version }) => ({
+          key,
+          token: version.createRevision,
+          lease: version.lease,
+        })),
+    }),
+  ]);
 }

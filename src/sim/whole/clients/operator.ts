@@ -1,13 +1,15 @@
 /** The administrator, who changes users, spaces, members and settings through the administration client. */
-import { type Session, errorOfCall } from "./session.ts";
+import { Session, errorOfCall } from "./session.ts";
 import type { Admin } from "../../../client/admin.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import type { Random } from "../../../lib/random.ts";
 import { otherSpace } from "../checks/ledger.ts";
 import { happens, pick, sample } from "../../run/random_draws.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { keyPrefix } from "./key_client.ts";
-import type { Rules } from "../../../auth/rules.ts";
+import { Caller } from "./caller.ts";
+import { Draws, type Mix } from "../calls/draws.ts";
+import { drawPolicyChange, missingPolicy, policyCall } from "../calls/policy_calls.ts";
+import { etcdCall } from "../calls/etcd.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { queryCluster } from "../../../server/join.ts";
 import { clusterKey } from "../world/whole_node.ts";
@@ -16,6 +18,7 @@ import { membersOf } from "../../../raft/mod.ts";
 import { check } from "../../run/violation.ts";
 import { ownCaller } from "../../../service/access/access.ts";
 import { endAccessTokens } from "../../../service/access/users.ts";
+import { adminRouteCalls } from "../calls/admin_calls.ts";
 
 type Step = readonly [description: string, run: () => Promise<unknown>];
 
@@ -28,9 +31,17 @@ export class Operator {
   private hasLostMachine = false;
   private backupKeep = 0;
 
-  constructor(private readonly session: Session) {
+  /** Calls with a password, and with a token, which the etcd API needs. */
+  private readonly callers: readonly [Caller, Caller];
+
+  constructor(
+    private readonly session: Session,
+    private readonly mix: Mix,
+  ) {
     ({ cluster: this.cluster, random: this.random } = session);
     this.admin = session.library.admin;
+    const withToken = new Session(this.cluster, "operator with a token", { ...session.options, usesToken: true });
+    this.callers = [new Caller(session, mix), new Caller(withToken, mix)];
   }
 
   /** A step may fail, for example because the feature level is too low. */
@@ -38,7 +49,7 @@ export class Operator {
     const { admin, random } = this;
     const { faults } = this.cluster.plan;
     if (faults.has("slow-links"))
-      await this.attempt(["write a large value", () => this.session.library.put("large", "x".repeat(largeBytes))]);
+      await this.attempt(["write a large value", () => this.session.library.put("big", "x".repeat(largeBytes))]);
     if (faults.has("spaces"))
       await this.attempt(["create a space", () => admin.createSpace({ name: otherSpace, voters: this.drawVoters() })]);
     if (faults.has("backup-target") || happens(random, 0.2)) {
@@ -47,21 +58,21 @@ export class Operator {
       await this.attempt(["schedule backups", () => admin.changeSettings(schedule)]);
     }
     if (!faults.has("rules")) return;
-    const rights = [defaultSpace, ...(faults.has("spaces") ? [otherSpace] : [])].map((space) => ({
-      space,
-      prefix: keyPrefix,
-      access: "readwrite" as const,
-    }));
-    await this.attempt(["add the role team", () => admin.addRole({ name: "team", rights })]);
-    await Promise.all(
-      [
-        ["root", "root"],
-        ["alice", "team"],
-      ].map(([name = "", role = ""]) =>
-        this.attempt([`add ${name}`, () => admin.addUser({ name, password: name, roles: [role] })]),
-      ),
-    );
-    if (happens(random, 0.7)) await this.attempt(["enable users", () => admin.setAuth(true)]);
+    if (happens(random, 0.4)) await this.attempt(["grant a lease of root", () => this.grantOwnLease()]);
+    const changes = missingPolicy(this.newDraws());
+    for (const kinds of [["addRole", "addUser"], ["giveRole", "allow"], happens(random, 0.7) ? ["enable"] : []]) {
+      if (kinds.includes("enable") && !this.cluster.ledger.policy.isRoot("root")) return;
+      const next = changes.filter(({ kind }) => kinds.includes(kind));
+      await this.callers[0].call((draw) => next.map((change) => policyCall(draw, change)));
+    }
+  }
+
+  /** The other users try to use this lease, although they may not write its key. */
+  private async grantOwnLease(): Promise<void> {
+    const space = pick(this.random, this.cluster.ledger.spaces);
+    const { library } = new Session(this.cluster, "owner of a lease", { ...this.session.options, space });
+    const { lease: id = 0 } = await library.put("inaccessible", "", { ttlMs: 60_000 });
+    this.mix.leases.push({ space, id });
   }
 
   /** Turns scheduled backups off and on. */
@@ -75,27 +86,16 @@ export class Operator {
     await this.attempt(["resume backups", resume]);
   }
 
+  /** Either restores a part of the usual policy, or makes a random change. */
   async changePolicy(): Promise<void> {
-    const { admin, random } = this;
-    const { ledger, calls } = this.cluster;
-    const { enabled, users } = ledger.policy;
-    if (happens(random, enabled ? 0.15 : 0.7)) {
-      if (
-        (await this.attempt([`${enabled ? "disable" : "enable"} users`, () => admin.setAuth(!enabled)])) !== null ||
-        enabled
-      )
-        return;
-      calls.revokedFloor = this.firstOfLatest((policy) => policy.enabled);
-      return;
-    }
-    if (happens(random, 0.15)) return this.endAccessTokens();
-    const role = pick(random, ["team", "team", "root"]);
-    const hasRole = (policy: Rules): boolean => policy.users.get("alice")?.roles.includes(role) === true;
-    if (!users.has("alice")) return;
-    if (!hasRole(ledger.policy))
-      await this.attempt([`grant ${role}`, () => admin.changeUser("alice", { grant: [role] })]);
-    else if ((await this.attempt([`revoke ${role}`, () => admin.changeUser("alice", { revoke: [role] })])) === null)
-      calls.revokedFloor = this.firstOfLatest((policy) => !hasRole(policy));
+    const { random } = this;
+    if (happens(random, 0.08)) return this.endAccessTokens();
+    const caller = pick(random, this.callers);
+    const error = await caller.call((draw) => {
+      const [repair] = draw.chance(0.7) || !this.cluster.ledger.policy.isRoot("root") ? missingPolicy(draw) : [];
+      return policyCall(draw, repair ?? drawPolicyChange(draw));
+    });
+    await caller.session.onError(error);
   }
 
   /** The step of a CA rotation that clients notice without TLS. */
@@ -105,24 +105,24 @@ export class Operator {
     if (context === undefined) return;
     const call = { context, caller: ownCaller, deadline: context.clock.now() + 3000 };
     // The call never settles if its node crashes.
-    await Promise.race([this.attempt(["end the access tokens", () => endAccessTokens(call)]), cluster.sleep(4000)]);
+    const timeout = cluster.sleep(4000).then(() => new ProaError("OUTCOME_UNKNOWN", "the node has crashed"));
+    await cluster.calls.run(this.session, {
+      ...{ name: "end the access tokens", needs: null, tolerates: ["UNAUTHORIZED"] },
+      send: () => Promise.race([endAccessTokens(call), timeout]),
+      expect: (store) => void store.changePolicy([{ kind: "disable" }, { kind: "enable", secret: new Uint8Array(0) }]),
+    });
   }
 
-  async moveSpace(): Promise<void> {
+  async changeSpaces(): Promise<void> {
+    if (happens(this.random, 0.15)) {
+      for (const route of ["POST /v1/spaces", "DELETE /v1/spaces/{space}"] as const)
+        await this.callers[0].call(adminRouteCalls[route]);
+      return;
+    }
     const voters = this.drawVoters();
     await this.attempt([
       `move the space to ${voters?.join() ?? "all"}`,
       () => this.admin.changeSpace(otherSpace, { voters }),
-    ]);
-  }
-
-  async compact(): Promise<void> {
-    const { cluster, random, session } = this;
-    const revision = Math.max(1, cluster.ledger.of(defaultSpace).floor - random.integer(0, 3));
-    const host = cluster.pickNode(random);
-    await this.attempt([
-      `compact to ${revision}`,
-      () => session.http(host, { method: "POST", path: "/v1/compact", body: JSON.stringify({ revision }) }),
     ]);
   }
 
@@ -149,10 +149,10 @@ export class Operator {
     if (spare !== undefined) cluster.stateOf(spare).joinedAt ??= cluster.calls.floorsOf(defaultSpace);
     const step: Step =
       learner !== undefined && happens(random, 0.6)
-        ? [`promote n${learner}`, () => admin.promote(learner)]
+        ? [`promote n${learner}`, () => this.overEtcd("Cluster/MemberPromote", learner) ?? admin.promote(learner)]
         : spare !== undefined && happens(random, isLost ? 0.2 : 0.6)
           ? [`add n${spare.id}`, () => admin.addLearner(serverOf(spare.id))]
-          : [`remove n${leaving}`, () => admin.removeMember(leaving)];
+          : [`remove n${leaving}`, () => this.overEtcd("Cluster/MemberRemove", leaving) ?? admin.removeMember(leaving)];
     const error = await this.attempt(step);
     this.hasUnknownChange ||= error !== null && error.applied !== "no";
     await this.startJoiners();
@@ -174,10 +174,12 @@ export class Operator {
     }
   }
 
-  /** The index of the policy since which `holds` has been true. */
-  private firstOfLatest(holds: (policy: Rules) => boolean): number {
-    const { ledger, calls } = this.cluster;
-    return holds(ledger.policy) ? ledger.policies.findLastIndex((policy) => !holds(policy)) + 1 : calls.revokedFloor;
+  private overEtcd(method: string, ID: number): Promise<unknown> | null {
+    return happens(this.random, 0.3) ? etcdCall(this.newDraws(), method, { ID }).send() : null;
+  }
+
+  private newDraws(): Draws {
+    return new Draws(this.callers[1].session, this.mix, this.cluster.pickNode(this.random));
   }
 
   private drawVoters(): readonly number[] | null {

@@ -1,10 +1,10 @@
 /** One client with its user and space, and its ways to reach the cluster: the library, HTTP and the etcd API. */
 import { Client } from "../../../client/client.ts";
-import type { Identity } from "../checks/calls.ts";
+import type { Identity } from "../checks/access.ts";
 import type { Host } from "../../world/host.ts";
 import { type HttpRequest, type HttpResponse, exchange } from "../../../client/http/exchange.ts";
 import type { Fields, MessageOf, MessageType } from "../../../protocols/etcd/proto/schema.ts";
-import { type StreamListener, SimChannel } from "../world/grpc.ts";
+import { type ClientStream, type StreamListener, SimChannel } from "../world/grpc.ts";
 import type { Random } from "../../../lib/random.ts";
 import type { ClientMachine, WholeCluster } from "../world/whole_cluster.ts";
 import { ProaError } from "../../../lib/errors.ts";
@@ -12,7 +12,10 @@ import { happens, shuffled } from "../../run/random_draws.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { serverOf } from "../../world/incarnation.ts";
 import { parseServerError } from "../../../client/http/server_error.ts";
-import { textOfBytes } from "../checks/ledger.ts";
+import { simDigest } from "../world/platform.ts";
+import { pause } from "../../../client/retry.ts";
+import { jsonOfMessage, messageOfJson } from "../../../protocols/etcd/proto/json.ts";
+import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { HttpClient } from "../../../client/http/client.ts";
 import { decodeMessage, writeMessage } from "../../../protocols/etcd/mod.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
@@ -26,11 +29,15 @@ import type { WholeNode } from "../world/whole_node.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
 
 export interface SessionOptions {
-  /** The password of a user is its name. */
-  readonly user: "root" | "alice" | null;
+  /** The password of a user is its name, or that followed by 2. */
+  readonly user: "root" | "alice" | "bob" | null;
   readonly space: string;
   readonly timeoutMs: number;
   readonly usesToken?: boolean;
+  /** The option of the library. */
+  readonly repeatUnknown?: boolean;
+  /** Whether generated HTTP requests go through the client of the commands. */
+  readonly triesAllNodes?: boolean;
 }
 
 /** The errors after which an etcd client may assume nothing about its write. */
@@ -54,52 +61,93 @@ export class Session {
     this.random = this.machine.random;
     this.space = options.space;
     cluster.sockets.disposals.add(() => this.client?.close());
-    this.identity = { user: options.usesToken === true ? null : options.user };
+    this.identity = { user: options.usesToken === true ? null : options.user, password: this.currentPassword };
   }
 
   get library(): Client {
     const { credentials, space, endpoints } = this;
-    const options = { endpoints, space, timeoutMs: this.options.timeoutMs, ...(credentials && { credentials }) };
+    const { timeoutMs, repeatUnknown = true } = this.options;
+    const options = { endpoints, space, timeoutMs, repeatUnknown, ...(credentials && { credentials }) };
     return (this.client ??= new Client(options, this.machine.platform));
   }
 
-  /** Gets a new token after a denial, though not always, so that old tokens keep being presented. */
+  /** The etcd API takes no password with a call. */
+  get speaksEtcd(): boolean {
+    return this.options.usesToken === true || this.options.user === null;
+  }
+
+  /** Lasts longer while the client is paused. */
+  sleep(delayMs: number): Promise<void> {
+    return pause(this.machine.platform.clock, delayMs);
+  }
+
+  /** Gets new credentials after a denial, though not always, so that old ones keep being presented. */
   async onError(error: ProaError | null): Promise<void> {
     const { user, usesToken = false } = this.options;
-    if (!usesToken || user === null || error?.code !== "UNAUTHORIZED") return;
-    // During the faults, old tokens stay in use and nodes that are behind issue new ones.
+    if (user === null || error?.code !== "UNAUTHORIZED") return;
+    // During the faults, old credentials stay in use and nodes that are behind issue new tokens.
     const leader = this.cluster.haveFaultsEnded ? this.cluster.leader : null;
-    if (leader === null && this.token !== null && happens(this.random, 0.5)) return;
-    const { policies } = this.cluster.ledger;
-    const token = await this.signIn(leader ?? this.cluster.pickNode(this.random), user).catch(errorOfCall);
-    if (token instanceof ProaError) return;
-    this.token = token;
-    this.identity = { user, signers: [...policies] };
-    this.client?.close();
+    if (leader === null && this.identity.user !== null && happens(this.random, 0.5)) return;
+    const password = this.currentPassword;
+    if (!usesToken && password === this.identity.password) return;
+    if (!usesToken) this.identity = { user, password };
+    else {
+      const login = { user, password: user !== "root" && happens(this.random, 0.1) ? "wrong" : password };
+      const issued = await this.signIn(leader ?? this.cluster.pickNode(this.random), login).catch(errorOfCall);
+      if (issued instanceof ProaError) return;
+      const { ledger, timeline, plan } = this.cluster;
+      const expiresAt = plan.faults.has("wall-clocks") ? Infinity : timeline.now + issued.ttlMs;
+      this.token = issued.token;
+      this.identity = { ...login, token: { revision: ledger.policy.revision, expiresAt } };
+    }
+    const old = this.client;
+    this.cluster.sockets.disposals.add(() => old?.close());
     this.client = null;
   }
 
+  private get currentPassword(): string {
+    const name = this.options.user ?? "";
+    return passwordWith(name, this.cluster.ledger.policy.users.get(name)?.digest);
+  }
+
   /** A token of the etcd API is extended by its uses, which the nodes share. */
-  private async signIn(host: Host, user: string): Promise<string> {
+  private async signIn(
+    host: Host,
+    { user, password }: { user: string; password: string },
+  ): Promise<{ token: string; ttlMs: number }> {
     if (happens(this.random, 0.5)) {
       const method = ["/etcdserverpb.Auth/Authenticate", AuthenticateRequest, AuthenticateResponse] as const;
-      return (await this.etcd(host, method, { name: user, password: user })).token;
+      return { ...(await this.etcd(host, method, { name: user, password })), ttlMs: Infinity };
     }
-    const request = { method: "POST", path: "/v1/auth/token", body: JSON.stringify({ user, password: user }) } as const;
-    return (parseJson((await this.http(host, request)).body) as { token: string }).token;
+    const ttlMs =
+      user !== "root" && this.cluster.plan.faults.has("rules") && happens(this.random, 0.4) ? 1000 : 3_600_000;
+    const request = {
+      method: "POST",
+      path: "/v1/auth/token",
+      body: JSON.stringify({ user, password, ttl: `${ttlMs}ms` }),
+    } as const;
+    return { ...(parseJson((await this.http(host, request)).body) as { token: string }), ttlMs };
   }
 
   /** Sends one request to one node. Rejects with a `ProaError` unless it succeeds. */
-  async http(host: Host, request: HttpRequest, timeoutMs = this.options.timeoutMs): Promise<HttpResponse> {
+  async http(
+    host: Host,
+    request: HttpRequest,
+    timeoutMs = this.options.timeoutMs,
+    closing?: AbortSignal,
+  ): Promise<HttpResponse> {
     const headers = { "content-type": "application/json", "x-proa-timeout-ms": String(timeoutMs), ...request.headers };
     const path = pathInSpace(request.path, this.space);
     const limits = { headersTimeoutMs: timeoutMs + 100, totalTimeoutMs: timeoutMs + 100 };
-    const result = await exchange(serverOf(host.id).service, { ...request, path, headers }, limits, this.sender);
+    const result = await exchange(serverOf(host.id).service, { ...request, path, headers }, limits, {
+      ...this.sender,
+      ...(closing && { closing }),
+    });
     if (result.kind === "failed")
       throw new ProaError(result.sent === "no" ? "UNREACHABLE" : "OUTCOME_UNKNOWN", result.reason);
     const { status, body } = result.response;
     if (status < 400) return result.response;
-    throw parseServerError(body, status) ?? new ProaError("NO_LEADER", textOfBytes(body));
+    throw parseServerError(body, status) ?? new ProaError("NO_LEADER", Buffer.from(body).toString());
   }
 
   /** The client that the commands use, which tries all nodes. Its deadline starts now. */
@@ -120,34 +168,55 @@ export class Session {
     request: Partial<MessageOf<MessageType<Request>>>,
   ): Promise<MessageOf<MessageType<Response>>> {
     return new Promise((resolve, reject) => {
-      const cancel = this.stream(host, [path, requestType], request, this.options.timeoutMs, {
+      const stream = this.open(host, [path, requestType], this.options.timeoutMs, {
         onMessage(message) {
-          cancel();
+          stream.cancel();
           resolve(decodeMessage(responseType, message));
         },
         onEnd: (status) => reject(errorOfStatus(status)),
       });
+      stream.send(request);
     });
   }
 
-  /** Closes the channel if the call is still open after `timeoutMs`. Returns a function that cancels the call. */
-  stream<Request extends Fields>(
+  /** The same through the JSON gateway. */
+  async gateway(host: Host, rpc: Rpc, request: object): Promise<Record<string, unknown>> {
+    const abort = new AbortController();
+    const timer = this.cluster.timeline.after(this.options.timeoutMs, () => abort.abort());
+    const headers = { [spaceHeader]: this.space, ...(this.token !== null && { authorization: this.token }) };
+    const body = JSON.stringify(jsonOfMessage(rpc.request, request));
+    const json = await this.machine.platform
+      .fetch(`http://n${host.id}:3${rpc.http[0]}`, { tls: null, method: "POST", headers, body, signal: abort.signal })
+      .then(async (response) => parseJson(new Uint8Array(await response.arrayBuffer())) as object)
+      .catch(() => null);
+    timer.cancel();
+    if (json === null || "code" in json) throw errorOfStatus(json as GrpcStatus | null);
+    return messageOfJson(rpc.response, json);
+  }
+
+  /** Starts a gRPC call. Closes the channel if the call is still open after `timeoutMs`. */
+  open<Request extends Fields>(
     host: Host,
     [path, type]: readonly [string, MessageType<Request>],
-    request: Partial<MessageOf<MessageType<Request>>>,
     timeoutMs: number,
     listener: StreamListener,
-  ): () => void {
+  ): ClientStream<Partial<MessageOf<MessageType<Request>>>> {
     let channel = this.channels.get(this.targetOf(host));
     if (channel === undefined || channel.isClosed)
       this.channels.set(
         this.targetOf(host),
         (channel = new SimChannel(this.cluster.sockets, this.machine.process, `n${host.id}:3`)),
       );
-    const writer = new ByteWriter(64);
-    writeMessage(writer, type, request);
     const metadata = { [spaceHeader]: this.space, ...(this.token !== null && { token: this.token }) };
-    return channel.start(path, metadata, writer.take(), timeoutMs, listener);
+    const stream = channel.open(path, metadata, timeoutMs, listener);
+    return {
+      ...stream,
+      send(request) {
+        const writer = new ByteWriter(64);
+        writeMessage(writer, type, request);
+        stream.send(writer.take());
+      },
+    };
   }
 
   /** The pings of gRPC are not simulated. Instead, a restarted node gets a new channel. */
@@ -160,8 +229,8 @@ export class Session {
   }
 
   private get credentials(): Credentials | null {
-    const { user } = this.identity;
-    return this.token === null ? (user === null ? null : { user, password: user }) : { token: this.token };
+    const { user, password } = this.identity;
+    return this.token === null ? (user === null ? null : { user, password }) : { token: this.token };
   }
 
   private get sender(): {
@@ -178,10 +247,15 @@ export class Session {
   }
 }
 
+export function passwordWith(user: string, digest: Uint8Array = simDigest(user)): string {
+  return Buffer.compare(digest, simDigest(user)) === 0 ? user : `${user}2`;
+}
+
 export function errorOfStatus(status: GrpcStatus | null): ProaError {
   if (status === null || status.message === timedOut)
     return new ProaError("OUTCOME_UNKNOWN", status?.message ?? "connection lost");
   if (status.code === grpcCodes.internal) return new ProaError("INTERNAL", status.message);
+  if (status.message.endsWith("permission denied")) return new ProaError("FORBIDDEN", status.message);
   const needsToken = /user name is empty|invalid auth token/.test(status.message);
   return new ProaError(needsToken ? "UNAUTHORIZED" : "NO_LEADER", status.message);
 }

@@ -1,64 +1,90 @@
 /** Draws the clients of a run, starts and stops them, and checks what they have at the end. */
-import { Session, type SessionOptions } from "./session.ts";
-import { Watcher, watcherKinds } from "./watchers.ts";
-import { defaultSpace } from "../../../wire/mod.ts";
 import type { Random } from "../../../lib/random.ts";
-import { Operator } from "./operator.ts";
-import { KeyClient, checkCounters } from "./key_client.ts";
-import type { WholeCluster } from "../world/whole_cluster.ts";
-import { streamOf, pick, happens, waitMs } from "../../run/random_draws.ts";
-import { protocolNames } from "./key_protocols.ts";
-import { runIntruder, intrude } from "./intruder.ts";
-import { otherSpace } from "../checks/ledger.ts";
+import { defaultSpace } from "../../../wire/mod.ts";
+import { happens, pick, streamOf, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
-import { recoveryMs } from "../checks/availability.ts";
-import { LockContest } from "./lock_holders.ts";
 import type { Host } from "../../world/host.ts";
+import { adminRouteCalls, drawAdminCall } from "../calls/admin_calls.ts";
+import { Draws, type Mix } from "../calls/draws.ts";
+import { recoveryMs } from "../checks/availability.ts";
+import { checkEffects } from "../checks/effects.ts";
+import type { WholeCluster } from "../world/whole_cluster.ts";
+import { Caller, type ProtocolName, drawRepertoire, plainCall, protocolNames, protocols } from "./caller.ts";
+import { Counter } from "./counter.ts";
+import { contend, etcdLeaderView } from "./etcd_contenders.ts";
+import { Follower, type View, prefixView } from "./follower.ts";
+import { holdLock, keepLease, leaderView } from "./lock_holders.ts";
+import { Operator } from "./operator.ts";
+import { Session, type SessionOptions, errorOfCall } from "./session.ts";
+import { Watcher, watcherKinds } from "./watchers.ts";
 
-const asRoot = { user: "root", space: defaultSpace, timeoutMs: 3000, usesToken: false } as const;
+export const asRoot = { user: "root", space: defaultSpace, timeoutMs: 3000, usesToken: false } as const;
 /** Leaves time to repeat a backup that has failed. */
 const backupMsMax = 90_000;
 
 export class Workload {
+  readonly operator: Operator;
   private readonly random: Random;
-  private readonly operator: Operator;
-  private readonly clients: KeyClient[] = [];
-  private readonly watchers: Watcher[] = [];
+  private readonly watchers: (Watcher | Follower)[] = [];
   private readonly operations: Promise<void>[] = [];
+  private readonly operationsEnd = Promise.withResolvers<undefined>();
   private running = 0;
   private isOperating = true;
   private isOver = false;
 
-  constructor(private readonly cluster: WholeCluster) {
+  constructor(
+    private readonly cluster: WholeCluster,
+    private readonly mix: Mix,
+  ) {
     this.random = streamOf(cluster.plan.seed, "workload");
-    this.operator = new Operator(new Session(cluster, "operator", asRoot));
+    this.operator = new Operator(new Session(cluster, "operator", asRoot), mix);
   }
 
-  async start(): Promise<void> {
-    const { cluster, random, operator } = this;
-    await operator.setUp();
+  startKeyClients(): void {
+    const { cluster, random, mix } = this;
+    const favorite = pick(random, ["library", "rest", "etcd", "etcd"] as const);
     for (let number = 1; number <= cluster.plan.clients; number++) {
-      const protocol = pick(random, protocolNames);
-      const client = new KeyClient(
-        this.newSession(`client ${number}`, protocol === "etcd" ? { usesToken: true } : {}),
-        protocol,
-      );
-      this.clients.push(client);
-      this.run(client.run(() => this.isOver));
+      const protocol = happens(random, 0.4) ? favorite : pick(random, protocolNames);
+      const caller = this.newCaller(`client ${number}`, protocols[protocol].options);
+      this.run(caller.run(drawRepertoire(caller.session, protocol, mix), cluster.plan.pauseMs, () => this.isOver));
     }
-    for (const kind of watcherKinds.filter(() => happens(random, 0.3))) {
-      const options = { library: {}, etcd: { usesToken: true }, follow: { user: "root" } } as const;
-      const watcher = new Watcher(this.newSession(`${kind} watcher`, options[kind]), kind);
-      this.watchers.push(watcher);
-      cluster.spawn(watcher.run());
+    for (const kind of watcherKinds.filter(() => happens(random, 0.3)))
+      this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), mix, kind));
+    if (!mix.isBinary && happens(random, 0.2)) this.follow(prefixView, { user: "root" });
+  }
+
+  startOtherClients(): void {
+    const { cluster, random, operator } = this;
+    if (happens(random, 0.35))
+      this.startContest(pick(random, ["lock", "lock", "semaphore", "lease", "etcd", "etcd"] as const));
+    if (happens(random, 0.1)) {
+      const counter = new Counter();
+      for (const name of ["counter 1", "counter 2"])
+        this.run(counter.run(this.newSession(name, asRoot), () => !this.isOperating));
     }
-    if (happens(random, 0.3)) this.startLockContest(pick(random, ["library", "etcd"] as const));
-    if (cluster.plan.faults.has("rules") || happens(random, 0.3)) {
-      const user = pick(random, ["alice", null] as const);
-      const options = { user, space: defaultSpace, usesToken: true, timeoutMs: pick(random, [300, 5000]) };
-      this.run(runIntruder(this.newSession("intruder", options), () => !this.isOperating));
+    const administrators = [
+      { share: 0.6, call: drawAdminCall, options: { triesAllNodes: happens(random, 0.2) }, pauseMs: 120 },
+      {
+        share: 0.3,
+        call: adminRouteCalls["POST /v1/compact"],
+        options: { user: "root" },
+        pauseMs: this.mix.isContended ? 30 : 300,
+      },
+      { share: 0.15, call: adminRouteCalls["PATCH /v1/settings"], options: { user: "root" }, pauseMs: 2000 },
+      {
+        share: 0.2 * cluster.ledger.spaces.length,
+        call: adminRouteCalls["GET /v1/snapshot"],
+        options: asRoot,
+        pauseMs: 600,
+      },
+      { share: 0.5, call: adminRouteCalls["POST /v1/leader/transfer"], options: {}, pauseMs: 1500 },
+    ] as const;
+    for (const [at, { call, options, pauseMs }] of administrators
+      .filter(({ share }) => happens(random, share))
+      .entries()) {
+      const caller = this.newCaller(`administrator ${at + 1}`, options);
+      this.repeat(pauseMs / pick(random, [1, 1, 5]), async () => caller.session.onError(await caller.call(call)));
     }
-    if (happens(random, 0.5)) this.repeat(800, () => operator.compact());
     if (cluster.plan.faults.has("backup-target")) this.repeat(8000, () => operator.restartBackups());
     cluster.onListening = (host) => this.isOperating && cluster.spawn(this.callAtStart(host));
   }
@@ -66,19 +92,27 @@ export class Workload {
   /** Lets the operator make one kind of change again and again. */
   operate(kind: "rules" | "spaces" | "members", meanMs: number): void {
     const { cluster, random, operator } = this;
-    if (kind === "spaces") return this.repeat(meanMs, () => operator.moveSpace());
+    if (kind === "spaces") return this.repeat(meanMs, () => operator.changeSpaces());
     if (kind === "members") return this.repeat(meanMs, () => operator.changeMembers());
-    const space = cluster.plan.faults.has("spaces") ? otherSpace : defaultSpace;
-    const probe = new KeyClient(this.newSession("policy probe", { user: "alice", space, usesToken: false }), "rest");
+    const protocol = pick(random, ["rest", "etcd", "library"] as const);
+    const probe = this.newCaller("policy probe", {
+      user: "alice",
+      space: cluster.ledger.spaces.at(-1) ?? defaultSpace,
+      ...protocols[protocol].options,
+    });
     this.repeat(meanMs, async () => {
       await operator.changePolicy();
       // The new policy must hold at once, on every node.
-      for (const host of cluster.hosts) cluster.spawn(probe.call(pick(random, ["put", "get"] as const), host));
+      const calls = cluster.hosts.map((host) =>
+        probe.call(plainCall(protocol, pick(random, ["put", "get"] as const)), host),
+      );
+      this.run(Promise.all(calls).then(([error = null]) => probe.session.onError(error)));
     });
   }
 
   async stopOperating(): Promise<void> {
     this.isOperating = false;
+    this.operationsEnd.resolve(undefined);
     await Promise.all(this.operations);
   }
 
@@ -93,60 +127,103 @@ export class Workload {
 
   async checkResults(): Promise<void> {
     const { cluster } = this;
-    const { policy, backupTarget } = cluster.ledger;
-    checkCounters(cluster, this.clients);
-    const permitted = this.watchers.filter(({ session }) => !policy.enabled || session.options.user === "root");
-    const lagging = (): Watcher | undefined => permitted.find(({ isCurrent }) => !isCurrent);
+    const { ledger } = cluster;
+    for (const space of ledger.spaces) checkEffects(cluster.calls, ledger.of(space).reference);
+    const permitted = this.watchers.filter(({ session }) => !ledger.policy.enabled || session.options.user === "root");
+    const lagging = () => permitted.find(({ isCurrent }) => !isCurrent)?.session.name;
     check(
       await cluster.until(() => lagging() === undefined, recoveryMs),
       "U7",
-      () => `${lagging()?.session.name} has not caught up (U7)`,
+      () => `${lagging()} has not caught up (U7)`,
     );
-    const hasBackup = (): boolean => {
-      const { backupTarget: target, verifiedBackup } = cluster.ledger;
-      const names = [...cluster.backupsAt(target ?? "").keys()];
-      // A new leader does not verify the file of its predecessor.
-      return names.some((name) => verifiedBackup === `${target}/${name}` || cluster.plan.faults.has("backup-target"));
-    };
-    if (backupTarget !== null)
-      check(await cluster.until(hasBackup, backupMsMax), "U8", () => `no backup was verified in ${backupTarget} (U8)`);
+    for (const watcher of this.watchers) watcher.stop();
   }
 
-  private startLockContest(kind: "library" | "etcd"): void {
-    const contest = new LockContest(kind);
-    for (const number of [1, 2, 3]) {
-      const session = this.newSession(`holder ${number}`, { ...asRoot, timeoutMs: 5000, usesToken: kind === "etcd" });
-      this.run(contest.compete(session, () => this.isOver));
-    }
+  async checkScheduledBackups(): Promise<void> {
+    const { cluster } = this;
+    const { ledger } = cluster;
+    const hasBackup = (): boolean => {
+      const { backupTarget: target, verifiedBackup } = ledger;
+      const names = [...cluster.backupsAt(target ?? "").keys()];
+      // A new leader does not verify the file of its predecessor.
+      return (
+        target === null ||
+        names.some((name) => verifiedBackup === `${target}/${name}` || cluster.plan.faults.has("backup-target"))
+      );
+    };
+    check(
+      await cluster.until(hasBackup, backupMsMax),
+      "U8",
+      () => `no backup was verified in ${ledger.backupTarget} (U8)`,
+    );
+  }
+
+  private startContest(kind: "lock" | "semaphore" | "lease" | "etcd"): void {
+    const { cluster, random, mix } = this;
+    const options = {
+      ...asRoot,
+      space: pick(random, cluster.ledger.spaces),
+      timeoutMs: 5000,
+      usesToken: kind === "etcd",
+    };
+    const compete = async (caller: Caller): Promise<void> => {
+      for (const { session } = caller; this.isOperating; await session.sleep(waitMs(random, 300))) {
+        const draw = new Draws(session, mix, cluster.pickNode(random));
+        const turn =
+          kind === "etcd"
+            ? contend(caller, draw)
+            : kind === "lease"
+              ? keepLease(draw)
+              : holdLock(draw, kind === "lock" ? 1 : 2);
+        await session.onError(await turn.then(() => null, errorOfCall));
+      }
+    };
+    for (let number = { lock: 3, semaphore: 4, lease: 2, etcd: 3 }[kind]; number > 0; number--)
+      this.run(compete(this.newCaller(`holder ${number}`, options)));
+    if (kind !== "lease" && happens(random, 0.4)) this.follow(kind === "etcd" ? etcdLeaderView : leaderView, options);
   }
 
   /** A client that was waiting for a node calls it as soon as it listens. */
   private callAtStart(host: Host): Promise<unknown> {
     const { cluster, random } = this;
-    const session = this.newSession(`early client ${cluster.clients.length}`, { usesToken: false });
-    if (cluster.plan.faults.has("rules") && session.space === defaultSpace && happens(random, 0.4))
-      return intrude(session, host);
-    return new KeyClient(session, pick(random, ["rest", "etcd"] as const)).call(
-      pick(random, ["put", "get", "stale"] as const),
-      host,
-    );
+    const caller = this.newCaller(`early client ${cluster.clients.length}`, { usesToken: false });
+    const protocol: ProtocolName = caller.session.speaksEtcd && happens(random, 0.5) ? "etcd" : "rest";
+    const calls = happens(random, 0.3) ? [drawAdminCall] : Object.values(protocols[protocol].calls);
+    return Promise.all([1, 2, 3].map(() => caller.call(pick(random, calls), host)));
+  }
+
+  private follow(viewOf: (session: Session) => View, options: Partial<SessionOptions>): void {
+    const session = this.newSession(`follower ${this.watchers.length}`, options);
+    this.watch(new Follower(session, viewOf(session)));
+  }
+
+  private watch(watcher: Watcher | Follower): void {
+    this.watchers.push(watcher);
+    this.cluster.spawn(watcher.run());
+  }
+
+  private newCaller(name: string, options: Partial<SessionOptions>): Caller {
+    return new Caller(this.newSession(name, options), this.mix);
   }
 
   private newSession(name: string, options: Partial<SessionOptions>): Session {
     const { cluster, random } = this;
-    const { faults } = cluster.plan;
     return new Session(cluster, name, {
-      user: faults.has("rules") ? pick(random, ["root", "alice", "alice", "alice", null] as const) : null,
-      space: faults.has("spaces") && happens(random, 0.5) ? otherSpace : defaultSpace,
-      timeoutMs: pick(random, [500, 2000, 5000, 10_000]),
+      user: cluster.plan.faults.has("rules")
+        ? pick(random, ["root", "root", "root", "alice", "alice", "alice", "alice", "bob", "bob", null] as const)
+        : null,
+      space: pick(random, cluster.ledger.spaces),
+      timeoutMs: pick(random, [cluster.isCalm(defaultSpace) ? 2000 : 500, 2000, 3000, 5000, 5000, 10_000]),
       usesToken: happens(random, 0.5),
+      repeatUnknown: happens(random, 0.8),
       ...options,
     });
   }
 
   private repeat(meanMs: number, step: () => Promise<void>): void {
     const { cluster, random } = this;
-    const rest = (): Promise<void> => cluster.sleep(Math.min(1000, waitMs(random, meanMs)));
+    const rest = (): Promise<void> =>
+      Promise.race([cluster.sleep(Math.min(1000, waitMs(random, meanMs))), this.operationsEnd.promise]);
     const loop = async (): Promise<void> => {
       for (await rest(); this.isOperating; await rest()) await step();
     };

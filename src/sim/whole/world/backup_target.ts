@@ -4,6 +4,7 @@ import type { BackupTarget } from "../../../service/backup/target.ts";
 import { pause } from "../../../client/retry.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { check } from "../../run/violation.ts";
+import { parseBackupName } from "../../../service/backup/listing.ts";
 
 /** `lost-response`: a write succeeds, but reports a failure. `corruption`: a write stores other bytes. */
 export const targetFaults = ["write", "lost-response", "corruption", "read", "remove"] as const;
@@ -13,8 +14,11 @@ export type TargetFault = (typeof targetFaults)[number];
 export interface TargetWorld {
   readonly targetFaults: ReadonlySet<TargetFault>;
   /** `verifiedBackup` is the address of the last verified backup that the cluster has recorded. */
-  readonly ledger: { readonly verifiedBackup: string | null };
+  readonly ledger: { readonly verifiedBackup: string | null; readonly backupKeep: number };
+  /** Set if no fault can corrupt or reorder the backups. */
+  readonly checksRetention: boolean;
   backupsAt(address: string): Map<string, Uint8Array>;
+  onBackup(name: string, bytes: Uint8Array): void;
   spawn(work: Promise<unknown>): void;
 }
 
@@ -35,6 +39,7 @@ export function memoryTarget(address: string, world: TargetWorld, clock: Clock):
         parts.push(new Uint8Array(chunk));
         await request("write");
       }
+      world.spawn(Promise.resolve().then(() => world.onBackup(name, Buffer.concat(parts))));
       files.set(
         name,
         world.targetFaults.has("corruption") ? Buffer.concat(parts).fill(0, 20, 24) : Buffer.concat(parts),
@@ -47,9 +52,11 @@ export function memoryTarget(address: string, world: TargetWorld, clock: Clock):
     },
     async remove(name) {
       // Checked when the node decides, because a request that is on its way cannot be withdrawn.
-      const isLastVerified = world.ledger.verifiedBackup === addressOf(name);
-      const message = (): string => `${name} was deleted, although it is the last verified backup (U12)`;
-      world.spawn(Promise.resolve().then(() => check(!isLastVerified, "U12", message))); // the scheduler catches errors
+      const complete = [...files.keys()].filter((one) => parseBackupName(one)?.complete === true);
+      const isRetained = world.checksRetention && complete.slice(-world.ledger.backupKeep).includes(name);
+      const isKept = isRetained || world.ledger.verifiedBackup === addressOf(name);
+      const message = (): string => `${name} was deleted, although it is retained or the last verified backup (U12)`;
+      world.spawn(Promise.resolve().then(() => check(!isKept, "U12", message))); // the scheduler catches errors
 
       await request("remove");
       files.delete(name);

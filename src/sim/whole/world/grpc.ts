@@ -18,6 +18,15 @@ export interface StreamListener {
   onEnd(status: GrpcStatus | null): void;
 }
 
+export interface ClientStream<Message = Uint8Array> {
+  send(message: Message): void;
+  cancel(): void;
+  /** Closes the channel, as a client does whose pings get no response. */
+  disconnect(): void;
+}
+
+/** The next channel resolves the name again. */
+const connectMsMax = 1500;
 const ok = { code: 0, message: "" };
 const notConnected = { code: grpcCodes.unavailable, message: "no connection" };
 
@@ -27,7 +36,7 @@ export class SimChannel {
   private server: { readonly end: ConnectionEnd; readonly listener: Listener } | null = null;
   private readonly unsent: (() => void)[] = [];
   /** The open calls with their timers. */
-  private readonly listeners = new Map<StreamListener, ScheduledEvent>();
+  private readonly listeners = new Map<StreamListener, ScheduledEvent | null>();
   /** How the server cancels each call that is still open. */
   private readonly cancellations = new Map<StreamListener, () => void>();
 
@@ -46,33 +55,39 @@ export class SimChannel {
       for (const send of this.unsent.splice(0)) send();
     }).client;
     this.client.onClose = () => this.close();
+    sockets.timeline.after(connectMsMax, () => this.server === null && this.close());
   }
 
   get isClosed(): boolean {
     return this.client.isClosed;
   }
 
-  /** Starts a call with one request message. Returns a function that cancels it. */
-  start(
+  /** The call reaches the node with its first message. Closes the channel if the call is still open after `timeoutMs`. */
+  open(
     path: string,
     metadata: Readonly<Record<string, string>>,
-    message: Uint8Array,
     timeoutMs: number,
     listener: StreamListener,
-  ): () => void {
+  ): ClientStream {
     this.listeners.set(
       listener,
-      this.sockets.timeline.after(timeoutMs, () => this.close()),
+      timeoutMs === Infinity ? null : this.sockets.timeline.after(timeoutMs, () => this.close()),
     );
-    const send = (): void => this.client.send(message.length, () => this.serve(path, metadata, message, listener));
-    if (this.server === null) this.unsent.push(send);
-    else send();
-    return () => {
-      if (!this.remove(listener)) return;
-      this.client.send(0, () => {
-        this.cancellations.get(listener)?.();
-        this.cancellations.delete(listener);
-      });
+    let receive: ((message: Uint8Array) => void) | undefined;
+    const send = (bytes: number, arrive: () => void): void => {
+      if (this.server === null) this.unsent.push(() => this.client.send(bytes, arrive));
+      else this.client.send(bytes, arrive);
+    };
+    return {
+      send: (message) => send(message.length, () => (receive ??= this.serve(path, metadata, listener))(message)),
+      cancel: () => {
+        if (!this.remove(listener)) return;
+        send(0, () => {
+          this.cancellations.get(listener)?.();
+          this.cancellations.delete(listener);
+        });
+      },
+      disconnect: () => this.close(),
     };
   }
 
@@ -90,32 +105,44 @@ export class SimChannel {
     return this.listeners.delete(listener);
   }
 
+  /** Returns the function that receives the messages of the call. */
   private serve(
     path: string,
     metadata: Readonly<Record<string, string>>,
-    message: Uint8Array,
     listener: StreamListener,
-  ): void {
+  ): (message: Uint8Array) => void {
     const { server, cancellations } = this;
     const method = server?.listener.methods?.get(path);
     assert(server !== null && method !== undefined, `the node does not serve ${path}`);
     let cancel: (() => void) | undefined;
     let pauses = 0;
     let receiver: GrpcReceiver | null = null;
-    let isDelivered = false;
+    let unreadBytes = 0;
+    const inbox: Uint8Array[] = [];
     const deliver = (): void => {
-      if (isDelivered || pauses > 0 || !cancellations.has(listener)) return;
-      isDelivered = true;
-      receiver?.message(message);
+      for (let next; pauses === 0 && cancellations.has(listener) && (next = inbox.shift()) !== undefined;)
+        receiver?.message(next);
+    };
+    const onRead = (bytes: number): void => {
+      unreadBytes -= bytes;
+      if (unreadBytes === 0 && cancellations.has(listener)) receiver?.drained?.();
     };
     const call: UnaryGrpcCall & StreamGrpcCall = {
       client: this.identity,
       metadata: (name) => metadata[name] ?? null,
-      unreadBytes: 0,
+      get unreadBytes() {
+        return unreadBytes;
+      },
       send: (write) => {
         const writer = new ByteWriter(256);
         write(writer);
-        server.end.send(writer.length, () => this.listeners.has(listener) && listener.onMessage(writer.peek()));
+        this.sockets.onServed("gRPC", path);
+        unreadBytes += writer.length;
+        server.end.send(writer.length, () => {
+          if (!this.listeners.has(listener)) return;
+          if (method.kind === "stream") this.client.send(0, () => onRead(writer.length));
+          listener.onMessage(writer.peek());
+        });
       },
       respond(write) {
         call.send(write);
@@ -140,11 +167,12 @@ export class SimChannel {
     };
 
     cancellations.set(listener, () => cancel?.());
-    if (method.kind === "unary") cancel = method.call(message, call);
-    else {
-      receiver = method.open(call);
-      cancel = () => receiver?.cancelled();
+    if (method.kind === "unary") return (message) => void (cancel = method.call(message, call));
+    receiver = method.open(call);
+    cancel = () => receiver.cancelled();
+    return (message) => {
+      inbox.push(message);
       deliver();
-    }
+    };
   }
 }

@@ -26,6 +26,7 @@ export function simFetch(
     let fail: (error: unknown) => void = reject;
     const respond = async (server: ConnectionEnd, { options }: Listener): Promise<void> => {
       const response = await options.fetch(serverRequest(process, { method, path, headers, body }), notUpgraded);
+      if (response.status < 400) sockets.onServed(method, path);
       if (response.body instanceof ReadableStream) {
         let output: ReadableStreamDefaultController<Uint8Array> | undefined;
         const stream = new ReadableStream<Uint8Array>({
@@ -145,6 +146,7 @@ export class SimWebSocket implements ClientSocket {
     path: string,
     headers: Readonly<Record<string, string>>,
   ) {
+    sockets.onServed("GET", path);
     const handshake = serverRequest(process, { method: "GET", path, headers, body: null });
     this.client = new Connection(sockets, process, endpoint, (server, { options }) =>
       this.client.send(headBytes, () => detach(this.accept(server, options, handshake))),

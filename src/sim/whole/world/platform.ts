@@ -24,7 +24,15 @@ export function simPlatform(sockets: Sockets, process: SimProcess, clock: Clock,
 export function simHasher(clock: Clock): PasswordHasher {
   const digestOf = async (password: string): Promise<Uint8Array> => {
     await pause(clock, 60);
-    return Uint8Array.of(1, 15, 8, 1, ...createHash("sha384").update(password).digest());
+    return simDigest(password);
   };
   return { digestOf, isPassword: async (password, digest) => Buffer.compare(await digestOf(password), digest) === 0 };
+}
+
+const digests = new Map<string, Uint8Array>();
+
+export function simDigest(password: string): Uint8Array {
+  const digest = digests.get(password) ?? Uint8Array.of(1, 15, 8, 1, ...createHash("sha384").update(password).digest());
+  digests.set(password, digest);
+  return digest.slice();
 }

@@ -44,6 +44,8 @@ export class Sockets {
   readonly machines = new Map<string, SimProcess>();
   /** What must run when the simulation ends. A runtime keeps an abort signal with listeners alive, and so the whole run. */
   readonly disposals = new Set<() => void>();
+  /** Called when a node responds to an HTTP request, or a gRPC method, without an error. */
+  onServed: (method: string, path: string) => void = () => undefined;
   private readonly random: Random;
 
   constructor(

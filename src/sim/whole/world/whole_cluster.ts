@@ -1,41 +1,50 @@
 /** A simulated cluster whose nodes run their service layer, with the machines of its clients. */
 import { Cluster } from "../../world/cluster.ts";
 import type { Host } from "../../world/host.ts";
-import type { Entry } from "../../../raft/mod.ts";
+import type { Entry, Membership } from "../../../raft/mod.ts";
 import type { Node, NodeConfig, NodePorts } from "../../../store/groups/mod.ts";
 import type { Platform } from "../../../runtime/platform.ts";
-import type { Plan } from "../../run/plan.ts";
+import type { FaultName, Plan } from "../../run/plan.ts";
 import { SimProcess, Sockets } from "./sockets.ts";
 import type { Random } from "../../../lib/random.ts";
 import { Ledger } from "../checks/ledger.ts";
 import { CallChecker } from "../checks/calls.ts";
 import { type MachineState, WholeNode } from "./whole_node.ts";
 import { streamOf, happens, pick } from "../../run/random_draws.ts";
-import { supportedLevel } from "../../../wire/mod.ts";
+import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { ServiceLimits } from "../../../service/limits.ts";
 import { SimClock } from "../../world/clock.ts";
-import { simPlatform } from "./platform.ts";
+import { simPlatform, wallEpochMs } from "./platform.ts";
 import type { WatchedGroup } from "../../checks/watched_groups.ts";
 import type { Store } from "../../../store/mod.ts";
 import { check } from "../../run/violation.ts";
 import type { TargetFault } from "./backup_target.ts";
+import { LeaseTimes } from "../checks/lease_times.ts";
 import type { EtcdOptions } from "../../../protocols/etcd/mod.ts";
+import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 
 /** The ids of client machines begin here, above those of nodes. */
 const firstClientId = 100;
+const harmlessFaults: readonly FaultName[] = ["rules", "spaces", "backup-target"];
 
 export interface ClientMachine {
   readonly process: SimProcess;
   readonly platform: Platform;
   readonly random: Random;
+  /** Holds its timers and input, until the returned function is called. */
+  pause(): () => void;
 }
 
 export class WholeCluster extends Cluster {
   readonly sockets: Sockets;
-  readonly ledger = new Ledger();
-  readonly calls = new CallChecker(this.ledger, this.trace);
+  ledger = new Ledger(this.groups);
+  readonly calls: CallChecker = new CallChecker(this);
+  /** Set if the reference stores follow the logs. Tests leave them out, because they model only small stores. */
+  leaseTimes: LeaseTimes | null = null;
   etcdOptions: EtcdOptions = {};
+  /** By `Service/Method`, once a node has started. */
+  readonly etcdMethods = new Map<string, Rpc>();
   readonly clients: ClientMachine[] = [];
   /** The files of each backup target. */
   readonly backups = new Map<string, Map<string, Uint8Array>>();
@@ -44,8 +53,11 @@ export class WholeCluster extends Cluster {
   failure: { readonly error: unknown } | null = null;
   haveFaultsEnded = false;
   serviceLimits: Partial<ServiceLimits> = {};
+  checksRetention = false;
   /** Called when a node has opened its ports. */
   onListening: (host: Host) => void = () => undefined;
+  /** Called with each scheduled backup. */
+  onBackup: (name: string, bytes: Uint8Array) => void = () => undefined;
   private readonly states = new Map<Host, MachineState>();
   private readonly nodes = new Map<Host, WholeNode>();
   private readonly random: Random;
@@ -82,20 +94,44 @@ export class WholeCluster extends Cluster {
     return this.nodes.get(host) ?? null;
   }
 
+  etcdMethod(name: string): Rpc {
+    const rpc = this.etcdMethods.get(name);
+    assert(rpc !== undefined, `the etcd API has no method ${name}`);
+    return rpc;
+  }
+
+  /** Whether no fault of the run can keep the nodes from serving `space`. */
+  isCalm(space: string): boolean {
+    return space === defaultSpace && this.plan.faults.keys().every((name) => harmlessFaults.includes(name));
+  }
+
   /** A machine that never fails, and whose clock is exact. */
   newClient(name: string): ClientMachine {
     const { timeline, sockets, clients } = this;
-    const process = new SimProcess(firstClientId + clients.length, `10.1.0.${clients.length}`, (callback) =>
-      callback(),
-    );
-    sockets.machines.set(process.address, process);
-    const owner = {
-      timer: (callback: () => void) => callback(),
-      turn: (callback: () => void) => void timeline.after(0, callback),
+    let pauses = 0;
+    const held: (() => void)[] = [];
+    const run = (callback: () => void): void => {
+      if (pauses > 0 || held.length > 0) held.push(callback);
+      else callback();
     };
+    const runHeld = (): void => {
+      if (pauses > 0 || held.length === 0) return;
+      timeline.after(0, runHeld);
+      held.shift()?.();
+    };
+    const pause = (): (() => void) => {
+      pauses++;
+      return () => {
+        pauses--;
+        timeline.after(0, runHeld);
+      };
+    };
+    const process = new SimProcess(firstClientId + clients.length, `10.1.0.${clients.length}`, run);
+    sockets.machines.set(process.address, process);
+    const owner = { timer: run, turn: (callback: () => void) => void timeline.after(0, () => run(callback)) };
     const clock = new SimClock(timeline, owner, { offsetMs: timeline.now });
     const platform = simPlatform(sockets, process, clock, streamOf(this.plan.seed, `platform of ${name}`));
-    const machine = { process, platform, random: streamOf(this.plan.seed, name) };
+    const machine = { process, platform, pause, random: streamOf(this.plan.seed, name) };
     clients.push(machine);
     return machine;
   }
@@ -145,6 +181,13 @@ export class WholeCluster extends Cluster {
     this.failure ??= { error };
   }
 
+  override refound(id: string, founders: Membership): void {
+    super.refound(id, founders);
+    this.ledger = new Ledger(this.groups);
+    this.leaseTimes &&= new LeaseTimes(this);
+    for (const state of this.states.values()) Object.assign(state, { joined: null, joinedAt: null, tokenExpiries: [] });
+  }
+
   protected override newNode(config: NodeConfig, ports: NodePorts): Node {
     const host = this.host(config.id);
     const whole = new WholeNode(this, host, config, ports);
@@ -152,8 +195,18 @@ export class WholeCluster extends Cluster {
     return whole.node;
   }
 
-  protected override onApplied({ group }: WatchedGroup, entry: Entry, store: Store): void {
-    if (!this.ledger.record(group, entry.index, store) || group !== 0) return;
+  protected override onApplied(watched: WatchedGroup, entry: Entry, store: Store): void {
+    const { group, reference } = watched;
+    const { leaseTimes, ledger } = this;
+    leaseTimes?.onApplied(entry.index, store);
+    if (leaseTimes !== null && entry.index > reference.appliedIndex) {
+      reference.onExpired = (lease) => leaseTimes.onExpired(group, entry.term, lease);
+      const { revision } = reference.store;
+      super.onApplied(watched, entry, store);
+      if (group === 0 && store.revision > revision && this.isCalm(defaultSpace)) this.checkTime(store);
+      ledger.compare(watched, entry, store);
+    }
+    if (!ledger.record(group, entry, store)) return;
     const { voters, learners } = this.safety.configurations.current.membership;
     const older = [...voters, ...learners].find((id) => this.stateOf(this.host(id)).level < store.level);
     check(
@@ -161,6 +214,12 @@ export class WholeCluster extends Cluster {
       "U9",
       () => `the cluster is at level ${store.level}, which n${older} does not support (U9)`,
     );
+  }
+
+  /** Without faults, the time of a revision is that of its write. */
+  private checkTime({ times, revision }: Store): void {
+    const ageMs = wallEpochMs + this.timeline.now - 1000 * (times.secondOf(revision) ?? 0);
+    check(ageMs >= 0 && ageMs < 1300, "I13", () => `the time of revision ${revision} is off by ${ageMs} ms (I13)`);
   }
 
   protected override onDown(host: Host): void {

@@ -25,6 +25,8 @@ import type { Cluster } from "../../world/cluster.ts";
 import type { PeerApi } from "../../../service/routing/peer_api.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
+import type { Rpc } from "../../../protocols/etcd/rpc.ts";
+import { etcdMethodName } from "../coverage.ts";
 
 /** What survives a restart besides the disk, and the faults of a machine that only the service notices. */
 export interface MachineState {
@@ -40,6 +42,8 @@ export interface MachineState {
   joined: readonly Server[] | null;
   /** What had been acknowledged before it was added, which the node must apply before it serves anything. */
   joinedAt: Floors | null;
+  /** The group whose entries do not arrive. */
+  laggingGroup?: number | undefined;
   tokenExpiries?: readonly TokenExpiry[];
 }
 
@@ -48,6 +52,7 @@ interface NodeWorld extends Pick<Cluster, "plan">, TargetWorld {
   readonly serviceLimits: Partial<ServiceLimits>;
   readonly sockets: Sockets;
   readonly etcdOptions: EtcdOptions;
+  readonly etcdMethods: Map<string, Rpc>;
   stateOf(host: Host): MachineState;
   areConnected(a: number, b: number): boolean;
   kill(host: Host, end?: () => void): void;
@@ -76,7 +81,7 @@ export class WholeNode {
     const machine = cluster.stateOf(host);
     this.process = new SimProcess(host.id, machine.address, (callback) => host.input(callback));
     sockets.machines.set(machine.address, this.process);
-    const peerPort = new PeerPort(ports.transport, (id) => cluster.areConnected(host.id, id));
+    const peerPort = new PeerPort(ports.transport, machine, (id) => cluster.areConnected(host.id, id));
     const transport = new GuardedTransport(peerPort);
     const servers = machine.joined === null ? config.bootstrap.servers : [serverOf(host.id)];
     const own = { servers, clusterKey: clusterKey.fingerprint, knownLevel: machine.level, etcd: `n${host.id}:3` };
@@ -150,7 +155,7 @@ export class WholeNode {
       followMember: (server) => discovery.follow(server),
     });
     const { context } = service;
-    const { methods } = await startEtcdServer({
+    const { methods, rpcs } = await startEtcdServer({
       service: context,
       runtime,
       hostname,
@@ -159,6 +164,7 @@ export class WholeNode {
       allowedHosts: [],
       settings: this.cluster.etcdOptions,
     });
+    for (const rpc of rpcs) this.cluster.etcdMethods.set(etcdMethodName(rpc.path), rpc);
     for (const [port, listener] of listeners) this.process.ports.set(port, { ...listener, methods });
     discovery.start(context.router.http);
     this.peers.resolve(context.router.http);
@@ -180,10 +186,12 @@ class PeerPort implements Transport {
 
   constructor(
     private readonly inner: Transport,
+    machine: MachineState,
     private readonly isReachable: (peer: number) => boolean,
   ) {
     this.counters = inner.counters;
-    inner.onMessage = (message) => this.peers.has(message.from) && this.onMessage(message);
+    const isLagging = ({ kind, group }: Message): boolean => kind === "AppendEntries" && group === machine.laggingGroup;
+    inner.onMessage = (message) => this.peers.has(message.from) && !isLagging(message) && this.onMessage(message);
     inner.onPeerDown = (peer) => this.onPeerDown?.(peer);
   }
 

@@ -1,0 +1,82 @@
+/** What the reference expects of reads and commands, before a protocol gives the result its form. */
+import { type Change, versionsOf } from "../../model/reference_history.ts";
+import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
+import { driftMax } from "../../run/plan.ts";
+import type { Command } from "../../workload/commands.ts";
+import { type KeySpan, spanOf } from "../../workload/operations.ts";
+import type { CommandResponse } from "../../workload/responses.ts";
+import type { FoundKey } from "../../workload/versions.ts";
+import { mayRun } from "../checks/access.ts";
+import type { Call } from "../checks/calls.ts";
+import type { Draws } from "./draws.ts";
+
+export type Expectation = Pick<Call, "expect" | "needs" | "isStale" | "tolerates">;
+
+/** `formOf` gets every result but those for a missing or existing lease. */
+export function expectCommand(command: Command, formOf: (response: CommandResponse) => unknown): Expectation {
+  return {
+    needs: mayRun(command),
+    expect(store) {
+      const response = store.execute(command);
+      if (response.status === "leaseNotFound") return { error: "LEASE_NOT_FOUND" };
+      return response.status === "leaseExists" ? { error: "LEASE_EXISTS" } : formOf(response);
+    },
+  };
+}
+
+export function expectRead(
+  { session }: Draws,
+  keys: KeySpan | { readonly key: string },
+  { consistency, revision, at }: ReturnType<Draws["moment"]>,
+  formOf: (found: readonly FoundKey[], header: { readonly revision?: number }) => unknown,
+): Expectation {
+  const { times } = session.cluster.ledger.of(session.space);
+  return {
+    needs: (user) => user.may("read", keys),
+    isStale: consistency === "stale",
+    tolerates: at === undefined ? [] : ["TIME_UNKNOWN", "COMPACTED"],
+    expect(store) {
+      // The time is resolved by a read of its own, so the revision in the response may be a later one.
+      if (at !== undefined) return formOf(store.find(spanOf(keys), times.revisionAt(at.getTime(), store.revision)), {});
+      return unreadable(store, revision) ?? formOf(store.find(spanOf(keys), revision), { revision: store.revision });
+    },
+  };
+}
+
+export function unreadable(
+  { revision, compactedRevision }: ReferenceStore,
+  requested = revision,
+): { readonly error: "COMPACTED" | "FUTURE_REVISION"; readonly revision: number } | null {
+  if (requested < compactedRevision) return { error: "COMPACTED", revision: compactedRevision };
+  return requested > revision ? { error: "FUTURE_REVISION", revision } : null;
+}
+
+/** The first `limit` items, and the last of them if more follow. */
+export function pageOf<T>(
+  all: readonly T[],
+  limit = Infinity,
+): { readonly page: readonly T[]; readonly last: T | undefined } {
+  return { page: all.slice(0, limit), last: all.length > limit ? all[limit - 1] : undefined };
+}
+
+export function expectHistory(
+  key: string,
+  options: { readonly consistency: string; readonly below: number | undefined; readonly limit: number | undefined },
+  formOf: (versions: ReturnType<typeof pageOf<Change>>, store: ReferenceStore) => unknown,
+): Expectation {
+  return {
+    needs: (user) => user.may("read", { key }),
+    isStale: options.consistency === "stale",
+    expect: (store) => formOf(pageOf(versionsOf(store, key, options.below), options.limit), store),
+  };
+}
+
+/** Accepts the remaining times that a leader may report, in multiples of `unitMs`. A fault can only extend a lease. */
+export function remainingOf({ session, startedAt }: Draws, lease: Lease, unitMs = 1): (actual: number) => boolean {
+  const { cluster } = session;
+  const least = lease.ttlMs - (cluster.timeline.now - lease.startedAt) * (1 + driftMax);
+  const most = cluster.isCalm(session.space)
+    ? Math.max(0, lease.ttlMs - (startedAt - lease.startedAt)) + 100
+    : Infinity;
+  return (actual) => (actual + 1) * unitMs >= least && actual * unitMs <= Math.min(most, lease.ttlMs + 1);
+}

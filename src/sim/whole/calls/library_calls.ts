@@ -1,0 +1,315 @@
+/** The calls of the client library for keys and leases. */
+import type { CallOptions } from "../../../client/calls.ts";
+import type { Client } from "../../../client/client.ts";
+import { differences, revert } from "../../../client/keys/revert.ts";
+import type { Selection } from "../../../client/keys/selection.ts";
+import type { TxnCondition, TxnStep } from "../../../client/keys/txn.ts";
+import { ProaError } from "../../../lib/errors.ts";
+import { keyBytes } from "../../../wire/mod.ts";
+import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
+import { type KeySpan, type Operation, openEnd, spanOf } from "../../workload/operations.ts";
+import type { CommandResponse } from "../../workload/responses.ts";
+import type { Condition } from "../../workload/transactions.ts";
+import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
+import { anyUser, mayRun } from "../checks/access.ts";
+import type { Call } from "../checks/calls.ts";
+import type { CallDraw, Draws } from "./draws.ts";
+import { type Expectation, expectCommand, expectHistory, expectRead, pageOf, remainingOf } from "./expectations.ts";
+import { KeyValue } from "../../../client/keys/key_value.ts";
+import { oneOf } from "../checks/matches.ts";
+
+interface LibraryCall extends Expectation {
+  readonly input: unknown;
+  readonly send: (client: Client, limits: CallOptions) => Promise<unknown>;
+}
+
+const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
+  put(draw) {
+    const put = draw.put();
+    const { ifRevision } = put;
+    const condition = ifRevision === null ? {} : ifRevision === 0 ? { ifAbsent: true } : { ifRevision };
+    const options = { ...condition, lease: put.lease || undefined, ttlMs: put.ttlMs || undefined };
+    return {
+      input: put,
+      send: (client, limits) => client.put(keyBytes(put.key), valueBytes(put), { ...limits, ...options }),
+      ...expectCommand(put, (response) => writeResult(response, { lease: response.lease?.id })),
+    };
+  },
+  delete(draw) {
+    const input = draw.deletion();
+    const { key, ifRevision } = input;
+    return {
+      input,
+      send: (client, limits) => client.delete(keyBytes(key), { ...limits, ...(ifRevision !== null && { ifRevision }) }),
+      ...expectCommand(input, writeResult),
+    };
+  },
+  deleteRange(draw) {
+    const input = draw.range();
+    return {
+      input,
+      send: (client, limits) => client.deleteRange(selectionOf(input), limits),
+      ...expectCommand({ kind: "deleteRange", ...input }, writeResult),
+    };
+  },
+  txn(draw) {
+    const input = draw.txn();
+    const txn = { if: input.conditions.map(conditionOf), then: input.then.map(stepOf), else: input.else.map(stepOf) };
+    return {
+      input: txn,
+      send: (client, limits) => client.txn(txn, limits),
+      ...expectCommand(input, ({ revision, txn: outcome }) => ({
+        revision,
+        succeeded: outcome?.succeeded,
+        results: outcome?.operations.map((result, at) => {
+          if (result.kind !== "query") return result;
+          const items = result.found.map((one) => itemOf(one));
+          const { kind } = (outcome.succeeded ? input.then : input.else)[at] ?? {};
+          return kind === "get" ? { kind, item: items[0] ?? null } : { kind, page: { items, next: null } };
+        }),
+      })),
+    };
+  },
+  update(draw) {
+    const put = { ...draw.put(), ifRevision: 0, lease: 0, ttlMs: 0 };
+    if (draw.mix.isBinary) return read(draw);
+    return {
+      input: put,
+      async send(client, limits) {
+        let seen: string | undefined;
+        await client.update(textOf(keyBytes(put.key)), (old) => ((seen = old), textOf(valueBytes(put))), limits);
+        return { seen, error: null };
+      },
+      needs: mayRun(put),
+      tolerates: ["OVERLOADED", "OUTCOME_UNKNOWN", "FORBIDDEN"],
+      expect(store) {
+        const old = store.keys.get(put.key);
+        store.execute({ ...put, ifRevision: null, lease: old?.lease ?? 0 });
+        return { seen: old && textOf(valueBytes(old)), error: null };
+      },
+    };
+  },
+  get: read,
+  range(draw) {
+    const [range, options] = [draw.range(), { ...draw.moment(), limit: draw.limit(), keysOnly: draw.chance(0.2) }];
+    return {
+      input: { range, options },
+      send: (client, limits) => client.range(selectionOf(range), { ...limits, ...options }),
+      ...expectRead(draw, range, options, (found, header) => {
+        const { page, last } = pageOf(found, options.limit);
+        const items = page.map((one) => itemOf(one, options.keysOnly));
+        return { ...header, items, next: last === undefined ? null : keyBytes(`${last.key}\0`) };
+      }),
+    };
+  },
+  scan(draw) {
+    const [range, options] = [
+      draw.range(),
+      { ...draw.moment(), consistency: "linearizable", limit: draw.limit() } as const,
+    ];
+    return {
+      input: { range, options },
+      send: (client, limits) => Array.fromAsync(client.scan(selectionOf(range), { ...limits, ...options })),
+      ...expectRead(draw, range, options, (found) => found.map((one) => itemOf(one))),
+      tolerates: ["COMPACTED", "TIME_UNKNOWN"],
+    };
+  },
+  differences(draw) {
+    const [range, from, until] = [draw.range(), draw.revision(), draw.store.revision];
+    return {
+      input: { range, from, until },
+      send: (client) => Array.fromAsync(differences(client, selectionOf(range), { from, until })),
+      needs: (user) => user.may("read", range),
+      tolerates: ["COMPACTED", "FUTURE_REVISION"],
+      expect: (store) =>
+        draw.mix.keys.toSorted().flatMap((key) => {
+          const [before, after] = [from, until].map((at) => store.find(range, at).find((one) => one.key === key));
+          return before?.version.value === after?.version.value
+            ? []
+            : [{ before: itemOf(before), after: itemOf(after) }];
+        }),
+    };
+  },
+  revert(draw) {
+    const key = draw.key();
+    const [before, after] = [draw.revision(), Infinity].map((at) => draw.store.find(spanOf({ key }), at)[0]?.version);
+    const [bytes, ifRevision] = [keyBytes(key), after?.modRevision ?? 0];
+    const itemFor = (version?: KeyVersion) =>
+      version === undefined ? null : new KeyValue(bytes, valueBytes(version), version);
+    const command =
+      before === undefined
+        ? ({ kind: "delete", key, ifRevision } as const)
+        : ({ ...before, kind: "put", key, ifRevision, ttlMs: 0 } as const);
+    return {
+      input: command,
+      send: (client) =>
+        Array.fromAsync(revert(client, [{ key: bytes, before: itemFor(before), after: itemFor(after) }])),
+      needs: mayRun(command),
+      expect(store) {
+        const { status } = store.execute(command);
+        if (status === "ok") return [{ outcome: before === undefined ? "deleted" : "restored" }];
+        return [{ outcome: oneOf("unchanged", status === "leaseNotFound" ? "lease_expired" : "conflict") }];
+      },
+    };
+  },
+  history(draw) {
+    const [key, below] = [draw.key(), draw.chance(0.4) ? draw.revision() : undefined];
+    const options = { below, limit: draw.limit(), consistency: draw.consistency(), times: draw.chance(0.3) };
+    return {
+      input: { key, options },
+      send: (client, limits) => client.history(keyBytes(key), { ...limits, ...options }),
+      ...expectHistory(key, options, ({ page, last }, { revision, compactedRevision }) => {
+        const versions = page.map((change) => ({ revision: change.revision, item: itemOf(change) }));
+        return { revision, compactedRevision, versions, below: last?.revision ?? null };
+      }),
+    };
+  },
+  "lease.grant"(draw) {
+    const request = { kind: "grant", id: draw.newLeaseId(), ttlMs: draw.ttlMs() } as const;
+    return {
+      input: request,
+      async send(client, limits) {
+        const granted = await client.lease.grant({ ...limits, ttlMs: request.ttlMs, id: request.id || undefined });
+        draw.onGranted(granted.id);
+        return granted;
+      },
+      ...expectCommand({ kind: "lease", request }, ({ lease }) => ({ ...lease, kind: undefined })),
+    };
+  },
+  "lease.renew"(draw) {
+    const request = { kind: "renew", id: draw.lease() } as const;
+    return {
+      input: request,
+      send: (client, limits) => client.lease.renew(request.id, limits),
+      ...expectCommand({ kind: "lease", request }, ({ lease }) => ({ ...lease, kind: undefined })),
+    };
+  },
+  "lease.revoke"(draw) {
+    const request = { kind: "revoke", id: draw.lease() } as const;
+    return {
+      input: request,
+      send: (client, limits) => client.lease.revoke(request.id, limits),
+      ...expectCommand({ kind: "lease", request }, writeResult),
+    };
+  },
+  "lease.timeToLive"(draw) {
+    const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
+    const keysIn = (store: ReferenceStore) =>
+      pageOf(
+        store.keysOn(id).filter((key) => key >= start),
+        limit,
+      );
+    return {
+      input: { id, limit, start },
+      send: (client, limits) => client.lease.timeToLive(id, { ...limits, limit, start: keyBytes(start) }),
+      needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
+      expect(store) {
+        const [lease, { page, last }] = [store.leases.get(id), keysIn(store)];
+        if (lease === undefined) return null;
+        return {
+          lease: leaseOf(draw, store, lease),
+          keys: page.map(keyBytes),
+          next: last === undefined ? null : keyBytes(`${last}\0`),
+        };
+      },
+    };
+  },
+  "lease.list"(draw) {
+    const input = { limit: draw.limit(), after: draw.store.leases.get(draw.lease())?.granted ?? 0 };
+    return {
+      input,
+      send: (client, limits) => client.lease.list({ ...limits, ...input }),
+      needs: anyUser,
+      expect(store) {
+        const { page, last } = pageOf(
+          [...store.leases.values()].filter(({ granted }) => granted > input.after),
+          input.limit,
+        );
+        return {
+          count: store.leases.size,
+          leases: page.map((one) => leaseOf(draw, store, one)),
+          next: last?.granted ?? null,
+        };
+      },
+    };
+  },
+};
+
+export const libraryCalls: Readonly<Record<string, CallDraw>> = Object.fromEntries(
+  Object.entries(methods).map(([name, method]) => [name, (draw: Draws) => callOf(draw, name, method(draw))]),
+);
+
+/** Some calls are aborted. If one then rejects with the reason of the signal, it must have no effect. */
+function callOf(draw: Draws, name: string, { send, ...rest }: LibraryCall): Call {
+  const { library, cluster } = draw.session;
+  if (cluster.haveFaultsEnded || !draw.chance(0.05)) return { ...rest, name, send: () => send(library, {}) };
+  const abort = new AbortController();
+  const delayMs = draw.of([0, 1, 10, 200, 1000]) * draw.random.next();
+  cluster.timeline.after(delayMs, () => abort.abort(new ProaError("STOPPING", "the call was aborted")));
+  const tolerates = [...(rest.tolerates ?? []), "STOPPING", "OUTCOME_UNKNOWN"] as const;
+  return { ...rest, name, tolerates, send: () => send(library, { signal: abort.signal }) };
+}
+
+function read(draw: Draws): LibraryCall {
+  const [key, options] = [draw.key(), draw.moment()];
+  return {
+    input: { key, options },
+    send: (client, limits) => client.get(keyBytes(key), { ...limits, ...options }),
+    ...expectRead(draw, { key }, options, ([found]) => itemOf(found)),
+  };
+}
+
+export function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString();
+}
+
+export function itemOf(
+  found: { readonly key: string; readonly version: KeyVersion | null } | undefined,
+  keysOnly = false,
+): unknown {
+  if (found === undefined || found.version === null) return null;
+  const { value, length, ...stamps } = found.version;
+  return { key: keyBytes(found.key), value: valueBytes({ value, length: keysOnly ? 0 : length }), ...stamps };
+}
+
+export function selectionOf({ start, end, isPrefix }: KeySpan & { readonly isPrefix?: boolean }): Selection {
+  return isPrefix === true
+    ? { prefix: keyBytes(start) }
+    : { start: keyBytes(start), ...(end !== openEnd && { end: keyBytes(end) }) };
+}
+
+function writeResult(
+  { status, revision, modRevision, changed }: CommandResponse,
+  fields: object = { deleted: changed },
+): unknown {
+  return status === "ok" ? { ok: true, revision, ...fields } : { ok: false, revision, modRevision };
+}
+
+function leaseOf(draw: Draws, store: ReferenceStore, lease: Lease): unknown {
+  const { id, ttlMs, bound } = lease;
+  return { id, ttlMs, bound, keyCount: store.keysOn(id).length, remainingMs: remainingOf(draw, lease) };
+}
+
+function conditionOf({ key, end, target, relation: is, operand }: Condition): TxnCondition {
+  const subject = end === undefined ? { key: keyBytes(key) } : { every: selectionOf({ start: key, end }) };
+  if (typeof operand !== "number") return { ...subject, is, value: valueBytes(operand) };
+  if (target === "lease") return { ...subject, is, lease: operand };
+  if (target !== "version")
+    return { ...subject, is, ...(target === "mod_revision" ? { modRevision: operand } : { createRevision: operand }) };
+  return operand === 0 && is !== "<" ? { ...subject, exists: is !== "=" } : { ...subject, is, version: operand };
+}
+
+function stepOf(operation: Operation): TxnStep {
+  switch (operation.kind) {
+    case "put":
+      return { put: keyBytes(operation.key), value: valueBytes(operation), lease: operation.lease };
+    case "get":
+      return { get: keyBytes(operation.key) };
+    case "delete":
+      return { delete: keyBytes(operation.key) };
+    case "range":
+      return { range: selectionOf(operation) };
+    case "deleteRange":
+      return { deleteRange: selectionOf(operation) };
+  }
+}

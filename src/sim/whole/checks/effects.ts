@@ -1,0 +1,56 @@
+/** Checks that each change of the clients' keys, the policy or the settings has its own permitted call (U2 to U4). */
+import type { Reference } from "../../model/reference.ts";
+import { ViolationError, check } from "../../run/violation.ts";
+import { type CallChecker, type CallRecord, nameOf, runAt } from "./calls.ts";
+
+/** The keys of generated calls sort from here on. Locks and counters have lower keys, and checks of their own. */
+export const firstKey = "k";
+
+export function checkEffects(checker: CallChecker, reference: Reference): void {
+  const records = checker.records.filter((record) => record.reference === reference);
+  const assigned = new Map<CallRecord, number>();
+  const changesAt = (position: number) =>
+    reference.stateAt(position).changesAfter(reference.stateAt(position - 1).revision);
+  const explains = (record: CallRecord, position: number): boolean =>
+    record.floors.position < position && runAt(record, position - 1).effect === "next";
+  const isPermitted = (record: CallRecord, position: number): boolean =>
+    checker.isAllowed(record) &&
+    checker.isAllowed(record, (user) => changesAt(position).every((change) => user.may("write", change)));
+
+  // Equal calls can explain the same changes, so this is a bipartite matching.
+  const assign = (position: number, visited: Set<CallRecord>): boolean => {
+    const take = (record: CallRecord): boolean => {
+      if (visited.has(record) || !isPermitted(record, position)) return false;
+      const taken = assigned.get(record);
+      if (taken !== undefined && !assign(taken, visited.add(record))) return false;
+      assigned.set(record, position);
+      return true;
+    };
+    return (
+      records.some((record) => record.effects.includes(position) && take(record)) ||
+      records.some((record) => record.outcome === "unknown" && explains(record, position) && take(record))
+    );
+  };
+
+  for (let position = 1; position <= reference.position; position++) {
+    const [before, after] = [reference.stateAt(position - 1), reference.stateAt(position)];
+    const changesKeys = changesAt(position).some(({ key, cause }) => key >= firstKey && cause !== "expiry");
+    if (!changesKeys && before.policy === after.policy && before.settings === after.settings) continue;
+    if (assign(position, new Set())) continue;
+    const record = records.findLast((one) => explains(one, position));
+    const where = `entry ${after.entry.index}`;
+    check(
+      record !== undefined,
+      "U1",
+      () => `no call explains a change in ${where}, at revision ${after.revision} (U1)`,
+    );
+    checkEffect(record, isPermitted(record, position));
+    throw new ViolationError("U2", `${nameOf(record)} took effect twice, or not as reported, in ${where} (U2)`);
+  }
+  for (const record of records) if (record.call.hasEffect?.() === true) checkEffect(record, checker.isAllowed(record));
+}
+
+function checkEffect(record: CallRecord, isPermitted: boolean): void {
+  check(record.outcome !== "refused", "U3", () => `${nameOf(record)} was refused, but took effect (U3)`);
+  check(isPermitted, "U4", () => `${nameOf(record)} took effect, although every policy in force forbids it (U4)`);
+}

@@ -1,0 +1,112 @@
+/** Compares what one watch receives with the changes of the reference, over any protocol (U5). */
+import type { Reference } from "../../model/reference.ts";
+import type { Change } from "../../model/reference_history.ts";
+import { check } from "../../run/violation.ts";
+import { type KeySpan, isIn } from "../../workload/operations.ts";
+import { allows, type Identity } from "./access.ts";
+import type { CallWorld } from "./calls.ts";
+import { matches, oneOf, show } from "./matches.ts";
+
+export interface WatchFilter {
+  readonly span: KeySpan;
+  readonly only: "put" | "delete" | undefined;
+  readonly previous: boolean;
+}
+
+/** The form in which a protocol delivers a change. */
+export type EventOf = (change: Pick<Change, "key" | "version" | "previous" | "revision">) => unknown;
+
+interface WatchClient {
+  readonly name: string;
+  readonly space: string;
+  readonly identity: Identity;
+  readonly cluster: CallWorld;
+}
+
+export class WatchCheck {
+  /** The revision at which the next change is expected. */
+  from: number;
+  /** The latest revision at which the watch may have begun, if the node chooses it. */
+  startMax: number;
+  /** Whether the watch may continue after its token has expired, as in etcd. */
+  outlivesToken = false;
+  private readonly reference: Reference;
+
+  /** Without `from`, the watch begins after the current revision. */
+  constructor(
+    private readonly client: WatchClient,
+    readonly filter: WatchFilter,
+    from: number | undefined,
+    private readonly eventOf: EventOf,
+  ) {
+    this.reference = client.cluster.ledger.of(client.space).reference;
+    this.from = from ?? this.reference.store.revision + 1;
+    this.startMax = from ?? Infinity;
+  }
+
+  /** Whether the client knows where to resume. */
+  get hasPosition(): boolean {
+    return this.startMax === this.from;
+  }
+
+  /** The changes that the watch must still receive. */
+  get outstanding(): readonly Change[] {
+    return this.changesFrom(Math.max(this.from, this.startMax));
+  }
+
+  /** All events of one revision. Without events, it is a progress notification. */
+  onRevision(revision: number, events: readonly unknown[]): void {
+    const { compactedRevision, revision: newest } = this.reference.store;
+    const text = (): string => `${this.client.name} received ${show(events)} at revision ${revision}`;
+    this.client.cluster.trace.note(revision, text);
+    const missed = this.outstanding.find((change) => change.revision < revision + (events.length === 0 ? 1 : 0));
+    check(missed === undefined, "U5", () => `${text()}, and missed the change at revision ${missed?.revision} (U5)`);
+    check(revision <= newest, "U5", () => `${text()}, which does not exist (U5)`);
+    if (events.length > 0) {
+      const changes = this.changesFrom(this.from).filter((change) => change.revision === revision);
+      const expected = changes.map((change) => {
+        const [whole, bare] = [this.eventOf(change), this.eventOf({ ...change, previous: null })];
+        return !this.filter.previous ? bare : revision <= compactedRevision ? oneOf(whole, bare) : whole;
+      });
+      check(matches(expected, events), "U5", () => `${text()} instead of ${show(expected)} (U5)`);
+      this.checkAllowed(revision);
+    }
+    this.from = this.startMax = Math.max(this.from, revision + 1);
+  }
+
+  /** The existing keys, which precede the changes. */
+  onInitial(revision: number, events: readonly unknown[]): void {
+    const { span, only } = this.filter;
+    const found = only === "delete" ? [] : this.reference.store.find(span, revision);
+    const expected = found.map((one) => this.eventOf({ ...one, previous: null, revision: one.version.modRevision }));
+    check(
+      revision + 1 >= this.from && matches(expected, events),
+      "U5",
+      () => `${this.client.name} began with ${show(events)} at revision ${revision}, which is wrong or too old (U5)`,
+    );
+    if (events.length > 0) this.checkAllowed(revision);
+    this.from = this.startMax = revision + 1;
+  }
+
+  onCompacted(): void {
+    const isTrue = this.from <= this.reference.store.compactedRevision;
+    check(isTrue, "U5", () => `${this.client.name} was told that revision ${this.from} is compacted (U5)`);
+  }
+
+  private changesFrom(revision: number): readonly Change[] {
+    const { span, only } = this.filter;
+    const isWanted = ({ key, version }: Change): boolean =>
+      isIn(key, span) && only !== (version === null ? "put" : "delete");
+    return this.reference.store.changesAfter(revision - 1).filter(isWanted);
+  }
+
+  private checkAllowed(revision: number): void {
+    const { name, space, identity, cluster } = this.client;
+    const state = this.outlivesToken ? undefined : this.reference.states.find((one) => one.revision >= revision);
+    const at = state?.entry.startedAt ?? 0;
+    const isAllowed = cluster.ledger
+      .policiesFrom(cluster.ledger.watchFloorOf(space, revision))
+      .some((policy) => allows(policy, identity, { space, at }, (user) => user.may("read", this.filter.span)));
+    check(isAllowed, "U4", () => `${name} received revision ${revision}, which every policy in force forbids (U4)`);
+  }
+}

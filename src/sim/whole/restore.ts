@@ -1,0 +1,96 @@
+/** Replaces the cluster by a restored one at the same addresses, while a client of the old cluster keeps running (U15). */
+import { ProaError } from "../../lib/errors.ts";
+import { newMembership } from "../../raft/mod.ts";
+import { restoreOf } from "../../recovery/restore.ts";
+import { Store } from "../../store/mod.ts";
+import { happens, pick, streamOf } from "../run/random_draws.ts";
+import { check } from "../run/violation.ts";
+import { serverOf } from "../world/incarnation.ts";
+import { type Mix, keyPrefix } from "./calls/draws.ts";
+import { Availability, recoveryMs } from "./checks/availability.ts";
+import { backupOf } from "./checks/backups.ts";
+import { Caller, plainCall } from "./clients/caller.ts";
+import { Follower, prefixView } from "./clients/follower.ts";
+import { Session, errorOfCall } from "./clients/session.ts";
+import { Workload, asRoot } from "./clients/workload.ts";
+import type { WholeCluster } from "./world/whole_cluster.ts";
+import { downloadBackup } from "../../client/backup_download.ts";
+
+export async function checkRestore(cluster: WholeCluster, mix: Mix): Promise<void> {
+  // The id of a restored single node is random, so its run could not be repeated.
+  if (cluster.hosts.length < 2) return;
+  // A client moves to another cluster only if that has the majority of its endpoints.
+  if (2 * cluster.hosts.length <= cluster.machines.length) return;
+  const random = streamOf(cluster.plan.seed, "restore");
+  const survivor = new Session(cluster, "survivor", {
+    ...asRoot,
+    timeoutMs: recoveryMs,
+    space: pick(random, cluster.ledger.spaces),
+  });
+  const { library } = survivor;
+  const takeLock = () => library.lock("survivor", { ttlMs: 4500, timeoutMs: recoveryMs });
+  const savedLock = happens(random, 0.5) ? await takeLock() : null;
+  const chunks: Uint8Array[] = [];
+  const operator = new Session(cluster, "restorer", asRoot);
+  const missing = await downloadBackup(
+    () => operator.httpClient(),
+    (chunk) => chunks.push(chunk.slice()),
+  ).catch(errorOfCall);
+  if (missing instanceof ProaError || missing.length > 0) return;
+
+  // The restore loses these changes.
+  const lock = savedLock ?? (await takeLock());
+  await new Caller(survivor, mix).call(plainCall("library", "put"));
+  const follower = mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
+  if (follower !== null) cluster.spawn(follower.run());
+  const watch = library.watch({ prefix: keyPrefix }, { initial: true });
+  await watch.next();
+  const watchErrors: ProaError[] = [];
+  cluster.spawn(Array.fromAsync(watch).catch((error: unknown) => watchErrors.push(errorOfCall(error))));
+
+  await replaceCluster(cluster, Buffer.concat(chunks));
+  const workload = new Workload(cluster, mix);
+  workload.startKeyClients();
+  await new Availability(cluster, mix).checkRecovery();
+  const hasNoticed = await cluster.until(() => lock.lost.aborted && watchErrors[0]?.code === "COMPACTED", recoveryMs);
+  check(hasNoticed, "U15", () => `a lock or a watch has outlived its cluster: ${watchErrors[0]?.message} (U15)`);
+  await workload.stop();
+  await lock.release().catch(errorOfCall);
+  const { token } = await takeLock();
+  check(token > lock.token, "U15", () => `the restored cluster gave the token ${token} after ${lock.token} (U15)`);
+  check(
+    await cluster.until(() => follower?.isCurrent ?? true, recoveryMs),
+    "U15",
+    () => "follow kept the old keys (U15)",
+  );
+  await workload.checkResults();
+}
+
+async function replaceCluster(cluster: WholeCluster, file: Uint8Array): Promise<void> {
+  for (const host of cluster.hosts) cluster.kill(host, () => cluster.failPermanently(host));
+  cluster.network.dropAll();
+  await cluster.sleep(300);
+  const voters = cluster.ids.toSorted((a, b) => a - b);
+  const membership = newMembership({ voters, servers: voters.map(serverOf) });
+  const restored = restoreOf(backupOf(file), { file: "backup", id: 1, cluster: "sim", membership, token: "" });
+  const groups = [restored, ...(restored.others ?? [])];
+  const predecessors = groups.map((saved) => ({ saved, before: cluster.groups.of(saved.group).reference }));
+  cluster.trace.note(restored.index, () => `the cluster is restored to entry ${restored.index}`);
+  cluster.refound(restored.owner.clusterId, membership);
+  for (const { saved, before } of predecessors) {
+    const store = new Store();
+    const sink = store.restore(saved.index);
+    saved.copyImage((slice) => sink.push(slice));
+    sink.finish();
+    const { revision, leaseIndex } = store;
+    const isFenced = revision > before.store.revision && leaseIndex.count > before.store.leaseSequence;
+    check(isFenced, "U15", () => "a restored space would issue the revisions or lease ids of the old one (U15)");
+    const { safety, reference, times } = cluster.groups.getOrBootstrap(saved.group, () => membership);
+    safety.beginAfter(saved, store.stateHash());
+    reference.restore(before, saved.index, { revision, leaseSequence: leaseIndex.count });
+    times.isChecked = false;
+  }
+  for (const host of cluster.hosts) host.disk.restore(groups);
+  cluster.onBackup = (name) => check(false, "U15", () => `the restored cluster wrote ${name} to the old target (U15)`);
+  cluster.start();
+}

@@ -1,0 +1,22 @@
+/** Runs of whole nodes. `npm run nightly` runs new seeds. */
+import { expect, test } from "bun:test";
+import { readFileSync, readdirSync } from "node:fs";
+import { markNames } from "../../../src/lib/simulation.ts";
+import { proaCommand } from "../../cli/proa.ts";
+import { run } from "../../helpers/run.ts";
+import { keyRoutes } from "../../../src/api/key_routes.ts";
+
+test("whole nodes survive 40 seeds, which use every route for keys", async () => {
+  // This process runs long enough to gain from the usual thresholds of the JIT.
+  const env = { BUN_JSC_thresholdForJITAfterWarmUp: undefined, BUN_JSC_thresholdForOptimizeAfterWarmUp: undefined };
+  const args = [...proaCommand.slice(1), "sim", "--whole", "--seeds", "1..40", "--json"];
+  const { seeds, failures, unreached } = JSON.parse((await run(proaCommand[0], args, { env })).stdout);
+  expect({ seeds, failures }).toEqual({ seeds: 40, failures: [] });
+  expect(unreached.filter((name) => name in keyRoutes)).toEqual([]);
+}, 600_000);
+
+test("each mark stands in one place", () => {
+  const files = readdirSync("src", { recursive: true }).filter((name) => name.endsWith(".ts"));
+  const used = files.flatMap((name) => readFileSync(`src/${name}`, "utf8").match(/(?<=\bmark\(")[^"]+/g) ?? []);
+  expect(used.sort()).toEqual([...markNames].sort());
+});
