@@ -2,6 +2,7 @@
 import type { Edit, Mutant, Scenario } from "./mutant.ts";
 
 const groupTests = "test/store/groups/groups_test.ts";
+const raceTests = "test/service/races_test.ts";
 const simulatorTests = "test/sim/regressions_test.ts";
 
 export const regressionMutants: readonly Mutant[] = [
@@ -39,6 +40,60 @@ export const regressionMutants: readonly Mutant[] = [
     "a condition on a range counts as a read",
     { file: "src/sim/checks/registers.ts", find: "if (condition.end !== undefined) continue;", replace: "" },
     { file: simulatorTests, title: "a condition on a range is not a read" },
+  ),
+  regression(
+    "a read denies a password that was never verified",
+    { file: "src/service/pipeline.ts", find: 'late?.code === "UNAUTHORIZED"', replace: "late === undefined" },
+    { file: raceTests, title: "a read and a watch with a password" },
+  ),
+  regression(
+    "a watch denies a password that was never verified",
+    { file: "src/service/watch/watch_changes.ts", find: "access.rules !== rules", replace: "rules === null" },
+    { file: raceTests, title: "a read and a watch with a password" },
+  ),
+  regression(
+    "a forwarded operation fails on a new token secret",
+    { file: "src/service/operation.ts", find: "access.rules !== rules", replace: "rules === null" },
+    { file: raceTests, title: "a forwarded operation with a password" },
+  ),
+  regression(
+    "a deposed leader judges a compaction",
+    { file: "src/service/keys/compaction.ts", find: "await awaitApplied(call)", replace: "void 0" },
+    { file: raceTests, title: "a deposed leader does not take" },
+  ),
+  regression(
+    "a deposed leader saves an old backup",
+    { file: "src/service/cluster/snapshots.ts", find: "await awaitApplied(call)", replace: "void 0" },
+    { file: raceTests, title: "a backup from a deposed leader" },
+  ),
+  regression(
+    "an HTTP watch leaves a revision open",
+    {
+      file: "src/protocols/rest/watch/watch_routes.ts",
+      find: "unfinished !== null && unfinished <= newest",
+      replace: "false",
+    },
+    { file: raceTests, title: "a watch completes a revision" },
+  ),
+  regression(
+    "a library watch delays a large revision",
+    { file: "src/client/watch/watch.ts", find: " || position.skip > 0", replace: "" },
+    { file: raceTests, title: "a watch completes a revision" },
+  ),
+  regression(
+    "an HTTP watch mixes revisions in its initial state",
+    { file: "src/protocols/rest/watch/watch_state.ts", find: "revision ?? newest", replace: "newest" },
+    { file: raceTests, title: "all pages of the initial state" },
+  ),
+  regression(
+    "an etcd transaction fails on a compaction",
+    { file: "src/protocols/etcd/txn.ts", find: "range.revision === 0 && error", replace: "false && error" },
+    { file: raceTests, title: "etcd reads in several steps" },
+  ),
+  regression(
+    "etcd lists the stored id of an ended lease",
+    { file: "src/protocols/etcd/lease_service.ts", find: "remaining.has(granted)", replace: "true" },
+    { file: raceTests, title: "etcd reads in several steps" },
   ),
 ];
 

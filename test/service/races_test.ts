@@ -1,0 +1,124 @@
+/** Requests during which the policy, the leader or the history changes. */
+import { expect, test } from "bun:test";
+import { ownCaller } from "../../src/service/access/access.ts";
+import { endAccessTokens } from "../../src/service/access/users.ts";
+import { inVirtualTime } from "../cluster/virtual_cluster.ts";
+import { send } from "./users.ts";
+
+const root = { name: "root", password: "root", roles: ["root"] };
+
+test("a read and a watch with a password continue when users are enabled", () =>
+  inVirtualTime(async ({ world, client, follower, newSession }) => {
+    await client.admin.addUser(root);
+    const session = newSession({ user: "root" });
+    const change = session.library.watch({ key: "k" }, { from: 2 }).next();
+    world.stateOf(follower).laggingGroup = 0;
+    await client.admin.setAuth(true);
+    const read = session.http(follower, { method: "GET", path: "/v1/kv" });
+    await world.sleep(50);
+    world.stateOf(follower).laggingGroup = undefined;
+    await session.library.put("k", "v");
+    expect([(await read).status, (await change).value.revision]).toEqual([200, 2]);
+  }));
+
+test("a forwarded operation with a password survives a new token secret", () =>
+  inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
+    await client.admin.addUser(root);
+    await client.admin.setAuth(true);
+    const [session, { context }] = [newSession({ user: "root" }), leader.service];
+    for (let delayMs = 0; delayMs < 16; delayMs++) {
+      const body = JSON.stringify({ revision: (await session.library.put("k", "v")).revision });
+      const compaction = session.http(follower, { method: "POST", path: "/v1/compact", body });
+      await world.sleep(delayMs);
+      await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+      expect((await compaction).status).toBe(200);
+    }
+  }));
+
+test("a deposed leader does not take an acknowledged revision for a future one, or miss a lease", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
+    cluster.pause(leader.id);
+    await cluster.isolate(leader.id);
+    await send((await cluster.agreedLeader([follower.id, other.id])).url, "PUT /v1/kv/k?ttl=1m", { body: "v" });
+    const [lease, leases] = [send(leader.url, "GET /v1/leases/1"), send(leader.url, "GET /v1/leases")];
+    const compaction = send(leader.url, "POST /v1/compact", { body: '{"revision":2}' });
+    await world.sleep(20);
+    cluster.resume(leader.id);
+    cluster.heal();
+    expect((await compaction).answer.error?.code).not.toBe("FUTURE_REVISION");
+    expect([(await lease).status, (await leases).answer.count]).toEqual([200, 1]);
+  }));
+
+test("a watch completes a revision whose later pages have no matching change", () =>
+  inVirtualTime({ nodes: 1 }, async ({ world, client, leader }) => {
+    await Promise.all(Array.from({ length: 10_001 }, (_, at) => client.put(`k${at}`, "")));
+    const { revision } = await client.deleteRange({ prefix: "k" });
+    let text = "";
+    for await (const chunk of (await fetch(`${leader.url}/v1/watch?key=k0&from=${revision}`)).body)
+      if (/^(id|): /m.test((text += Buffer.from(chunk)))) break;
+    expect(text).toEndWith(`"more":true}\n\nid: ${revision}\ndata: {"revision":${revision},"events":[]}\n\n`);
+    const first = client.watch({ key: "k0" }, { from: revision }).next();
+    expect((await Promise.race([first, world.sleep(1000)]))?.value.revision).toBe(revision);
+  }));
+
+test("a query may escape any character", () =>
+  inVirtualTime({ nodes: 1 }, async ({ client, leader }) => {
+    const { answer } = await send(leader.url, "PUT /v1/kv?%6Bey=%2541&ttl=1%2E5s", { body: "v" });
+    expect(await client.lease.timeToLive(answer.lease)).toMatchObject({ lease: { ttlMs: 1500 } });
+    expect((await client.get("%41")).text).toBe("v");
+  }));
+
+test("a backup from a deposed leader has the writes of its successor", () =>
+  inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
+    cluster.pause(leader.id);
+    await cluster.isolate(leader.id);
+    await send((await cluster.agreedLeader([follower.id, other.id])).url, "PUT /v1/kv/k", { body: "acknowledged" });
+    const backup = send(leader.url, "GET /v1/snapshot");
+    await world.sleep(20);
+    cluster.resume(leader.id);
+    // It hears of its successor while its read waits, but cannot ask for entries.
+    cluster.heal();
+    cluster.cut(cluster.ids.map((to) => ({ from: leader.id, to })));
+    world.stateOf(leader).laggingGroup = 0;
+    await world.sleep(500);
+    world.stateOf(leader).laggingGroup = undefined;
+    cluster.heal();
+    expect((await backup).answer.text).toContain("acknowledged");
+  }));
+
+test("all pages of the initial state of an HTTP watch have one revision", () =>
+  inVirtualTime(async ({ client, follower }) => {
+    await Promise.all(Array.from({ length: 4097 }, (_, at) => client.put(`k${at}`, "")));
+    let text = "";
+    const writer = (async () => {
+      while (!text.includes("\nid: ")) await client.put("k0", "");
+    })();
+    for await (const chunk of (await fetch(`${follower.url}/v1/watch?prefix=k&initial=true`)).body)
+      if ((text += Buffer.from(chunk)).includes("\nid: ")) break;
+    await writer;
+    const revisions = text.match(/\d+(?=,"initial")/g);
+    expect(revisions).toEqual([revisions[0], revisions[0]]);
+  }));
+
+test("etcd reads in several steps survive compactions and the end of a lease", () =>
+  inVirtualTime(async ({ world, client, follower, newSession }) => {
+    const session = newSession();
+    const call = (name: string, message: object) => {
+      const { path, request, response } = world.etcdMethod(name);
+      return session.etcd(follower, [path, request, response], message);
+    };
+    const range = { key: Buffer.from("k"), range_end: Buffer.from("l"), limit: 1, sort_order: 2 };
+    for (let delayMs = 0; delayMs < 20; delayMs++) {
+      await call("Lease/LeaseGrant", { ID: -7, TTL: 60 });
+      await client.put("k", "v");
+      const [[found, txn, { leases }]] = await Promise.all([
+        world.sleep(delayMs).then(() => {
+          const success = Array(4).fill({ request_range: range });
+          return Promise.all([call("KV/Range", range), call("KV/Txn", { success }), call("Lease/LeaseLeases", {})]);
+        }),
+        world.sleep(10).then(() => call("Lease/LeaseRevoke", { ID: -7 })),
+        world.sleep(10).then(async () => client.admin.compact((await client.put("k", "v")).revision)),
+      ]);
+      expect([found.count, txn.responses.length, leases.filter(({ ID }) => ID !== -7)]).toEqual([1, 4, []]);
+    }
+  }));
