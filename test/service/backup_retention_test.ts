@@ -42,6 +42,8 @@ test("partial backups never displace complete ones", () => {
   const partial = [4, 5, 6].map((hour) => backupAt(hour, { complete: false }));
   const backups = [backupAt(1), backupAt(2), backupAt(3), ...partial];
   expect(keptHours(backups, {})).toEqual([2, 3, 5, 6]);
+  for (const period of [{ keepDaily: 2 }, { keepWeekly: 2 }])
+    expect(keptHours([...backups, backupAt(200), backupAt(201)], period)).toEqual([3, 200, 201]);
   expect(keptHours([...backups, backupAt(7), backupAt(8)], {})).toEqual([7, 8]);
 });
 
