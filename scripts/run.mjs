@@ -31,6 +31,7 @@ const seldomCompiled = {
 /** An exception that a node would only log and count fails the test. The AWS SDK must not ask the host for a role. */
 const testEnvironment = {
   ...seldomCompiled,
+  BUN_JSC_numberOfGCMarkers: "1", // the other cores run tests too
   TEST_PROA_CRASH_ON_INTERNAL_ERROR: "1",
   AWS_EC2_METADATA_DISABLED: "true",
 };

@@ -8,7 +8,7 @@ import { crashVariable } from "../../src/net/http/failure_boundary.ts";
 export type { ChildProcess, ChildProcessByStdio, SpawnOptions } from "node:child_process";
 
 /** The locations of programs and caches, and the settings of the test runner. */
-const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|BUN_JSC_threshold\w+|PROA_E2E_\w+)$/;
+const inherited = /^(PATH|TMPDIR|DENO_DIR|XDG_CACHE_HOME|BUN_JSC_(threshold\w+|numberOfGCMarkers)|PROA_E2E_\w+)$/;
 
 export const fixedEnvironment = {
   HOME: join(tmpdir(), `proa-test-home-${crypto.randomUUID()}`), // no contexts, no demo and no credentials
