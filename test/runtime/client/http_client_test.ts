@@ -21,7 +21,7 @@ function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
 }
 
 /** A client whose clock jumps to `leftMs` before its deadline once `node` has received three requests. */
-function clientEndingAfter(node, { endpoints, leftMs }): HttpClient {
+function clientEndingAfter(node, { endpoints = [node.endpoint], leftMs = 0 } = {}): HttpClient {
   const deadline = performance.now() + 60_000;
   let skippedMs = 0;
   const now = () => {
@@ -135,7 +135,7 @@ describe("a read", () => {
   test("ignores a server that is not a proa node", async () => {
     await withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
       expect((await client([stranger.endpoint, node.endpoint]).read(get)).endpoint).toBe(node.endpoint);
-      const error = await failure(client([stranger.endpoint], 200).read(get));
+      const error = await failure(clientEndingAfter(stranger).read(get));
       expect(error.tried).toEqual([`${stranger.endpoint}: not a proa node`]);
     });
   });
@@ -190,8 +190,7 @@ describe("a write", () => {
       body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
     }));
     await withServers([unready], async (node) => {
-      const ms = await enoughTime(300, () => fetch(`http://${node.endpoint}/readyz`));
-      const error = await failure(client([node.endpoint], ms).write(put));
+      const error = await failure(clientEndingAfter(node).write(put));
       expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
       expect(error.message).toBe("Cannot put a: no leader is known");
       expect(node.requests.every((request) => request === "GET /readyz")).toBe(true);
