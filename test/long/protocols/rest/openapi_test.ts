@@ -15,26 +15,26 @@ import { until } from "../../../helpers/until.ts";
 const json = (value: unknown): { readonly body: string } => ({ body: JSON.stringify(value) });
 const quick = { headers: { "x-proa-timeout-ms": "60" } };
 
-test("real responses match the OpenAPI document and cover everything in it", async () => {
-  const served: DescribedApi[] = [];
-  await withSingleNode({ level: 0 }, async (single) => {
-    const api = new DescribedApi(await documentOf(single));
-    served.push(api);
-    await askOne(api, single);
-  });
-  const [api] = served;
-  if (api === undefined) throw new Error("there is no document");
-  await withSingleNode((single) => askJoin(api, single));
-  await inVirtualTime((scene) => askMaintenance(api, scene));
-  await askDuringAlarm(api);
-  await inVirtualTime({ level: 0, joiners: 1 }, (scene) => askThree(api, scene));
-  await inVirtualTime({ level: 0, joiners: 1 }, ({ cluster }) => askWithoutMajority(api, cluster));
+/** Collects the responses of all tests of this file. The last test compares them with the document. */
+let api: DescribedApi;
+const withJoiner = { level: 0, joiners: 1 } as const;
+
+test("a single node gives the documented statuses", () =>
+  withSingleNode({ level: 0 }, async (single) => askOne((api = new DescribedApi(await documentOf(single))), single)));
+test("the join routes give the documented statuses", () => withSingleNode((single) => askJoin(api, single)));
+test("maintenance gives the documented statuses", () => inVirtualTime((scene) => askMaintenance(api, scene)));
+test("an alarm gives the documented statuses", () => askDuringAlarm(api));
+test("three nodes give the documented statuses", () => inVirtualTime(withJoiner, (scene) => askThree(api, scene)));
+test("a minority gives the documented statuses", () =>
+  inVirtualTime(withJoiner, ({ cluster }) => askWithoutMajority(api, cluster)));
+
+test("real responses match the OpenAPI document and cover everything in it", () => {
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
   // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
   const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service/;
   expect(api.unseen().filter((missing) => !elsewhere.test(missing))).toEqual([]);
-}, 60_000);
+});
 
 async function documentOf({ url }: TestNode): Promise<Schema> {
   const response = await fetch(`${url}/v1/openapi.json`);
