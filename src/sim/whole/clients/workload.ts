@@ -86,7 +86,7 @@ export class Workload {
       this.repeat(pauseMs / pick(random, [1, 1, 5]), async () => caller.session.onError(await caller.call(call)));
     }
     if (cluster.plan.faults.has("backup-target")) this.repeat(8000, () => operator.restartBackups());
-    cluster.onListening = (host) => this.isOperating && cluster.spawn(this.callAtStart(host));
+    cluster.onListening = (host) => this.isOperating && this.run(this.callAtStart(host));
   }
 
   /** Lets the operator make one kind of change again and again. */
@@ -230,7 +230,7 @@ export class Workload {
     this.operations.push(loop().catch((error: unknown) => cluster.fail(error)));
   }
 
-  private run(task: Promise<void>): void {
+  private run(task: Promise<unknown>): void {
     this.running++;
     this.cluster.spawn(task.then(() => this.running--));
   }
