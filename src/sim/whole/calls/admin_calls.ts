@@ -29,6 +29,8 @@ const schemas = new Map(Object.entries(responses));
 export const adminRouteCalls = {
   "GET /v1/events": (draw) =>
     plainRoute(draw, "GET /v1/events", { query: { follow: false, last: 2, kinds: "election" } }),
+  // A node that has not caught up serves its status under the policy that it has.
+  "GET /api/status": (draw) => ({ ...plainRoute(draw, "GET /api/status"), host: undefined }),
   "GET /v1/backup": (draw) => ({ ...plainRoute(draw, "GET /v1/backup"), isStale: true }),
   "GET /v1/settings": (draw) => ({
     ...plainRoute(draw, "GET /v1/settings"),

@@ -329,7 +329,17 @@ function expectOperation(root: RequestOp): Pick<Call, "needs" | "expect" | "tole
     return oneOf({ ...responseOf(root)[1], header: { revision: store.revision } }, ...readFailures);
   };
   // A range that exceeds a page is read after the transaction, when its revision may be compacted.
-  return { expect, needs: needsOf(root), tolerates: root.request_txn === null ? [] : ["FORBIDDEN", "OUTCOME_UNKNOWN"] };
+  const tolerates = root.request_txn === null ? [] : (["FORBIDDEN", "OUTCOME_UNKNOWN"] as const);
+  // An old revision may be compacted after the branch was chosen, when the other branch would already run.
+  return {
+    expect,
+    needs: needsOf(root),
+    tolerates: namesRevision(root) ? [...tolerates, "PRECONDITION_FAILED"] : tolerates,
+  };
+}
+
+function namesRevision({ request_range: range, request_txn: txn }: RequestOp): boolean {
+  return txn === null ? (range?.revision ?? 0) > 0 : [...txn.success, ...txn.failure].some(namesRevision);
 }
 
 function rangeResponse(request: RangeRequest, found: readonly FoundKey[]): object {
