@@ -1,4 +1,5 @@
 /** One incarnation of a node, from start to crash: a real node on a simulated machine, checked after each turn. */
+import { checkRestoredStore } from "../checks/restored_store.ts";
 import { textOf } from "../../events/mod.ts";
 import type { Random } from "../../lib/random.ts";
 import type { Node, NodeLimits } from "../../store/groups/mod.ts";
@@ -157,7 +158,10 @@ export class Incarnation {
         watched.times.onApplied(entry, store);
       },
       onLoading: () => this.options.onLoading(),
-      onRestored: (index, stateHash) => watched.safety.applied.onRestored(index, stateHash),
+      onRestored: (index, stateHash) => {
+        watched.safety.applied.onRestored(index, stateHash);
+        if (index <= watched.reference.appliedIndex) checkRestoredStore(store, watched.reference);
+      },
     });
     return store;
   }
