@@ -3,6 +3,7 @@ import process from "node:process";
 import type { WholeCluster } from "./whole_cluster.ts";
 import { eventLoop } from "../../../lib/event_loop.ts";
 import { interceptErrors } from "../../../net/http/failure_boundary.ts";
+import { streamOf } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 
 /** A run with more events than this is considered never to end. */
@@ -20,6 +21,8 @@ export async function runInVirtualTime(cluster: WholeCluster, body: () => Promis
   await realTurn();
   const real = { ...eventLoop };
   Object.assign(eventLoop, { now: () => 0, defer: (callback: () => void) => queueMicrotask(callback) });
+  const [realRandom, random] = [Math.random, streamOf(cluster.plan.seed, "Math.random")];
+  Math.random = () => random.next();
   const fail = (error: unknown): void => cluster.fail(error);
   const stopIntercepting = interceptErrors(fail);
   process.on("unhandledRejection", fail);
@@ -43,6 +46,7 @@ export async function runInVirtualTime(cluster: WholeCluster, body: () => Promis
     queueMicrotask(requestStep);
   });
   Object.assign(eventLoop, real);
+  Math.random = realRandom;
   await realTurn(); // unhandled rejections are reported now
   process.off("unhandledRejection", fail);
   stopIntercepting();
