@@ -96,7 +96,11 @@ export function wholeFaults(
           host.wakeUp();
         });
       };
-      strike(context, (host) => cluster.up.some(({ isAsleep }) => isAsleep) || freeze(cluster.leader ?? host, 50));
+      strike(
+        context,
+        (host) => cluster.up.some(({ isAsleep }) => isAsleep) || freeze(host, 50),
+        () => cluster.leader ?? cluster.victim(random),
+      );
     },
     // One replica gets no entries, as behind a backlog, but keeps its leader. The other replicas of its node stay current.
     lags: (context) => {
@@ -131,10 +135,19 @@ export function wholeFaults(
   };
 }
 
-/** A run is short, so one strike is certain. */
-function strike(context: Context, hit: (host: Host) => void): void {
+/** A run is short, so one strike is certain. Half of the strikes hit a node that has just received calls. */
+function strike(
+  context: Context,
+  hit: (host: Host) => void,
+  choose = () => context.cluster.victim(context.random),
+): void {
   const { cluster, random } = context;
-  const once = (): void => hit(cluster.victim(random));
+  const once = (): void => {
+    const host = choose();
+    if (happens(random, 0.5)) return hit(host);
+    cluster.beforeFault(host);
+    context.after(between(random, 1, 6) * cluster.plan.delayMs, () => cluster.hosts.includes(host) && hit(host));
+  };
   context.after(between(random, 0, cluster.plan.faultsMs / 2), once);
   context.repeat(1.5 * meanIntervalMs(context), once);
 }

@@ -1,11 +1,11 @@
 /** Draws the clients of a run, starts and stops them, and checks what they have at the end. */
 import type { Random } from "../../../lib/random.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { happens, pick, streamOf, waitMs } from "../../run/random_draws.ts";
+import { between, happens, pick, streamOf, waitMs } from "../../run/random_draws.ts";
 import { check } from "../../run/violation.ts";
 import type { Host } from "../../world/host.ts";
 import { adminRouteCalls, drawAdminCall } from "../calls/admin_calls.ts";
-import { Draws, type Mix } from "../calls/draws.ts";
+import { type CallDraw, Draws, type Mix } from "../calls/draws.ts";
 import { recoveryMs } from "../checks/availability.ts";
 import { checkEffects } from "../checks/effects.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
@@ -25,6 +25,7 @@ const backupMsMax = 90_000;
 export class Workload {
   readonly operator: Operator;
   private readonly random: Random;
+  private readonly keyClients: { readonly caller: Caller; readonly repertoire: readonly CallDraw[] }[] = [];
   private readonly watchers: (Watcher | Follower)[] = [];
   private readonly operations: Promise<void>[] = [];
   private readonly operationsEnd = Promise.withResolvers<undefined>();
@@ -46,7 +47,9 @@ export class Workload {
     for (let number = 1; number <= cluster.plan.clients; number++) {
       const protocol = happens(random, 0.4) ? favorite : pick(random, protocolNames);
       const caller = this.newCaller(`client ${number}`, protocols[protocol].options);
-      this.run(caller.run(drawRepertoire(caller.session, protocol, mix), cluster.plan.pauseMs, () => this.isOver));
+      const repertoire = drawRepertoire(caller.session, protocol, mix);
+      this.keyClients.push({ caller, repertoire });
+      this.run(caller.run(repertoire, cluster.plan.pauseMs, () => this.isOver));
     }
     for (const kind of watcherKinds.filter(() => happens(random, 0.3)))
       this.watch(new Watcher(this.newSession(`${kind} watcher`, protocols[kind].options), mix, kind));
@@ -87,6 +90,7 @@ export class Workload {
     }
     if (cluster.plan.faults.has("backup-target")) this.repeat(8000, () => operator.restartBackups());
     cluster.onListening = (host) => this.isOperating && this.run(this.callAtStart(host));
+    cluster.beforeFault = (host) => this.isOperating && this.run(this.callBeforeFault(host));
   }
 
   /** Lets the operator make one kind of change again and again. */
@@ -190,6 +194,16 @@ export class Workload {
     const protocol: ProtocolName = caller.session.speaksEtcd && happens(random, 0.5) ? "etcd" : "rest";
     const calls = happens(random, 0.3) ? [drawAdminCall] : Object.values(protocols[protocol].calls);
     return Promise.all([1, 2, 3].map(() => caller.call(pick(random, calls), host)));
+  }
+
+  /** These calls are still in progress when a fault hits their node. */
+  private callBeforeFault(host: Host): Promise<unknown> {
+    const { random } = this;
+    const calls = this.keyClients.map(async ({ caller, repertoire }) => {
+      await caller.session.sleep(between(random, 0, 4 * this.cluster.plan.delayMs));
+      await caller.call(pick(random, repertoire), host);
+    });
+    return Promise.all(calls);
   }
 
   private follow(viewOf: (session: Session) => View, options: Partial<SessionOptions>): void {

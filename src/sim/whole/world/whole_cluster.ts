@@ -56,6 +56,8 @@ export class WholeCluster extends Cluster {
   checksRetention = false;
   /** Called when a node has opened its ports. */
   onListening: (host: Host) => void = () => undefined;
+  /** Called shortly before some of the faults of a node. */
+  beforeFault: (host: Host) => void = () => undefined;
   /** Called with each scheduled backup. */
   onBackup: (name: string, bytes: Uint8Array) => void = () => undefined;
   private readonly states = new Map<Host, MachineState>();
