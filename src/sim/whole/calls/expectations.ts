@@ -80,3 +80,19 @@ export function remainingOf({ session, startedAt }: Draws, lease: Lease, unitMs 
     : Infinity;
   return (actual) => (actual + 1) * unitMs >= least && actual * unitMs <= Math.min(most, lease.ttlMs + 1);
 }
+
+/** The read of a lease with a page of its keys. `formOf` gets no lease if it has ended. */
+export function expectLease(
+  { id, limit, start }: { readonly id: number; readonly limit: number | undefined; readonly start: string },
+  formOf: (lease: Lease | undefined, keys: ReturnType<typeof pageOf<string>>, store: ReferenceStore) => unknown,
+): Expectation {
+  const keysIn = (store: ReferenceStore) =>
+    pageOf(
+      store.keysOn(id).filter((key) => key >= start),
+      limit,
+    );
+  return {
+    needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
+    expect: (store) => formOf(store.leases.get(id), keysIn(store), store),
+  };
+}

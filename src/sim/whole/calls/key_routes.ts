@@ -11,7 +11,15 @@ import { type FoundKey, type KeyVersion, valueBytes } from "../../workload/versi
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "./draws.ts";
-import { type Expectation, expectCommand, expectHistory, expectRead, pageOf, remainingOf } from "./expectations.ts";
+import {
+  type Expectation,
+  expectCommand,
+  expectHistory,
+  expectLease,
+  expectRead,
+  pageOf,
+  remainingOf,
+} from "./expectations.ts";
 import { type RouteArguments, keyFields, keyParameters, routeCall } from "./http.ts";
 
 export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET /v1/watch">, CallDraw>> = {
@@ -129,19 +137,12 @@ export const keyRouteCalls: Readonly<Record<Exclude<keyof typeof keyRoutes, "GET
   },
   "GET /v1/leases/{id}"(draw) {
     const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
-    const keysIn = (store: ReferenceStore) =>
-      pageOf(
-        store.keysOn(id).filter((key) => key >= start),
-        limit,
-      );
     return {
       ...routeCall(draw, "GET /v1/leases/{id}", { name: id, query: { limit, start } }),
-      needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
-      expect(store) {
-        const [lease, { page, last }] = [store.leases.get(id), keysIn(store)];
+      ...expectLease({ id, limit, start }, (lease, { page, last }, store) => {
         if (lease === undefined) return { error: "LEASE_NOT_FOUND" };
         return { ...leaseJson(draw, store, lease), keys: page.map((key) => keyFields({ key })), ...cursorJson(last) };
-      },
+      }),
     };
   },
   "GET /v1/history"(draw) {

@@ -14,7 +14,15 @@ import { type KeyVersion, valueBytes } from "../../workload/versions.ts";
 import { anyUser, mayRun } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import type { CallDraw, Draws } from "./draws.ts";
-import { type Expectation, expectCommand, expectHistory, expectRead, pageOf, remainingOf } from "./expectations.ts";
+import {
+  type Expectation,
+  expectCommand,
+  expectHistory,
+  expectLease,
+  expectRead,
+  pageOf,
+  remainingOf,
+} from "./expectations.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
 import { oneOf } from "../checks/matches.ts";
 
@@ -194,24 +202,17 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
   },
   "lease.timeToLive"(draw) {
     const [id, limit, start] = [draw.lease(), draw.limit(), draw.chance(0.3) ? draw.key() : ""];
-    const keysIn = (store: ReferenceStore) =>
-      pageOf(
-        store.keysOn(id).filter((key) => key >= start),
-        limit,
-      );
     return {
       input: { id, limit, start },
       send: (client, limits) => client.lease.timeToLive(id, { ...limits, limit, start: keyBytes(start) }),
-      needs: (user, store) => keysIn(store).page.every((key) => user.may("read", { key })),
-      expect(store) {
-        const [lease, { page, last }] = [store.leases.get(id), keysIn(store)];
+      ...expectLease({ id, limit, start }, (lease, { page, last }, store) => {
         if (lease === undefined) return null;
         return {
           lease: leaseOf(draw, store, lease),
           keys: page.map(keyBytes),
           next: last === undefined ? null : keyBytes(`${last}\0`),
         };
-      },
+      }),
     };
   },
   "lease.list"(draw) {
