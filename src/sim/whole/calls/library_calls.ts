@@ -22,6 +22,7 @@ import {
   expectRead,
   pageOf,
   remainingOf,
+  unreadable,
 } from "./expectations.ts";
 import { KeyValue } from "../../../client/keys/key_value.ts";
 import { oneOf } from "../checks/matches.ts";
@@ -158,6 +159,20 @@ const methods: Readonly<Record<string, (draw: Draws) => LibraryCall>> = {
         if (status === "ok") return [{ outcome: before === undefined ? "deleted" : "restored" }];
         return [{ outcome: oneOf("unchanged", status === "leaseNotFound" ? "lease_expired" : "conflict") }];
       },
+    };
+  },
+  // The watchers make the other watches.
+  "watch of a future revision"(draw) {
+    const [key, from] = [draw.key(), draw.store.revision + 1_000_000];
+    return {
+      input: { key, from },
+      send(client) {
+        const abort = new AbortController();
+        draw.session.cluster.timeline.after(3000, () => abort.abort(new ProaError("STOPPING", "the watch was closed")));
+        return client.watch({ key: keyBytes(key) }, { from, signal: abort.signal }).next();
+      },
+      needs: (user) => user.may("read", { key }),
+      expect: (store) => unreadable(store, from),
     };
   },
   history(draw) {
