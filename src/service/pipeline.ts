@@ -119,9 +119,9 @@ export class Pipeline {
       if (late?.code === "UNAUTHORIZED") return this.refreshOrDeny(attempt, late);
       if (bound === null || outcome.kind === "failed") return attempt.done(this.complete(request, rules, outcome));
       const body = checkReceipts(outcome.body, bound, () => this.rightsOf(request).mayReadAll);
-      if (body === null) mark("request id: reused for another request");
-      if (body === null) this.fail(attempt, reusedError());
-      else attempt.done(this.complete(request, rules, { ...outcome, body }));
+      if (body !== null) return attempt.done(this.complete(request, rules, { ...outcome, body }));
+      mark("request id: reused for another request");
+      this.fail(attempt, reusedError());
     });
   }
 

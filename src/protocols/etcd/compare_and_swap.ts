@@ -48,8 +48,10 @@ export async function runSwap(store: StoreAccess, { put, ifRevision, readsOnConf
     if (!readsOnConflict) return { revision: result.revision, succeeded: false, responses: [] };
     // The put changed nothing, so the transaction takes effect at this read, provided that the condition still fails.
     const { revision, state } = await readKey(store, key);
-    if ((state?.modRevision ?? 0) === ifRevision) mark("etcd: condition holds again after a conflict");
-    if ((state?.modRevision ?? 0) === ifRevision) continue;
+    if ((state?.modRevision ?? 0) === ifRevision) {
+      mark("etcd: condition holds again after a conflict");
+      continue;
+    }
     const kvs = state === null ? [] : [keyValueOf(key, state)];
     const range = { header: { revision }, kvs, more: false, count: kvs.length };
     return { revision, succeeded: false, responses: [{ response_range: range }] };
