@@ -89,6 +89,7 @@ export type ErrorCode = keyof typeof exitOfCode;
 /** Causes that a program can tell apart within one code. Code branches on these, never on a message. */
 export const errorReasons = [
   "address_taken",
+  "auth_disabled",
   "backups_encrypted",
   "certificate_revoked",
   "duplicate_key",

@@ -118,6 +118,7 @@ export function statusOfError(error: unknown, user?: Caller): GrpcStatus | null 
   if (!(error instanceof ProaError)) return null;
   const name = namesOfCodes[error.code];
   if (name !== undefined) return etcdError(name);
+  if (error.reason === "auth_disabled") return etcdError("authNotEnabled");
   if (error.code === "FORBIDDEN") return etcdError("permissionDenied");
   if (error.code === "UPGRADE_NEEDED")
     return { code: grpcCodes.failedPrecondition, message: `etcdserver: ${error.message}` };

@@ -66,7 +66,11 @@ export const signIn = operation<
     await access.catchUp();
     await access.identify(caller);
     if (access.rules.enabled && access.authorizeNeed(caller, "user") !== null) await access.renew(caller);
-    if (!access.rules.enabled) throw invalidRequest("sign in", "authentication is not enabled", "no token is needed");
+    if (!access.rules.enabled)
+      throw new ProaError("INVALID_REQUEST", "Cannot sign in: authentication is not enabled", {
+        reason: "auth_disabled",
+        hint: "no token is needed",
+      });
     const denial = access.authorizeNeed(caller, "user");
     const user = caller.user === name ? access.rules.users.get(name) : undefined;
     if (denial !== null || user === undefined) throw deny({ ...call, caller }, denial ?? wrongPassword());
