@@ -95,6 +95,16 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/protocols/etcd/lease_service.ts", find: "remaining.has(granted)", replace: "true" },
     { file: raceTests, title: "etcd reads in several steps" },
   ),
+  regression(
+    "an etcd snapshot lacks acknowledged writes",
+    { file: "src/protocols/etcd/snapshot_stream.ts", find: "await catchUpReplicas(callOf(context));", replace: "" },
+    { file: raceTests, title: "an etcd snapshot from a deposed leader" },
+  ),
+  regression(
+    "an etcd login fails when authentication ends",
+    { file: "src/protocols/etcd/errors.ts", find: 'error.reason === "auth_disabled"', replace: "false" },
+    { file: raceTests, title: "an etcd login that overlaps" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -21,6 +21,21 @@ test("a read and a watch with a password continue when users are enabled", () =>
     expect([(await read).status, (await change).value.revision]).toEqual([200, 2]);
   }));
 
+test("an etcd login that overlaps the end of authentication gets the error that clients ignore", () =>
+  inVirtualTime(async ({ world, client, follower, newSession }) => {
+    await client.admin.addUser(root);
+    const [{ admin }, results] = [newSession({ user: "root" }).library, new Set()];
+    for (let delayMs = 0; delayMs < 20; delayMs += 2) {
+      await admin.addUser({ name: `user${delayMs}`, password: "secret" });
+      await admin.setAuth(true);
+      const disabled = world.sleep(delayMs).then(() => admin.setAuth(false));
+      const body = JSON.stringify({ name: `user${delayMs}`, password: "secret" });
+      results.add((await send(`http://n${follower.id}:3`, "POST /v3/auth/authenticate", { body })).answer.message);
+      await disabled;
+    }
+    expect(results).toEqual(new Set(["etcdserver: authentication is not enabled", undefined]));
+  }));
+
 test("a forwarded operation with a password survives a new token secret", () =>
   inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
     await client.admin.addUser(root);
@@ -68,23 +83,31 @@ test("a query may escape any character", () =>
     expect((await client.get("%41")).text).toBe("v");
   }));
 
-test("a backup from a deposed leader has the writes of its successor", () =>
-  inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
-    cluster.pause(leader.id);
-    await cluster.isolate(leader.id);
-    await send((await cluster.agreedLeader([follower.id, other.id])).url, "PUT /v1/kv/k", { body: "acknowledged" });
-    const backup = send(leader.url, "GET /v1/snapshot");
-    await world.sleep(20);
-    cluster.resume(leader.id);
-    // It hears of its successor while its read waits, but cannot ask for entries.
-    cluster.heal();
-    cluster.cut(cluster.ids.map((to) => ({ from: leader.id, to })));
-    world.stateOf(leader).laggingGroup = 0;
-    await world.sleep(500);
-    world.stateOf(leader).laggingGroup = undefined;
-    cluster.heal();
-    expect((await backup).answer.text).toContain("acknowledged");
-  }));
+for (const kind of ["a backup from a deposed leader", "an etcd snapshot from a deposed leader"])
+  test(`${kind} has the writes of its successor`, () =>
+    inVirtualTime(async ({ cluster, world, leader, follower, other }) => {
+      cluster.pause(leader.id);
+      await cluster.isolate(leader.id);
+      await send((await cluster.agreedLeader([follower.id, other.id])).url, "PUT /v1/kv/k", { body: "acknowledged" });
+      const blobsOf = async (response) =>
+        (await response.text())
+          .match(/(?<="blob":")[^"]+/g)
+          .map(atob)
+          .join("");
+      const backup = kind.includes("backup")
+        ? send(leader.url, "GET /v1/snapshot").then(({ answer }) => answer.text)
+        : fetch(`http://n${leader.id}:3/v3/maintenance/snapshot`, { method: "POST", body: "{}" }).then(blobsOf);
+      await world.sleep(20);
+      cluster.resume(leader.id);
+      // It hears of its successor while its read waits, but cannot ask for entries.
+      cluster.heal();
+      cluster.cut(cluster.ids.map((to) => ({ from: leader.id, to })));
+      world.stateOf(leader).laggingGroup = 0;
+      await world.sleep(500);
+      world.stateOf(leader).laggingGroup = undefined;
+      cluster.heal();
+      expect(await backup).toContain("acknowledged");
+    }));
 
 test("all pages of the initial state of an HTTP watch have one revision", () =>
   inVirtualTime(async ({ client, follower }) => {

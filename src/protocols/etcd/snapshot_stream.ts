@@ -6,7 +6,7 @@ import type { SnapshotResponse } from "./proto/cluster_messages.ts";
 import { ensureRoot } from "./permission.ts";
 import { EtcdError } from "./errors.ts";
 import { grpcCodes } from "../../net/http2/mod.ts";
-import { tryToCatchUp } from "./catch_up.ts";
+import { type Call, awaitApplied, remainingMs } from "../../service/call.ts";
 import { openBackup } from "../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../service/cluster/snapshots.ts";
 import { etcdClusterVersion } from "./settings.ts";
@@ -14,6 +14,8 @@ import { recipientsIn } from "../../service/backup/schedule.ts";
 import { sectorBytes, paddingAfter, fillerAfter } from "../../storage/padded_snapshot.ts";
 import { noBytes } from "./key_values.ts";
 import { encrypt } from "../../service/backup/encryption.ts";
+
+const catchUpMsMax = 2000;
 
 export async function* snapshotParts(
   _: unknown,
@@ -23,8 +25,7 @@ export async function* snapshotParts(
   const { node, group, space } = context.service;
   if (!node.hosts(group))
     throw new EtcdError(grpcCodes.unavailable, `etcdserver: this node does not host the space ${space}`);
-  // As in etcd, a snapshot is the state that this member has applied, and needs no quorum.
-  if (node.view(group).revision < context.store.acknowledged.revision) await tryToCatchUp(callOf(context));
+  await catchUpReplicas(callOf(context));
   const snapshot = await (group === 0 ? openBackup : openSnapshot)(callOf(context), "stale");
   const hash = createHash("sha256");
   let sentBytes = 0;
@@ -37,6 +38,15 @@ export async function* snapshotParts(
   const isPadded = sentBytes % sectorBytes === 32; // an encrypted backup, or one of several spaces, already ends as etcdctl expects
   if (!isPadded) yield part(paddingAfter(sentBytes));
   yield { blob: isPadded ? noBytes : hash.digest(), remaining_bytes: 0, version: etcdClusterVersion };
+}
+
+/** As in etcd, a snapshot needs no quorum. A replica that cannot catch up in time is therefore saved as it is. */
+async function catchUpReplicas(call: Call): Promise<void> {
+  const { context } = call;
+  const deadline = context.clock.now() + Math.min(catchUpMsMax, remainingMs(call) / 2);
+  const others = context.group === 0 ? context.node.spaces.list.filter(({ id }) => context.node.hosts(id)) : [];
+  const replicas = [context, ...others.map(({ name, id }) => ({ ...context, space: name, group: id }))];
+  await Promise.allSettled(replicas.map((replica) => awaitApplied({ ...call, context: replica, deadline })));
 }
 
 /** Nothing may follow an encrypted file, so its contents are filled up to the length that etcdctl expects. */

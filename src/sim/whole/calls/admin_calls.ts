@@ -185,7 +185,7 @@ const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
     const { id } = hasFault(draw, "transfers") ? draw.of(draw.session.cluster.hosts) : draw.host;
     return plainMethod(draw, "Maintenance/MoveLeader", { targetID: id });
   },
-  // As in etcd, the snapshot is that of one node.
+  // As in etcd, a node that cannot reach a quorum saves its own state.
   "Maintenance/Snapshot"(draw) {
     const { space, cluster } = draw.session;
     const call = etcdStreamCall(draw, "Maintenance/Snapshot", [{}]);
@@ -195,7 +195,7 @@ const etcdAdminCalls: Readonly<Record<string, CallDraw>> = {
       );
       checkBackup(cluster.ledger, file, {
         space: space === defaultSpace ? null : space,
-        floors: new Map(),
+        floors: new Map([...floorsBefore(cluster.ledger, draw.startedAt)].filter(([name]) => cluster.isCalm(name))),
         missing: null,
       });
     };
