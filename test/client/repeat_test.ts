@@ -116,6 +116,13 @@ test("mutating a buffer after aborting its call does not change the retried requ
   );
 });
 
+test("a write with an unknown outcome stays unknown if its retry is denied", async () => {
+  const deny: Behaviour = (socket, request) =>
+    answerWith(socket, request, "notApplied", new ProaError("FORBIDDEN", "Cannot write"));
+  for (const loss of [cut, tellUnknown])
+    await withStub(first(loss, deny), (client) => expect(client.put("a", "1")).rejects.toThrow(UnknownOutcomeError));
+});
+
 test("aborted calls are not retried after a rejection, and the remaining calls get a new id", () => {
   let refuseIt = (): void => undefined;
   const later: Behaviour = (socket, request) => {

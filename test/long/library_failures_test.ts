@@ -21,7 +21,8 @@ test("follow reloads after a restore, although the new cluster has passed its re
       await client.put("app/a", "good");
       await proa("snapshot", "save", backup, "-e", service, "--timeout", "30s");
       await client.put("app/a", "bad");
-      expect([...(await maps.next()).value]).toEqual([["a", "bad"]]);
+      await client.put("app/lost", "bad");
+      expect(Object.fromEntries((await maps.next()).value)).toEqual({ a: "bad", lost: "bad" });
     }
     await proa("snapshot", "restore", backup, "--id", "1", "--servers", servers, "--data", data);
     {

@@ -126,7 +126,8 @@ test("an election has one leader, which can proclaim and resign", () =>
     const types = [ProclaimRequest, ProclaimResponse] as const;
     await client.call("v3electionpb.Election/Proclaim", types, { leader: first.leader, value: bytes("ada again") });
     expect(text((await observed.next()).kv?.value)).toBe("ada again");
-    expect(text((await leader()).kv?.value)).toBe("ada again");
+    const { value, lease } = (await leader()).kv;
+    expect([text(value), lease]).toEqual(["ada again", first.leader.lease]);
     await client.call("v3electionpb.Election/Resign", [ResignRequest, ResignResponse], { leader: first.leader });
     await second;
     expect(text((await observed.next()).kv?.value)).toBe("ben");

@@ -28,6 +28,16 @@ test("a request with an Idempotency-Key is applied once, and retries get the sam
       const put = await send(`${applied}-mine.3`, "POST", "/v1/txn", txn);
       expect(await put.json()).toEqual({ succeeded: true, revision: 5, results: [{ op: "put", mod_revision: 5 }] });
     }
+    for (const [at, [method, path, body]] of [
+      ["PUT", "/v1/kv?key=l", "v"],
+      ["DELETE", "/v1/kv?prefix=l"],
+      ["POST", "/v1/leases", '{"ttl":"1m"}'],
+      ["DELETE", "/v1/leases/1"],
+    ].entries()) {
+      const attempt = () => send(`${applied}-other${at}`, method, path, body);
+      const [first, retry] = [await attempt(), await attempt()];
+      expect([path, retry.status, await retry.json()]).toEqual([path, 200, await first.json()]);
+    }
     const malformed = await send("something", "PUT", "/v1/kv/k", "x");
     expect([malformed.status, (await errorOf(malformed))["code"]]).toEqual([400, "INVALID_REQUEST"]);
     expect((await send("999999-a", "PUT", "/v1/kv/k", "x")).status).toBe(400);
