@@ -9,7 +9,7 @@ test("whole nodes survive all faults at once, and a seed replays exactly", async
   expect(first.failure).toBe(null);
   expect(first.requests.applied).toBeGreaterThan(0);
   expect(first.unreached).toContain("etcd Maintenance/Downgrade (not simulated: it always fails)");
-  expect(first.unreached).not.toContain("command put");
+  expect(first.unreached).not.toContain("log command put");
   expect(await runInMode(1, overrides, (line) => lines.push(line))).toEqual(first);
   expect(lines.filter((line) => line.includes("fault: ")).length).toBeGreaterThan(3);
 });

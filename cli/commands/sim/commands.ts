@@ -12,7 +12,7 @@ const sim = command({
     "Runs the real node code in virtual time. Each seed selects a mix of faults, nodes, clients and limits. A run " +
     "injects faults, lets the cluster recover, and checks that no invariant was violated. The same seed always " +
     "gives the same run. Exits with 7 if a run fails, and prints how to reproduce it. No new run starts after " +
-    "--timeout.",
+    "--timeout. With --whole, it also reports the calls and the marked rare branches of the code that no run reached.",
   args: {},
   options: {
     seed: option("number", integer(0, seedMax), "run this seed"),

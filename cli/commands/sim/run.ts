@@ -54,6 +54,8 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
     printedAt = performance.now();
     output.note(`${total.seeds} of ${count} seeds, ${total.failures.length} failed`);
   }
+  const skipped = range.last - range.first + 1 - total.seeds;
+  if (skipped > 0 && end.isReached() && !end.isSignalled) output.note(`seeds not run before --timeout: ${skipped}`);
   total.failures.sort((a, b) => a.seed - b.seed);
   const [first] = total.failures;
   const failingRun =
@@ -158,6 +160,7 @@ function faultNamed(word: string, isWhole: boolean): FaultName {
     : [faultNames, wholeFaultNames];
   const name = names.find((known) => known === word);
   if (name !== undefined) return name;
+  if (word === "none") throw usageError("sim", "--faults none cannot be combined with other faults");
   const reason = others.includes(word)
     ? `that fault runs only ${isWhole ? "without" : "with"} --whole`
     : "there is no such fault";
@@ -180,7 +183,8 @@ function summaryText({ seeds, failures, smaller, virtual_hours, events, wall_s }
 }
 
 function unreachedText(names: readonly string[]): string {
-  if (names.length > unreachedLinesMax) return `${names.length} calls and marks were not reached; --json lists them`;
+  if (names.length > unreachedLinesMax)
+    return `${names.length} calls and marked branches were not reached; run more seeds, or list them with --json`;
   return ["not reached:", ...names].join("\n  ");
 }
 

@@ -13,6 +13,7 @@ export type Faults<World = Cluster> = Partial<Record<FaultName, Fault<World>>>;
 /** The context passed to a fault. */
 export interface FaultContext<World = Cluster> {
   readonly cluster: World;
+  readonly name: string;
   /** The fault's own random stream, unaffected by other faults. */
   readonly random: Random;
   /** Above 0, at most 1. */

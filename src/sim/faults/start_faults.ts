@@ -74,6 +74,7 @@ export function runFaults<World extends Pick<Cluster, "timeline" | "trace">>(
     };
     fault({
       cluster,
+      name,
       random,
       strength,
       timeoutMs: plan.timeoutMs,

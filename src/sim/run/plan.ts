@@ -169,7 +169,7 @@ export function describePlan(plan: Plan): string {
   const { nodes, joiners, clients, keys, faultsMs, limits, datagrams } = plan;
   const transportText = datagrams === null ? "" : `datagrams of ${datagrams.path.mtu} bytes, `;
   return (
-    `${nodes} ${plan.isWhole ? "whole " : ""}nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText} ${Math.round(faultsMs)} ms of ` +
+    `${nodes} ${plan.isWhole ? "whole " : ""}nodes${joiners === 0 ? "" : ` and ${joiners} to join`}, ${clients} clients, ${keys.length} keys, ${transportText}${Math.round(faultsMs)} ms of ` +
     `${faults.length === 0 ? "no faults" : faults.join(", ")}; election timeout ${limits.electionTimeoutMs} ms`
   );
 }

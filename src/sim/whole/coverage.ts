@@ -20,7 +20,7 @@ const routes = routesWith();
 export class Coverage {
   private readonly reached = new Set<string>();
 
-  add(kind: "etcd" | "command" | "mark", name: string): void {
+  add(kind: "etcd" | "log command" | "mark", name: string): void {
     this.reached.add(`${kind} ${name}`);
   }
 
@@ -40,7 +40,7 @@ export class Coverage {
       ]),
       ...Array.from(etcdMethods, (name) => `etcd ${name}`),
       // A query is only a part of a transaction.
-      ...commandKinds.flatMap((kind) => (kind === "query" ? [] : `command ${kind}`)),
+      ...commandKinds.flatMap((kind) => (kind === "query" ? [] : `log command ${kind}`)),
       ...markNames.map((name) => `mark ${name}`),
     ];
     return all

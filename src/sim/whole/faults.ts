@@ -105,11 +105,12 @@ export function wholeFaults(
     // One replica gets no entries, as behind a backlog, but keeps its leader. The other replicas of its node stay current.
     lags: (context) => {
       const { cluster, random } = context;
-      lasting(context, () => {
-        const state = cluster.stateOf(pick(random, cluster.hosts));
+      const lag = (host: Host): (() => void) => {
+        const state = cluster.stateOf(host);
         state.laggingGroup = pick(random, [...cluster.groups.all]).group;
         return () => (state.laggingGroup = undefined);
-      });
+      };
+      lasting(context, lag, () => pick(random, cluster.hosts));
     },
     "client-pauses": (context) => {
       const { cluster, random, repeat, undoAfter } = context;
@@ -144,17 +145,29 @@ function strike(
   const { cluster, random } = context;
   const once = (): void => {
     const host = choose();
-    if (happens(random, 0.5)) return hit(host);
+    const inject = (): void => {
+      cluster.trace.note(host.id, () => `fault: ${context.name} at n${host.id}`);
+      hit(host);
+    };
+    if (happens(random, 0.5)) return inject();
     cluster.beforeFault(host);
-    context.after(between(random, 1, 6) * cluster.plan.delayMs, () => cluster.hosts.includes(host) && hit(host));
+    context.after(between(random, 1, 6) * cluster.plan.delayMs, () => cluster.hosts.includes(host) && inject());
   };
   context.after(between(random, 0, cluster.plan.faultsMs / 2), once);
   context.repeat(1.5 * meanIntervalMs(context), once);
 }
 
 /** `begin` returns the function that ends the fault. */
-function lasting(context: Context, begin: (host: Host) => () => void): void {
-  strike(context, (host) => context.undoAfter(between(context.random, 0, 8 * context.timeoutMs), begin(host)));
+function lasting(context: Context, begin: (host: Host) => () => void, choose?: () => Host): void {
+  const { cluster, name, random, timeoutMs, undoAfter } = context;
+  const hit = (host: Host): void => {
+    const end = begin(host);
+    undoAfter(between(random, 0, 8 * timeoutMs), () => {
+      cluster.trace.note(host.id, () => `fault ends: ${name} at n${host.id}`);
+      end();
+    });
+  };
+  strike(context, hit, choose);
 }
 
 function stop(cluster: WholeCluster, host: Host): void {

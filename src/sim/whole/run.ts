@@ -42,7 +42,7 @@ export async function runWholeSeed(
   await runInVirtualTime(cluster, () => runCluster(cluster));
   Object.assign(simulation, usual);
   for (const { reference } of cluster.groups.all)
-    for (const kind of reference.commandKinds) coverage.add("command", kind);
+    for (const kind of reference.commandKinds) coverage.add("log command", kind);
   const failure = cluster.failure && failureOf(cluster.failure.error);
   if (failure !== null) write?.(`failed: ${failure.message}`);
   const result = resultOf(cluster, failure, { requests: { ...cluster.calls.counters }, undecided: 0 });

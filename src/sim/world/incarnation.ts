@@ -100,7 +100,7 @@ export class Incarnation {
         wallTime: options.wallTime,
         random,
         logger: {
-          log: (_level, event, fields) => trace.note(number, () => `n${id} ${event} ${JSON.stringify(fields)}`),
+          log: (_level, event, fields = {}) => trace.note(number, () => `n${id} ${event} ${JSON.stringify(fields)}`),
         },
         newMachine: (group) => this.newMachine(group),
       },

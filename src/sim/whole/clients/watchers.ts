@@ -91,7 +91,10 @@ export class Watcher {
             : this.watchLibrary(draw, watch);
       const error = await watching.then(() => null, errorOfCall);
       timer.cancel();
-      cluster.trace.note(watch.check.from, () => `${session.name} is interrupted: ${error?.message}`);
+      cluster.trace.note(
+        watch.check.from,
+        () => `${session.name} is interrupted: ${error?.message ?? "the stream has ended"}`,
+      );
       const isWrong = ["FUTURE_REVISION", "INVALID_REQUEST", "INTERNAL"].includes(error?.code ?? "");
       const { user, token } = session.identity;
       const isWronglyDenied =
