@@ -231,9 +231,14 @@ test("a stopping node responds to every waiting request", () =>
       const stopped = lone.service.stop();
       expect(refusal(await waiting).slice(0, 3)).toEqual(["notApplied", "STOPPING", "no"]);
       await stopped;
-      cluster.kill(lone.id);
-      expect((await ask(connection, puts(["k"]))).kind).toBe("lost");
     });
+  }));
+
+test("a stopping node closes its connections", () =>
+  withSingleNode(async (single) => {
+    const { closed } = await rawSocket(single);
+    await single.service.stop();
+    expect(await closed).toBe(1001);
   }));
 
 test("a malformed frame gets an error if its id is readable, and otherwise closes the connection", () =>
