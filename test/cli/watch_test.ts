@@ -4,7 +4,6 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
-import { enoughTime } from "../helpers/enough_time.ts";
 import type { Finished } from "../helpers/run.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { until } from "../helpers/until.ts";
@@ -41,11 +40,10 @@ describe("proa kv watch", () => {
         { revision: 4, type: "put", key: "a", value: "2", create_revision: 2, mod_revision: 4, version: 2, lease: 0 },
         { revision: 5, type: "delete", key: "a", mod_revision: 5 },
       ]);
-      const ms = await enoughTime(300, async () => {
-        const only = await watch("--start", "a", "--only", "delete", "--from", "1", "--count", "1", "-q");
-        expect([only.stdout, only.stderr]).toEqual(["5\tdelete\ta\n", ""]);
-      });
-      const quiet = await watch("--prefix", "z", "--timeout", `${ms}ms`);
+      const only = await watch("--start", "a", "--only", "delete", "--from", "1", "--count", "1", "-q");
+      expect([only.stdout, only.stderr]).toEqual(["5\tdelete\ta\n", ""]);
+      // With --from, the watch sends no other request that could time out first.
+      const quiet = await watch("--prefix", "z", "--from", "1", "--timeout", "300ms");
       expect([quiet.status, quiet.stdout]).toEqual([124, ""]);
       expect((await watch("a", "--prefix", "b")).status).toBe(2);
     }));

@@ -10,6 +10,8 @@ import { connect, UnknownOutcomeError } from "../../src/mod.ts";
 import type { Client } from "../../src/mod.ts";
 import { answerWith, StubServer } from "../service/stub_server.ts";
 import type { Behaviour } from "../service/stub_server.ts";
+import { beforeFirstElection } from "../cluster/virtual_cluster.ts";
+import { rejection } from "../helpers/errors.ts";
 import { until } from "../helpers/until.ts";
 
 /** One request with an id, as it arrived. */
@@ -45,20 +47,19 @@ async function withStub(
   behaviour: Behaviour,
   use: (client: Client, asked: () => readonly Asked[]) => Promise<void>,
 ): Promise<void> {
-  const server = await StubServer.start(behaviour);
-  try {
-    using client = connect({ endpoints: [server.endpoint], timeoutMs: 20_000 });
-    await use(client, () => server.requests.map(askedIn));
-  } finally {
-    await server.server.stop();
-  }
+  await beforeFirstElection(
+    async (cluster) => {
+      const server = new StubServer(behaviour);
+      await cluster.setHandlers(1, server.handlers);
+      using client = connect({ endpoints: [cluster.endpoint(1)], timeoutMs: 20_000 });
+      await use(client, () => server.requests.map(askedIn));
+    },
+    { nodes: 1 },
+  );
 }
 
 async function unknown(promise: Promise<unknown>): Promise<UnknownOutcomeError> {
-  const error = await promise.then(
-    () => null,
-    (reason: unknown) => reason,
-  );
+  const error = await rejection(promise);
   assert(error instanceof UnknownOutcomeError, `expected an UnknownOutcomeError, not ${String(error)}`);
   return error;
 }

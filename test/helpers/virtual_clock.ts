@@ -33,8 +33,12 @@ export class VirtualClock implements Clock {
     return deferred.length > 0;
   }
 
+  advanceToNextTimer(): void {
+    if (this.timers.size > 0) this.advance(Math.min(...[...this.timers].map(({ deadline }) => deadline)) - this.time);
+  }
+
   /** Lets time pass, firing the timers that are due on the way, each followed by `settle`. */
-  advance(milliseconds: number, settle: () => void): void {
+  advance(milliseconds: number, settle = (): void => undefined): void {
     const end = this.time + milliseconds;
     for (;;) {
       const next = [...this.timers].sort((a, b) => a.deadline - b.deadline)[0];

@@ -6,12 +6,13 @@ import { Client } from "../../../src/client/client.ts";
 import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { CommandCursor, decodeOnce, writeResponseHeader, writeResult } from "../../../src/wire/mod.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 import { StubServer } from "../../service/stub_server.ts";
 import type { Behaviour } from "../../service/stub_server.ts";
 import type { ServerWebSocket } from "../../../src/net/http/types.ts";
 import type { RpcRequest } from "../../../src/wire/mod.ts";
 import { type TestNode, withSingleNode } from "../../cluster/single_node.ts";
-import { inVirtualTime } from "../../cluster/virtual_cluster.ts";
+import { beforeFirstElection, inVirtualTime } from "../../cluster/virtual_cluster.ts";
 import { until } from "../../helpers/until.ts";
 import { rejection } from "../../helpers/errors.ts";
 
@@ -143,8 +144,8 @@ test("a transaction applies one of its branches in a single revision", () =>
   }));
 
 test("calls in the same tick share one frame, and an invalid call fails alone", () =>
-  withSingleNode({ limits: { valueBytesMax: 10 } }, async ({ client, ...single }) => {
-    const seen = spyOn(single);
+  inVirtualTime({ nodes: 1, limits: { valueBytesMax: 10 } }, async ({ client, leader }) => {
+    const seen = spyOn(leader);
     const keys = Array.from({ length: 300 }, (_, i) => `key-${i}`);
     const written = await Promise.all(keys.map((key) => client.put(key, key)));
     expect(seen.writes).toEqual([300]);
@@ -248,30 +249,25 @@ const answerPut: Behaviour = (socket, { requestId, count }) => {
   socket.send(writer.take());
 };
 
-async function withStub(
-  behaviour: Behaviour,
-  use: (client: Client, server: StubServer) => Promise<void>,
-): Promise<void> {
-  const server = await StubServer.start(behaviour);
-  try {
-    using client = connect({ endpoints: [server.endpoint], repeatUnknown: false });
-    await use(client, server);
-  } finally {
-    await server.server.stop();
-  }
+function withStub(behaviour: Behaviour, use: (client: Client, server: StubServer) => Promise<void>): Promise<void> {
+  return beforeFirstElection(
+    async (cluster) => {
+      const server = new StubServer(behaviour);
+      await cluster.setHandlers(1, server.handlers);
+      using client = connect({ endpoints: [cluster.endpoint(1)], repeatUnknown: false });
+      await use(client, server);
+    },
+    { nodes: 1 },
+  );
 }
 
-test("a write without an id whose response is lost has an unknown outcome and is never retried", () =>
-  withStub(
-    (socket) => {
-      socket.close(1011, "gone");
-    },
-    async (client, server) => {
-      const error = await unknown(client.put("a", "1"));
-      expect([error.code, error.applied, error.exit]).toEqual(["OUTCOME_UNKNOWN", "unknown", 4]);
-      expect(server.requests.length).toBe(1);
-    },
-  ));
+test("a write without an id whose response is lost has an unknown outcome and is never retried", async () => {
+  const { server, endpoint, requests } = await StubServer.start((socket) => socket.close(1011, "gone"));
+  const clock = { ...systemPlatform.clock, now: () => 0, at: () => () => undefined }; // only the close can end the call
+  using client = new Client({ endpoints: [endpoint], repeatUnknown: false }, { ...systemPlatform, clock });
+  const error = await unknown(client.put("a", "1")).finally(() => server.stop());
+  expect([error.code, error.applied, error.exit, requests.length]).toEqual(["OUTCOME_UNKNOWN", "unknown", 4, 1]);
+});
 
 /** Answers a read: there is no such key. */
 function answerNothing(socket: ServerWebSocket, { requestId }: RpcRequest): void {
@@ -308,7 +304,7 @@ test("each retry of a read gets a longer timeout, so a large response arrives ov
       expect(await client.get("a", { timeoutMs: 20_000 })).toBeNull();
     },
   );
-}, 30_000);
+});
 
 test("aborting a call rejects with the abort reason before sending, and with an unknown outcome after", () =>
   withStub(
@@ -329,7 +325,7 @@ test("aborting a call rejects with the abort reason before sending, and with an 
       expect(String((await unknown(sent)).cause)).toBe("Error: too long");
       // The attempt and the call have the same deadline. If the attempt's timer fires first, the line names the node.
       const { tried } = await unknown(client.put("c", "3", { timeoutMs: 400 }));
-      expect(tried.map((line) => line.replace(/^127\.0\.0\.1:\d+: /, ""))).toEqual(["no response in time"]);
+      expect(tried.map((line) => line.replace(/^n1:\d+: /, ""))).toEqual(["no response in time"]);
     },
   ));
 

@@ -2,54 +2,53 @@
 import { describe, expect, test } from "bun:test";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import type { ClientRequest } from "../../../src/client/http/client.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { systemPlatform } from "../../../src/runtime/platform.ts";
-import { enoughTime } from "../../helpers/enough_time.ts";
-import {
-  desertedEndpoint,
-  foreignNode,
-  ok,
-  readyNode,
-  refusal,
-  silentServer,
-  withServers,
-} from "../../client/foreign_server.ts";
+import { type Platform, systemPlatform } from "../../../src/runtime/platform.ts";
+import { rejection } from "../../helpers/errors.ts";
+import { VirtualClock } from "../../helpers/virtual_clock.ts";
+import { desertedEndpoint, foreignNode, ok, readyNode, refusal, withServers } from "../../client/foreign_server.ts";
 import type { ForeignServer, Reaction, Received } from "../../client/foreign_server.ts";
 
-function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
-  return new HttpClient({ endpoints, deadline: performance.now() + timeoutMs, trace: () => undefined });
-}
+const clock = new VirtualClock();
+let requestsInFlight = 0;
 
-/** A client whose clock jumps to `leftMs` before its deadline once `node` has received three requests. */
-function clientEndingAfter(node, { endpoints = [node.endpoint], leftMs = 0 } = {}): HttpClient {
-  const deadline = performance.now() + 60_000;
-  let skippedMs = 0;
-  const now = () => {
-    if (node.requests.length >= 3) skippedMs ||= deadline - leftMs - performance.now();
-    return performance.now() + skippedMs;
-  };
-  const { clock } = systemPlatform;
-  const at = (time: number, callback: () => void) => clock.at(time - skippedMs, callback);
-  return new HttpClient({ endpoints, deadline, platform: { ...systemPlatform, clock: { ...clock, now, at } } });
+/** Real sockets with a virtual clock. The clock skips the client's pauses, and stands still during a request. */
+const platform: Platform = {
+  ...systemPlatform,
+  clock: {
+    ...systemPlatform.clock,
+    now: () => clock.now(),
+    at(deadline, callback) {
+      systemPlatform.clock.defer(() => requestsInFlight === 0 && clock.advanceToNextTimer());
+      return clock.at(deadline, callback);
+    },
+  },
+  async fetch(url, request) {
+    requestsInFlight++;
+    try {
+      const response = await systemPlatform.fetch(url, request);
+      const [{ status, ok, headers }, bytes] = [response, await response.arrayBuffer()];
+      return { status, ok, headers, body: null, arrayBuffer: async () => bytes };
+    } finally {
+      requestsInFlight--;
+    }
+  },
+};
+
+function client(endpoints: readonly string[], timeoutMs = 3000): HttpClient {
+  return new HttpClient({ endpoints, deadline: clock.now() + timeoutMs, platform });
 }
 
 const get: ClientRequest = { method: "GET", path: "/v1/kv?key=a", operationName: "get a" };
 const put: ClientRequest = { method: "PUT", path: "/v1/kv?key=a", body: "v", operationName: "put a" };
 
-async function failure(promise: Promise<unknown>): Promise<ProaError> {
-  try {
-    await promise;
-  } catch (error) {
-    if (error instanceof ProaError) return error;
-    throw error;
-  }
-  throw new Error("it succeeded");
-}
-
-/** A node that reacts with one after another, and then with the last one for ever. */
+/** A node that uses each reaction once, and then repeats the last. A hang lasts until the client's next timeout. */
 function inTurn(...reactions: readonly Reaction[]): () => Reaction {
   let at = 0;
-  return () => reactions[Math.min(at++, reactions.length - 1)] ?? "cut";
+  return () => {
+    const reaction = reactions[Math.min(at++, reactions.length - 1)] ?? "cut";
+    if (reaction === "hang") clock.advanceToNextTimer();
+    return reaction;
+  };
 }
 
 describe("a read", () => {
@@ -63,7 +62,7 @@ describe("a read", () => {
   });
 
   test("tries the next endpoint when an endpoint hangs", async () => {
-    await withServers([silentServer(), foreignNode(() => ok({}))], async (silent, node) => {
+    await withServers([foreignNode(inTurn("hang")), foreignNode(() => ok({}))], async (silent, node) => {
       const answer = await client([silent.endpoint, node.endpoint], 1000).read(get);
       expect(answer.endpoint).toBe(node.endpoint);
     });
@@ -86,7 +85,7 @@ describe("a read", () => {
       hint: "look",
     });
     await withServers([foreignNode(() => missing)], async (node) => {
-      const error = await failure(client([node.endpoint]).read(get));
+      const error = await rejection(client([node.endpoint]).read(get));
       expect([error.code, error.exit, error.message, error.hint]).toEqual([
         "NOT_FOUND",
         5,
@@ -101,7 +100,7 @@ describe("a read", () => {
     const nobody = await desertedEndpoint();
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(() => leaderless)], async (node) => {
-      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint, nobody], leftMs: 0 }).read(get));
+      const error = await rejection(client([node.endpoint, nobody]).read(get));
       expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
       expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`, `${nobody}: connection refused`]);
       expect(node.requests.length).toBeGreaterThan(2);
@@ -111,15 +110,15 @@ describe("a read", () => {
   test("reports the time of all attempts, not that of the last one", async () => {
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader within 987654 ms" });
     await withServers([foreignNode(() => leaderless)], async (node) => {
-      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 0 }).read(get));
-      expect(/^Cannot get: no leader within (?!987654)\d+ ms$/.test(error.message)).toBe(true);
+      const error = await rejection(client([node.endpoint]).read(get));
+      expect(error.message).toBe("Cannot get: no leader within 2620 ms"); // the last attempt before the deadline
     });
   });
 
   test("keeps the rejection reason when the last attempts get no response", async () => {
     const leaderless = refusal(503, { code: "NO_LEADER", message: "Cannot get: no leader" });
     await withServers([foreignNode(inTurn(leaderless, leaderless, leaderless, "hang"))], async (node) => {
-      const error = await failure(clientEndingAfter(node, { endpoints: [node.endpoint], leftMs: 300 }).read(get));
+      const error = await rejection(client([node.endpoint], 500).read(get));
       expect(error.code).toBe("NO_LEADER");
       expect(error.tried).toEqual([`${node.endpoint}: Cannot get: no leader`]);
     });
@@ -127,7 +126,9 @@ describe("a read", () => {
 
   test("does not wait when every endpoint refuses connections", async () => {
     const [one, two] = [await desertedEndpoint(), await desertedEndpoint()];
-    const error = await failure(client([one, two], 3_600_000).read(get)); // waiting would time the test out
+    const reader = client([one, two]);
+    const error = await rejection(reader.read(get));
+    expect(reader.remainingMs()).toBeGreaterThan(2900);
     expect([error.code, error.exit]).toEqual(["UNREACHABLE", 3]);
     expect(error.tried).toEqual([`${one}: connection refused`, `${two}: connection refused`]);
   });
@@ -135,7 +136,7 @@ describe("a read", () => {
   test("ignores a server that is not a proa node", async () => {
     await withServers([strangerServer(), foreignNode(() => ok({}))], async (stranger, node) => {
       expect((await client([stranger.endpoint, node.endpoint]).read(get)).endpoint).toBe(node.endpoint);
-      const error = await failure(clientEndingAfter(stranger).read(get));
+      const error = await rejection(client([stranger.endpoint]).read(get));
       expect(error.tried).toEqual([`${stranger.endpoint}: not a proa node`]);
     });
   });
@@ -144,17 +145,16 @@ describe("a read", () => {
 describe("a write", () => {
   test("fails immediately if its space does not exist", async () => {
     await withServers([foreignNode(() => refusal(404, { code: "NO_SPACE" }))], async (node) => {
-      expect((await failure(client([node.endpoint]).write(put))).code).toBe("NO_SPACE");
+      expect((await rejection(client([node.endpoint]).write(put))).code).toBe("NO_SPACE");
       expect(node.requests).toEqual(["GET /readyz"]);
     });
   });
 
   test("that is repeatedly rejected fails as not applied, since no retry is sent too close to the deadline", async () => {
-    const slow = readyNode(() => refusal(503, { code: "MEMBERSHIP_BUSY" }));
+    const slow = readyNode(() => (clock.advance(80), refusal(503, { code: "MEMBERSHIP_BUSY" })));
     await withServers([slow], async (node) => {
-      const ends = [1500, 1600, 1700, 1800].map((timeoutMs) => failure(client([node.endpoint], timeoutMs).write(put)));
-      for (const { code, applied } of await Promise.all(ends))
-        expect([code, applied]).toEqual(["MEMBERSHIP_BUSY", "no"]);
+      const { code, applied } = await rejection(client([node.endpoint], 450).write(put)); // 70 ms for a fourth attempt
+      expect([code, applied, puts(node.requests)]).toEqual(["MEMBERSHIP_BUSY", "no", 3]);
     });
   });
 
@@ -165,7 +165,7 @@ describe("a write", () => {
       expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(3);
     });
     await withServers([readyNode(() => refusal(409, { code: "MEMBERSHIP_REFUSED" }))], async (node) => {
-      expect((await failure(client([node.endpoint]).write(put))).code).toBe("MEMBERSHIP_REFUSED");
+      expect((await rejection(client([node.endpoint]).write(put))).code).toBe("MEMBERSHIP_REFUSED");
       expect(node.requests.filter((request) => request.startsWith("PUT")).length).toBe(1);
     });
   });
@@ -176,7 +176,7 @@ describe("a write", () => {
       status: 503,
       body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
     }));
-    await withServers([silentServer(), unready, readyNode(() => ok({}))], async (silent, alone, node) => {
+    await withServers([foreignNode(inTurn("hang")), unready, readyNode(() => ok({}))], async (silent, alone, node) => {
       const answer = await client([nobody, silent.endpoint, alone.endpoint, node.endpoint], 4000).write(put);
       expect(answer.endpoint).toBe(node.endpoint);
       expect(alone.requests).toEqual(["GET /readyz"]);
@@ -190,7 +190,7 @@ describe("a write", () => {
       body: JSON.stringify({ ok: false, reasons: ["no leader is known"] }),
     }));
     await withServers([unready], async (node) => {
-      const error = await failure(clientEndingAfter(node).write(put));
+      const error = await rejection(client([node.endpoint]).write(put));
       expect([error.code, error.exit, error.applied]).toEqual(["NO_LEADER", 3, "no"]);
       expect(error.message).toBe("Cannot put a: no leader is known");
       expect(node.requests.every((request) => request === "GET /readyz")).toBe(true);
@@ -212,9 +212,8 @@ describe("a write", () => {
     ["a refusal does not say that nothing was applied", refusal(503, { code: "STOPPING", applied: "unknown" })],
   ] as const) {
     test(`is never retried when ${name}`, async () => {
-      await withServers([readyNode(() => reaction), readyNode(() => ok({}))], async (first, second) => {
-        const ms = await enoughTime(reaction === "hang" ? 700 : 10_000, () => fetch(`http://${first.endpoint}/readyz`));
-        const error = await failure(client([first.endpoint, second.endpoint], ms).write(put));
+      await withServers([readyNode(inTurn(reaction)), readyNode(() => ok({}))], async (first, second) => {
+        const error = await rejection(client([first.endpoint, second.endpoint]).write(put));
         expect(error.applied).toBe("unknown");
         if (name !== "a refusal does not say that nothing was applied") expect(error.exit).toBe(4);
         expect([puts(first.requests), puts(second.requests)]).toEqual([1, 0]);
@@ -227,8 +226,8 @@ describe("a write", () => {
     await withServers([readyNode(react)], async (node) => {
       const sameClient = client([node.endpoint]);
       for (let i = 0; i < 3; i++) await sameClient.read(get);
-      expect((await failure(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
-      expect((await failure(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
+      expect((await rejection(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
+      expect((await rejection(sameClient.write(put))).code).toBe("OUTCOME_UNKNOWN");
       expect(puts(node.requests)).toBe(2);
     });
   });
@@ -242,9 +241,7 @@ describe("a write", () => {
     await withServers([readyNode(react)], async (node) => {
       await client([node.endpoint], 1000).write(put);
       await client([node.endpoint], 3_600_000).write(put);
-      expect(seen[0]).toBeGreaterThan(500);
-      expect(seen[0]).toBeLessThan(1000);
-      expect(seen[1]).toBe(60_000);
+      expect(seen).toEqual([950, 60_000]);
     });
   });
 });
@@ -268,14 +265,14 @@ test("a removed node is not retried until the deadline, and its error lists the 
   await withServers([gone(), gone()], async (...nodes) => {
     const endpoints = [...nodes.map(({ endpoint }) => endpoint), await desertedEndpoint()];
     const asking = client(endpoints, 60_000);
-    const write = await failure(asking.write(put));
+    const write = await rejection(asking.write(put));
     expect([write.code, write.message, write.hint, write.applied]).toEqual([
       "REMOVED",
       "Cannot put a: it has left",
       "ask h:1,h:2",
       "no",
     ]);
-    const read = await failure(asking.read(get));
+    const read = await rejection(asking.read(get));
     expect([read.code, read.hint]).toEqual(["REMOVED", "ask h:1,h:2"]);
     expect(nodes.map(({ requests }) => requests.length)).toEqual([4, 4]);
   });
