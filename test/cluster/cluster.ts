@@ -29,6 +29,10 @@ export abstract class Cluster {
     return this.ids.map((id) => this.endpoint(id)).join(",");
   }
 
+  fetch(id: number, path: string, init: RequestInit = {}): Promise<Response> {
+    return fetch(`http://${this.endpoint(id)}${path}`, init);
+  }
+
   /** Null if the node does not respond within a second. */
   status(id: number): Promise<NodeStatus | null> {
     return this.probe(id, "/api/status", (response) => response.json());
@@ -70,7 +74,7 @@ export abstract class Cluster {
     const { clock } = systemPlatform;
     const timeout = new AbortController();
     const cancel = clock.at(clock.now() + 1000, () => timeout.abort());
-    const result = fetch(`http://${this.endpoint(id)}${path}`, { signal: timeout.signal }).then(read);
+    const result = this.fetch(id, path, { signal: timeout.signal }).then(read);
     return result.catch(() => null).finally(cancel);
   }
 }

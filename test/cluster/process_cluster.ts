@@ -29,6 +29,10 @@ export interface Place {
   readonly fill?: (directory: string) => void;
   /** What runs a node instead of the executable, with the first arguments. */
   readonly programs?: Readonly<Record<number, readonly string[]>>;
+  /** More flags for one node. `directory` is the same as in `fill`. */
+  readonly flagsOf?: (id: number, directory: string) => readonly string[];
+  /** The CA of the nodes, if their flags enable TLS. */
+  readonly ca?: string | undefined;
   /** Whether the test may cut links. */
   readonly allowsFaults?: boolean;
   /** The address of a node. */
@@ -82,6 +86,12 @@ export class ProcessCluster extends Cluster {
 
   endpoint(id: number): string {
     return this.addresses(id)[1];
+  }
+
+  override fetch(id: number, path: string, init: RequestInit = {}): Promise<Response> {
+    const { ca } = this.place;
+    if (ca === undefined) return super.fetch(id, path, init);
+    return fetch(`https://${this.endpoint(id)}${path}`, { ...init, tls: { ca } });
   }
 
   /** The process of a node that runs. */
@@ -142,6 +152,7 @@ export class ProcessCluster extends Cluster {
     const [program, ...before] = this.place.programs?.[id] ?? [programOfNode(id)];
     if (program === undefined) throw new Error(`node ${id} has no program`);
     const args = [...before, "node", "start", "--id", `${id}`, ...membership, "--data", data, ...flags];
+    args.push(...(this.place.flagsOf?.(id, this.directory) ?? []));
     if (this.place.allowsFaults === true) args.push("--allow-faults", this.directory);
     const log = openSync(join(this.directory, `n${id}.log`), "a"); // its own: whoever sees it end can read its last words
     this.children.set(id, spawn(program, args, { stdio: ["ignore", "ignore", log], env: nodeEngineSettings }));
@@ -216,7 +227,7 @@ export class ProcessCluster extends Cluster {
     writeFaults(this.directory, faults);
     const request = { method: "POST", headers: { "x-proa-secret": ensureSecret(this.directory) } };
     for (const id of this.ids.filter((each) => this.isRunning(each)))
-      assert((await fetch(`http://${this.endpoint(id)}/v1/faults`, request)).ok, `node ${id} allows no faults`);
+      assert((await this.fetch(id, "/v1/faults", request)).ok, `node ${id} allows no faults`);
   }
 }
 

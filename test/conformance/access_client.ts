@@ -1,17 +1,25 @@
-/** Sends a sample call over each protocol that serves it, and records everything that the node returns. */
-import * as grpc from "@grpc/grpc-js";
-import { connect } from "node:net";
+/** Sends a sample call to a node in virtual time over each protocol that serves it, and records all responses. */
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { plainHttp } from "../../src/client/security.ts";
 import { pathInSpace } from "../../src/client/space_path.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeMessage } from "../../src/protocols/etcd/proto/binary.ts";
 import { messageOfJson } from "../../src/protocols/etcd/proto/json.ts";
-import { systemClock } from "../../src/runtime/system_clock.ts";
+import type { GrpcClient } from "../../src/net/http2/client.ts";
+import { systemPlatform } from "../../src/runtime/platform.ts";
 import type { RpcRequest } from "../../src/wire/mod.ts";
 import type { Sample } from "./access_calls.ts";
 import { etcdMethods, restRoutes } from "./call_names.ts";
-import type { Target } from "./client.ts";
+
+interface Target {
+  readonly host: string;
+  readonly space: string;
+  readonly token: string | undefined;
+  /** Sends the space and the token with each call. */
+  readonly channel: GrpcClient;
+}
+
+const [port, etcdPort] = [2, 3];
 
 export interface Attempt {
   readonly protocol: string;
@@ -21,33 +29,27 @@ export interface Attempt {
   received: string;
 }
 
-const grpcOutcomes: Readonly<Record<number, string>> = { 0: "served", 7: "denied", 16: "denied" };
+const grpcOutcomes: Readonly<Record<number, string>> = { 0: "served", 3: "invalid", 7: "denied", 16: "denied" };
 /** A denial inside a response, as for a watch, an anonymous etcd call or one operation of a batch. */
 const denial = /permission denied|user name is empty|invalid auth token|"code":"FORBIDDEN"/;
 
 export class AccessClient {
-  private readonly channel: grpc.Client;
   private readonly connection: RpcConnection;
-  private readonly closers: (() => void)[] = [];
 
   constructor(
     private readonly target: Target,
     private readonly timeoutMs: number,
   ) {
-    const { port, etcdPort, space, token } = target;
-    this.channel = new grpc.Client(`127.0.0.1:${etcdPort}`, grpc.credentials.createInsecure(), {
-      "grpc.enable_http_proxy": 0,
-      "grpc.use_local_subchannel_pool": 1,
-    });
+    const { host, space, token } = target;
     this.connection = new RpcConnection({
-      ...{ endpoint: `127.0.0.1:${port}`, timers: systemClock, connectTimeoutMs: timeoutMs, space },
+      ...{ endpoint: `${host}:${port}`, timers: systemPlatform.clock, connectTimeoutMs: timeoutMs, space },
       ...{ authorization: token === undefined ? null : `Bearer ${token}`, security: plainHttp },
     });
   }
 
   /** Empty if the call does not exist in the space of this client. */
   send(name: string, sample: Sample): readonly Attempt[] {
-    const { port, etcdPort, space } = this.target;
+    const { space } = this.target;
     const [first = "", second = "", third = ""] = name.split(" ");
     if (first === "frame") return [this.frame(second as RpcRequest["kind"], sample)];
     if (first === "etcd") return space === "default" ? [this.http("etcd", etcdPort, `GET ${third}`)] : [];
@@ -61,62 +63,53 @@ export class AccessClient {
     const writer = new ByteWriter();
     writeMessage(writer, method.request, messageOfJson(method.request, body));
     const json = method.http.slice(0, 1).map((path) => this.http("etcd JSON", etcdPort, `POST ${path}`, body));
-    return [this.grpc(name, Buffer.from(writer.peek())), ...json];
+    return [this.grpc(name, writer.take()), ...json];
   }
 
-  close(): void {
-    for (const close of this.closers) close();
-    this.channel.close();
-    this.connection.close();
+  private onTimeout(callback: () => void): void {
+    systemPlatform.clock.at(systemPlatform.clock.now() + this.timeoutMs, callback);
   }
 
-  /** On a socket of its own, because `fetch` limits the number of concurrent requests. */
   private http(protocol: string, port: number, line: string, body?: unknown): Attempt {
-    const { token, space } = this.target;
-    const text = body === undefined ? "" : JSON.stringify(body);
-    const headers = [
-      ...["host: 127.0.0.1", "connection: close", `content-length: ${text.length}`, `proa-space: ${space}`],
-      `x-proa-timeout-ms: ${this.timeoutMs}`,
-      ...(token === undefined ? [] : [`authorization: Bearer ${token}`]),
-    ];
+    const { host, token, space } = this.target;
+    const [method, path] = line.split(" ");
+    const headers = {
+      ...{ "proa-space": space, "x-proa-timeout-ms": String(this.timeoutMs) },
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    };
     const { promise: outcome, resolve } = Promise.withResolvers<string>();
     const attempt = { protocol, outcome, received: "" };
-    const socket = connect(port, "127.0.0.1").setEncoding("latin1");
-    this.closers.push(() => socket.destroy());
-    socket.write(`${line} HTTP/1.1\r\n${headers.join("\r\n")}\r\n\r\n${text}`);
     const judge = (): void => resolve(httpOutcome(attempt.received));
-    const timer = setTimeout(judge, this.timeoutMs);
-    this.closers.push(() => clearTimeout(timer));
-    socket.on("close", judge).on("error", judge);
-    socket.on("data", (data: string) => {
-      attempt.received += data;
+    const receive = (text: string): void => {
+      attempt.received += text;
       // The JSON gateway may send status 200 before the result is known.
       if (/text\/event-stream|"(result|error)"/.test(attempt.received)) judge();
-    });
+    };
+    const read = async (response: Response): Promise<void> => {
+      receive(`${response.status}\n${[...response.headers].join("\n")}\n\n`);
+      for await (const chunk of response.body) receive(Buffer.from(chunk).toString("latin1"));
+    };
+    fetch(`http://${host}:${port}${path}`, { method, headers, body: JSON.stringify(body) })
+      .then(read)
+      .then(judge, judge);
+    this.onTimeout(judge);
     return attempt;
   }
 
-  private grpc(path: string, message: Buffer): Attempt {
-    const { token, space } = this.target;
-    const metadata = new grpc.Metadata();
-    metadata.set("proa-space", space);
-    if (token !== undefined) metadata.set("token", token);
-    const same = (bytes: Buffer): Buffer => bytes;
-    const stream = this.channel.makeServerStreamRequest(path, same, same, message, metadata, {
-      deadline: Date.now() + this.timeoutMs,
-    });
-    this.closers.push(() => stream.cancel());
+  private grpc(path: string, message: Uint8Array): Attempt {
     const { promise: outcome, resolve } = Promise.withResolvers<string>();
     const attempt = { protocol: "etcd gRPC", outcome, received: "" };
-    stream.on("data", (data: Buffer) => {
-      attempt.received += data.toString("latin1");
-      resolve(denial.test(attempt.received) ? "denied" : "served");
+    const receive = (text: string, code = 0): void => {
+      attempt.received += text;
+      resolve(denial.test(attempt.received) ? "denied" : (grpcOutcomes[code] ?? text));
+    };
+    const call = this.target.channel.open(path, {
+      message: (bytes) => receive(Buffer.from(bytes).toString("latin1")),
+      ended: (error) => receive(error?.message ?? "", error?.code),
     });
-    stream.on("error", ({ code, details }: grpc.ServiceError) => {
-      attempt.received += details;
-      resolve(denial.test(details) ? "denied" : (grpcOutcomes[code] ?? (code === 3 ? "invalid" : details)));
-    });
-    stream.on("end", () => resolve("served"));
+    call.send(message);
+    call.end();
+    this.onTimeout(() => resolve("timeout"));
     return attempt;
   }
 
@@ -142,11 +135,12 @@ export class AccessClient {
 }
 
 function httpOutcome(response: string): string {
-  const status = Number(/^HTTP\/1\.1 (\d+)/.exec(response)?.[1] ?? 0);
+  const status = Number(response.slice(0, 3));
   if (status === 401 || status === 403 || denial.test(response)) return "denied";
   if (status === 400) return "invalid";
   if (/"error":(\{"code"|")/.test(response)) return "failed";
-  const isPending = /chunked/.test(response) && /application\/json/.test(response) && !response.includes('"header"');
+  const isPending =
+    !/content-length/.test(response) && /application\/json/.test(response) && !response.includes('"header"');
   if (isPending) return "cut off"; // a late error of the JSON gateway can only close the connection
   return status === 200 ? "served" : `status ${status}`;
 }

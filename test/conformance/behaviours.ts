@@ -1,7 +1,7 @@
 /** The behaviours that every protocol must show, each stated once with its result, audit lines and request counts. */
 import { expect } from "bun:test";
 import type { Client } from "./client.ts";
-import { quotaBytes } from "./cluster.ts";
+import { quotaBytes } from "./administration.ts";
 import type { Setup } from "./matrix.ts";
 
 export interface Scene {

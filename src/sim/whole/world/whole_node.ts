@@ -25,6 +25,7 @@ import type { Cluster } from "../../world/cluster.ts";
 import type { PeerApi } from "../../../service/routing/peer_api.ts";
 import { type TargetWorld, memoryTarget } from "./backup_target.ts";
 import type { TokenExpiry } from "../../../service/access/sliding_tokens.ts";
+import type { Quarantine } from "../../../storage/mod.ts";
 import type { Rpc } from "../../../protocols/etcd/rpc.ts";
 import { etcdMethodName } from "../coverage.ts";
 
@@ -44,6 +45,7 @@ export interface MachineState {
   joinedAt: Floors | null;
   /** The group whose entries do not arrive. */
   laggingGroup?: number | undefined;
+  quarantine?: Quarantine;
   tokenExpiries?: readonly TokenExpiry[];
 }
 
@@ -108,7 +110,7 @@ export class WholeNode {
       readMemoryLimit: () => machine.memoryLimitBytes ?? gibibyte,
       collectGarbage: () => undefined,
       residentBytes: () => platform.residentBytes(),
-      quarantine: null,
+      quarantine: machine.quarantine ?? null,
       saveQuarantine: ({ alarm }) =>
         check(false, "U10", () => `a healthy node was quarantined: ${alarm.message} (U10)`),
     });
