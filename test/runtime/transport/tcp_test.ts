@@ -204,7 +204,7 @@ describe("sending over TCP", () => {
     await withBarePeer({ limits, paused: true }, async (node, sockets) => {
       const message = appendOf({ group: 0, from: 1, to: 2 }, 500_000);
       await until(() => {
-        node.send([message]);
+        if (node.counters.connectionsOpened === 1) node.send([message]); // the second connection must not stall
         return sockets.length === 2;
       });
       sockets[1]?.resume();
@@ -233,6 +233,10 @@ describe("sending over TCP", () => {
       const [socket] = sockets;
       const bytesPerMs = 15_000;
       let received = 0;
+      // The transport's clock follows the received bytes, so the link is equally slow on a busy machine.
+      const [{ now }, startedAt] = [performance, performance.now()];
+      performance.now = () => startedAt + received / bytesPerMs;
+      using _clock = { [Symbol.dispose]: () => void (performance.now = now) };
       socket?.on("data", (chunk) => {
         received += chunk.length;
         socket.pause();
@@ -243,7 +247,7 @@ describe("sending over TCP", () => {
       node.send(Array.from({ length: 15 }, () => message));
       const small = appendOf({ group: 0, from: 1, to: 2 }, 15_000, 15_000, 15_000);
       for (let count = 0; count < 250; count++) node.send([small]);
-      await until(() => received === node.counters.bytesSent);
+      await until(() => received === node.counters.bytesSent || sockets.length > 1);
       expect(sockets.length).toBe(1);
     });
   }, 30_000);
