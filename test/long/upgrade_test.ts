@@ -33,7 +33,8 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previo
       const flags = `--servers '${servers}' --data data --ca ../ca --cert ../cert --key ../key --client-certs optional`;
       const start = (program: string, at: number) => hosts[at]?.start(`${program} node start --id ${at + 1} ${flags}`);
       const level = async () => JSON.parse(await operator.ok("proa node status --json")).level.agreed;
-      let [acknowledged, isWriting] = [0, true];
+      const acknowledged: string[] = [];
+      let isWriting = true;
       try {
         await Promise.all(hosts.map((_, at) => start(old, at)));
         await operator.ok(`echo secret-word | ${old} user add root && ${old} auth enable`);
@@ -47,17 +48,18 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previo
           repeatUnknown: release !== previousRelease, // a request id would make a node of 0.2.0 raise the level
         });
         const load = (async () => {
-          const isUnknown = (error: unknown) => error instanceof UnknownOutcomeError || Promise.reject(error);
-          for (; isWriting; acknowledged++)
-            while ((await client.put(`key/${acknowledged}`, "value").catch(isUnknown)) === true);
+          const allowUnknown = (error: unknown) =>
+            (release === previousRelease && error instanceof UnknownOutcomeError) || Promise.reject(error);
+          for (let n = 0; isWriting; n++)
+            await client.put(`key/${n}`, "value").then(() => acknowledged.push(`key/${n}`), allowUnknown);
         })();
         for (const program of [proaBinary(), old]) {
           for (const [at, host] of hosts.entries()) {
             await host.ok("proa node stop --data data");
             await start(program, at);
             await operator.ok(`proa wait ready -e ${endpoints[at]}`);
-            const seen = acknowledged;
-            await Promise.race([load, until("writes continue", () => Promise.resolve(acknowledged > seen + 20))]);
+            const seen = acknowledged.length;
+            await Promise.race([load, until("writes continue", () => acknowledged.length > seen + 20)]);
           }
           if (program !== old) {
             await operator.ok("proa kv incr counter --request-id 1-nightly");
@@ -68,7 +70,8 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previo
         }
         isWriting = false;
         await load;
-        expect(await operator.ok(`${old} kv ls --prefix key/ --keys-only | grep -c key/`)).toBe(String(acknowledged));
+        const stored = new Set((await operator.ok(`${old} kv ls --prefix key/ --keys-only`)).split("\n"));
+        expect(acknowledged.filter((key) => !stored.has(key))).toEqual([]);
       } finally {
         isWriting = false;
         await Promise.all(hosts.map((host) => host.kill()));

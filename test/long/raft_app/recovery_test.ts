@@ -3,6 +3,9 @@ import { expect, test } from "bun:test";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { hashReplicas } from "../../../cli/commands/doctor/replica_hashes.ts";
+import { HttpClient } from "../../../src/client/http/client.ts";
+import { type Platform, systemPlatform } from "../../../src/runtime/platform.ts";
 import { recoverReplica, type Replica, restoreReplica } from "../../../src/raft_library.ts";
 import { proa } from "../../cli/proa.ts";
 import { Journal, StableJournal } from "../../raft_app/journal.ts";
@@ -115,7 +118,7 @@ test("the sample of codec.json selects the conversions of version 0.2.0", () =>
     expect((await (await fetch(`http://${service}/v1/status`)).json()).exact_values).toBe(false);
   }));
 
-test("doctor names the replica whose code has diverged, also under writes", () =>
+test("doctor names the replica whose code has diverged", () =>
   withReplicas(3, async (start) => {
     class Diverged extends Journal {
       override apply = (line: string): number => this.lines.push(line.toLowerCase());
@@ -128,13 +131,27 @@ test("doctor names the replica whose code has diverged, also under writes", () =
     await fill(one);
     expect(await findings()).toEqual([]);
     await one.propose("UPPER", patient);
-    let isWriting = true;
-    const writer = (async () => {
-      while (isWriting) await one.propose("more", patient);
-    })();
-    let found = await findings();
-    while (found[0]?.severity === "advice") found = await findings(); // a busy machine may miss every chosen index
-    isWriting = false;
-    await writer;
-    expect(found).toMatchObject([{ severity: "critical", nodes: [3] }]);
+    expect(await findings()).toMatchObject([{ severity: "critical", nodes: [3] }]);
+  }));
+
+test("under writes, doctor compares the replicas at an index that lies ahead of them", () =>
+  withReplicas(2, async (start) => {
+    const [one, two] = await Promise.all([start(1), start(2)]);
+    // The log grows before each request to replica 1, and then up to the requested index.
+    const fetch: Platform["fetch"] = async (url, request) => {
+      const { host, searchParams } = new URL(url);
+      if (host !== one.service) return systemPlatform.fetch(url, request);
+      await one.propose("before", patient);
+      const response = systemPlatform.fetch(url, request);
+      while (one.status().applied_index < Number(searchParams.get("index"))) await one.propose("during", patient);
+      return response;
+    };
+    const deadline = performance.now() + patient.timeoutMs;
+    const client = new HttpClient({ endpoints: [one.service], deadline, platform: { ...systemPlatform, fetch } });
+    const hashes = await hashReplicas(
+      client,
+      new Map([one, two].map(({ service }, at) => [at + 1, service])),
+      deadline,
+    );
+    expect(hashes).toEqual([1, 2].map((id) => ({ ...hashes[0], id, hash: String(hashes[0].hash) })));
   }));
