@@ -36,33 +36,31 @@ export function obstacleToReleasedBuilds(): string | null {
 
 /** The path of a released executable. Takes three seconds the first time. */
 export function releasedBinary(released: Release): string {
-  const sources = join(root, "dist", "released", released);
+  const sources = releasedSources(released);
   const binary = join(sources, "dist", "proa");
-  if (existsSync(binary)) return binary;
-  mkdirSync(dirname(sources), { recursive: true });
-  const temporary = mkdtempSync(`${sources}-`);
-  try {
-    // Without its tests, which the runner would find there.
-    const parts = "src cli scripts package.json package-lock.json tsconfig.json";
-    must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
-    // The development dependencies include s3mini only because version 0.2.0 needs it.
-    symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
-    must(join(root, "node_modules", ".bin", "bun"), ["scripts/build.ts"], temporary);
-    if (!existsSync(binary)) renameSync(temporary, sources); // else another process was faster
-  } finally {
-    rmSync(temporary, { recursive: true, force: true });
-  }
+  // The script takes a lock, so concurrent callers share one build.
+  if (!existsSync(binary)) must(join(root, "node_modules", ".bin", "bun"), ["scripts/build.ts"], sources);
   return binary;
+}
+
+/** A release that can be built or imported. It has no tests, which the runner would find there. */
+export function releasedSources(released: Release): string {
+  return extract(released, released, "src cli scripts package.json package-lock.json tsconfig.json");
 }
 
 /** A directory with the sources, the manual and the examples of a release. Its imports of `proa` resolve to this clone. */
 export function releasedFiles(released: Release): string {
-  const directory = join(root, "dist", "released", `${released}-files`);
+  return extract(released, `${released}-files`, "$(git ls-tree --name-only $1 src docs examples README.md)");
+}
+
+function extract(released: Release, name: string, parts: string): string {
+  const directory = join(root, "dist", "released", name);
   if (existsSync(directory)) return directory;
   mkdirSync(dirname(directory), { recursive: true });
   const temporary = mkdtempSync(`${directory}-`);
   try {
-    const parts = "$(git ls-tree --name-only $1 src docs examples README.md)";
+    // The development dependencies include s3mini only because version 0.2.0 needs it.
+    symlinkSync(join(root, "node_modules"), join(temporary, "node_modules"));
     must("sh", ["-c", `git archive "$1" ${parts} | tar -x -C "$2"`, "sh", released, temporary], root);
     renameSync(temporary, directory);
   } catch (error) {

@@ -9,7 +9,7 @@ import {
   obstacleToReleasedBuilds,
   previousRelease,
   type Release,
-  releasedBinary,
+  releasedSources,
 } from "../../helpers/released_build.ts";
 import { leftOut } from "../../helpers/tools.ts";
 import { patient, withReplicas } from "../../raft_app/replicas.ts";
@@ -40,7 +40,7 @@ const options = { machine, snapshotEntries: 1000, electionTimeoutMs: 400 };
 const reason = obstacleToReleasedBuilds();
 
 function libraryOf(release: Release): Promise<typeof current> {
-  return import(join(releasedBinary(release), "../../src/raft_library.ts"));
+  return import(join(releasedSources(release), "src/raft_library.ts"));
 }
 
 /** Every replica proposes, and all must have seen only `forms`. */
