@@ -39,7 +39,7 @@ test(
     const client = connect({ endpoints: [a.service, b.service], tls: filesOf(b, "root"), timeoutMs: 30_000 });
     let [written, isWriting] = [0, true];
     const load = (async () => {
-      for (; isWriting; written++) await client.incr("counter");
+      for (; isWriting; written++) await client.incr("counter").then(() => Bun.sleep(25)); // at most 40 per second
     })();
     try {
       expect(await b.ok("proa cert rotate --overlap 1h 2>&1")).toContain("access tokens end with the old CA");

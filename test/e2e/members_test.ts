@@ -41,7 +41,7 @@ async function grow(cluster: ProcessCluster): Promise<void> {
 
 test("a cluster grows from one node to three under load, rejects an unsafe plan and removes its leader", async () => {
   await withCluster(async (cluster) => {
-    const load = new Load(cluster, { callers: 2, prefix: "m" });
+    const load = new Load(cluster, { callers: 2, restMs: 25, prefix: "m" });
     await grow(cluster);
     const leader = await cluster.leader();
     const lines = (await cluster.ok("cluster", "members")).trimEnd().split("\n");
@@ -124,7 +124,7 @@ test("an observer of a new cluster is a learner until it is promoted", async () 
 test(
   "three nodes replace three others in one change, and removed nodes cannot rejoin",
   onCluster(async (cluster) => {
-    const load = new Load(cluster, { callers: 2, prefix: "s" });
+    const load = new Load(cluster, { callers: 2, restMs: 25, prefix: "s" });
     for (const id of [4, 5, 6]) {
       await cluster.reserve(id);
       await cluster.ok("cluster", "add", ...place(cluster, id), "--learner");

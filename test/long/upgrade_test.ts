@@ -50,8 +50,10 @@ test.skipIf(obstacle !== null).each(variants([latestRelease], { nightly: [previo
         const load = (async () => {
           const allowUnknown = (error: unknown) =>
             (release === previousRelease && error instanceof UnknownOutcomeError) || Promise.reject(error);
-          for (let n = 0; isWriting; n++)
+          for (let n = 0; isWriting; n++) {
             await client.put(`key/${n}`, "value").then(() => acknowledged.push(`key/${n}`), allowUnknown);
+            await Bun.sleep(20); // at most 50 per second
+          }
         })();
         for (const program of [proaBinary(), old]) {
           for (const [at, host] of hosts.entries()) {

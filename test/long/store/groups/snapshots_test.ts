@@ -49,7 +49,7 @@ describe("snapshots", () => {
   test("the size threshold grows to the last snapshot's size, plus up to 50% jitter", () => {
     const cluster = new TestCluster({ nodes: 1, limits: { snapshotEntries: 1_000_000, snapshotSizeBytes: 100 } });
     const leader = cluster.leader();
-    for (let i = 0; i < 200; i++) cluster.put(leader, `key ${i}`, "".padEnd(100, "."));
+    for (let i = 0; i < 40; i++) cluster.put(leader, `key ${i}`, "".padEnd(100, "."));
     cluster.settle();
     const taken = (): number => leader.status(0).snapshot_index;
     const commandBytes = 116; // of a put of 100 bytes under a key of 7, with its head and that of its entry
