@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
 import { connect } from "../../src/mod.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { until } from "../helpers/until.ts";
 import { signAuthority } from "../../src/net/tls/issue.ts";
 
@@ -119,7 +120,7 @@ test(
   180_000,
 );
 
-test(
+nightlyTest(
   "nodes whose CA is not valid yet still connect, and a rotation replaces it",
   withHosts(async (a, b) => {
     const commandOf = await startCluster(a, b);

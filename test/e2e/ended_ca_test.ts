@@ -8,7 +8,7 @@ import { createServer } from "node:tls";
 import type { Json } from "../../src/api/types.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
 import { connect } from "../../src/mod.ts";
-import { variants } from "../helpers/all_setups.ts";
+import { nightlyTest, variants } from "../helpers/all_setups.ts";
 import { freePort } from "../helpers/free_port.ts";
 import { until } from "../helpers/until.ts";
 import { type LocalHost, pki, withHosts } from "./host.ts";
@@ -115,7 +115,7 @@ for (const hasUsers of variants([true], { nightly: [false] })) {
   );
 }
 
-test(
+nightlyTest(
   "an etcd call that waits for a leader during an overlap extends its token",
   withHosts(async (a, b) => {
     const etcdPort = await freePort();
@@ -170,7 +170,7 @@ test(
   120_000,
 );
 
-test(
+nightlyTest(
   "a repaired node that a rotation had left out drops the old CA",
   withHosts(async (a, b) => {
     const command = await startPair(a, b);

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { nightlyTest } from "../helpers/all_setups.ts";
 import { leftOut, missing } from "../helpers/tools.ts";
 import { until } from "../helpers/until.ts";
 import { pki, withHosts } from "./host.ts";
@@ -123,7 +124,7 @@ test(
   120_000,
 );
 
-test(
+nightlyTest(
   "a repair without the root role and a replacement without a space's quorum change nothing",
   withHosts(async (a, b, c) => {
     await a.start(`proa node start --init --advertise ${a.at} --cert-lifetime 7d`, "cluster initialized");

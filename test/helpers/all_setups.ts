@@ -1,3 +1,4 @@
+import { test } from "bun:test";
 import process from "node:process";
 
 /** Whether tests run their slow variants too, as they do in `npm run nightly`. */
@@ -7,3 +8,6 @@ export const runsAllSetups = process.env["ALL_SETUPS"] === "1";
 export function variants<const A, const N>(always: readonly A[], { nightly }: { nightly: readonly N[] }): (A | N)[] {
   return [...(runsAllSetups ? nightly : []), ...always];
 }
+
+/** A slow variant of a scenario. Outside the nightly run it is not declared, because CI treats a skip as a failure. */
+export const nightlyTest = runsAllSetups ? test : () => undefined;

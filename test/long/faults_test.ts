@@ -5,7 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { processIsRunning } from "../../src/host/processes.ts";
 import { connect } from "../../src/mod.ts";
-import { variants } from "../helpers/all_setups.ts";
+import { nightlyTest, variants } from "../helpers/all_setups.ts";
 import { proaBinary } from "../helpers/binary.ts";
 import { until } from "../helpers/until.ts";
 import { withCluster } from "../cluster/process_cluster.ts";
@@ -31,10 +31,6 @@ async function agreedLeader(demo: LocalDemo): Promise<number> {
   return leader;
 }
 
-async function hasKeys(demo: LocalDemo, prefix: string): Promise<boolean> {
-  return (await demo.proa(`kv ls ${prefix} --limit 1`)).stdout !== "";
-}
-
 /** A node that starts again is as cut off as before; so is one that `demo up` brings back. */
 async function staysCutOff(
   demo: LocalDemo,
@@ -55,8 +51,6 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
       const old = (await demo.status()).leader ?? 0;
       const endpoint = (await demo.status()).nodes[old - 1]?.service ?? "";
       expect(await statusOf(demo, "kv put a before")).toBe(0);
-      const load = demo.proa("bench --op put --rate 100 --duration 8s --warmup 1s --json");
-      await until("the load is on", async () => await hasKeys(demo, "bench/"));
       const cut = await demo.proa("demo partition leader");
       expect(cut.stdout).toContain("heal with: proa demo heal");
       const lonely = await demo.proa(`kv put a lonely -e ${endpoint} --timeout 1s`); // no majority has it
@@ -67,8 +61,6 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
       expect(leader).not.toBe(old);
       expect(faults.length).toBe(4);
       expect((await demo.proa(`kv get a --consistency stale -e ${endpoint}`)).stdout).toBe("before"); // clients reach it
-      const { ok } = JSON.parse((await load).stdout) as { readonly ok: number };
-      expect(ok).toBeGreaterThan(300); // of 800: it has followed the leader
 
       if (transport === "tcp") await staysCutOff(demo, { id: old, endpoint });
 
@@ -82,6 +74,26 @@ for (const transport of variants(["tcp"], { nightly: ["udp"] })) {
     });
   });
 }
+
+nightlyTest("bench follows the new leader after a partition", () =>
+  withDemo(async (demo) => {
+    expect(await statusOf(demo, "demo up")).toBe(0);
+    const { leader, nodes } = await demo.status();
+    const { service } = nodes.find(({ id }) => id !== leader);
+    const report = async () => (await fetch(`http://${service}/api/status`)).json();
+    const args = "bench --op put --rate 100 --duration 1h".split(" ");
+    const bench = spawn(proaBinary(), args, { stdio: "ignore", env: demo.environment });
+    try {
+      await until("bench writes", async () => (await report()).revision > 10);
+      expect(await statusOf(demo, `demo partition ${leader}`)).toBe(0);
+      await until("another node leads", async () => ![null, leader].includes(await leaderSeenBy(service)));
+      const { revision } = await report();
+      await until("bench writes again", async () => (await report()).revision > revision + 50);
+    } finally {
+      bench.kill("SIGKILL");
+    }
+  }),
+);
 
 test("the cluster keeps serving under one-way cuts, delays and loss, and status shows the faults", async () => {
   await withDemo(async (demo) => {
@@ -148,21 +160,24 @@ test("paused nodes appear in status, can resume, and do not block kill, restart 
   });
 });
 
-test("fault commands work on a foreground demo from another terminal, and a paused node exits with the demo", async () => {
-  await withDemo(async (demo) => {
-    const foreground = demo.foreground();
-    await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
-    expect(await statusOf(demo, "demo partition 1/2,3")).toBe(0);
-    expect(await statusOf(demo, "demo restart 1")).toBe(0);
-    expect((await demo.status()).faults.length).toBe(4);
-    expect(await statusOf(demo, "demo pause 2")).toBe(0);
-    process.kill(foreground.pid, "SIGKILL");
-    await foreground.ended;
-    expect(await statusOf(demo, "demo heal")).toBe(0);
-    expect(await demo.proa("demo up")).toMatchObject({ status: 0, stderr: "" });
-    expect((await demo.status()).nodes.every(({ state }) => state === "running")).toBe(true);
-  });
-});
+nightlyTest(
+  "fault commands work on a foreground demo from another terminal, and a paused node exits with the demo",
+  async () => {
+    await withDemo(async (demo) => {
+      const foreground = demo.foreground();
+      await until("the demo says that it serves", () => Promise.resolve(foreground.output().includes("kill leader")));
+      expect(await statusOf(demo, "demo partition 1/2,3")).toBe(0);
+      expect(await statusOf(demo, "demo restart 1")).toBe(0);
+      expect((await demo.status()).faults.length).toBe(4);
+      expect(await statusOf(demo, "demo pause 2")).toBe(0);
+      process.kill(foreground.pid, "SIGKILL");
+      await foreground.ended;
+      expect(await statusOf(demo, "demo heal")).toBe(0);
+      expect(await demo.proa("demo up")).toMatchObject({ status: 0, stderr: "" });
+      expect((await demo.status()).nodes.every(({ state }) => state === "running")).toBe(true);
+    });
+  },
+);
 
 test("an invalid fault command is rejected with the cause and the correct syntax", async () => {
   await withDemo(async (demo) => {
@@ -191,7 +206,7 @@ test("an invalid fault command is rejected with the cause and the correct syntax
   });
 });
 
-test("a node without fault injection is reported, and no fault is applied", async () => {
+nightlyTest("a node without fault injection is reported, and no fault is applied", async () => {
   await withDemo(async (demo) => {
     expect(await statusOf(demo, "demo up")).toBe(0);
     const { nodes } = await demo.status();

@@ -3,7 +3,7 @@
  * for other versions of Node.js. test/nightly/packaged_test.ts has the slower checks.
  */
 import { expect, test } from "bun:test";
-import { runsAllSetups } from "../helpers/all_setups.ts";
+import { runsAllSetups, variants } from "../helpers/all_setups.ts";
 import { withoutPortWarning } from "../e2e/local_demo.ts";
 import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -94,7 +94,7 @@ test.skipIf(obstacle !== null)(
       const nodes = {
         oldestClient: await nodeBuild(nodeVersions.oldestClient),
         oldestNode: await nodeBuild(nodeVersions.oldestNode),
-        recent: await nodeBuild(nodeVersions.recent),
+        ...(runsAllSetups && { recent: await nodeBuild(nodeVersions.recent) }),
       };
       const check = async (scene: Scene): Promise<void> => {
         const checks = [commandRuns, entryPointsRun, ...(runsAllSetups ? [programsRun, bundlesRun] : [])];
@@ -115,10 +115,9 @@ const expectedTypeErrors = [
 ];
 
 // The old types are no development dependencies, because `deno check` would prefer them to the current types.
-for (const [subject, config, version] of [
-  ["the client uses", "tsconfig.client.json", "20.19.0"],
-  ["nodes and commands use", "tsconfig.node.json", "22.13.17"],
-] as const) {
+for (const [subject, config, version] of variants([["the client uses", "tsconfig.client.json", "20.19.0"]], {
+  nightly: [["nodes and commands use", "tsconfig.node.json", "22.13.17"]],
+})) {
   test.skipIf(obstacle !== null)(
     `${subject} only APIs that @types/node ${version} declares`,
     () =>

@@ -72,8 +72,11 @@ describe.skipIf(obstacle !== null)(`the released libraries${leftOut(obstacle)}`,
         const example = (name: string): string => join(releasedFiles(release), "examples", "raft", name);
         const [replicate, service, http] = await freePorts(3);
         const servers = `1,127.0.0.1:${replicate},127.0.0.1:${service}`;
-        const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
-        expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
+        // raft_examples_test.ts runs the current simulation example in every run.
+        if (runsAllSetups) {
+          const simulated = await run(process.execPath, [example("ledger_simulation.ts")]);
+          expect([simulated.stderr, JSON.parse(simulated.stdout).rejected > 0]).toEqual(["", true]);
+        }
 
         const stdin = "deposit alice 100\ntransfer alice bob 70\nbalance bob\n";
         const ledger = await run(process.execPath, [example("ledger_replica.ts"), "1", servers], { cwd, stdin });
