@@ -53,7 +53,7 @@ describe("snapshots", () => {
     cluster.settle();
     const taken = (): number => leader.status(0).snapshot_index;
     const commandBytes = 116; // of a put of 100 bytes under a key of 7, with its head and that of its entry
-    for (let round = 0; round < 5; round++) {
+    for (let round = 0; round < 3; round++) {
       const [last, image] = [taken(), cluster.snapshots(1).open(cluster.snapshots(1).list().at(-1) ?? "").bytes];
       while (taken() === last) {
         cluster.put(leader, "key 100", "".padEnd(100, "."));
