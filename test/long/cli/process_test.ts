@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { spawn } from "../../helpers/child_process.ts";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import process from "node:process";
 import {
   desertedEndpoint,
@@ -14,9 +15,13 @@ import {
   withServers,
 } from "../../client/foreign_server.ts";
 import type { Reaction, Received } from "../../client/foreign_server.ts";
+import { run } from "../../helpers/run.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
 import { jsonError, jsonObject, proa, proaCommand } from "../../cli/proa.ts";
 import { peer, report, servers } from "../../cli/reports.ts";
+
+const polling = (args: string[]) =>
+  run(process.execPath, [fileURLToPath(new URL("polling_clock.ts", import.meta.url)), ...args]);
 
 const keyHeaders = {
   "X-Proa-Create-Revision": "2",
@@ -373,7 +378,7 @@ describe("leader, cluster and wait", () => {
     });
     const knowsNot = ok(report({ id: 1, role: "candidate", term: 8, leader: null }, { servers: [] }));
     await withServers([foreignNode(() => knowsNot)], async ({ endpoint }) => {
-      const { status, stderr } = await proa(["leader", "show", "-e", endpoint, "--timeout", "500ms"]);
+      const { status, stderr } = await polling(["leader", "show", "-e", endpoint, "--timeout", "500ms"]);
       expect([status, stderr.split("\n")[0]?.endsWith(" (node 1: candidate in term 8)")]).toEqual([3, true]);
     });
     let looks = 0;
@@ -462,7 +467,7 @@ describe("leader, cluster and wait", () => {
     await withServers([foreignNode(() => reaction), foreignNode(() => unready)], async (alone, node) => {
       const forLeader = await proa(["wait", "leader", "--timeout", "200ms", "-e", alone.endpoint]);
       expect([forLeader.status, forLeader.stdout]).toEqual([124, ""]);
-      const forReady = await proa(["wait", "ready", "--timeout", "2s", "--json", "-e", node.endpoint]);
+      const forReady = await polling(["wait", "ready", "--timeout", "2s", "--json", "-e", node.endpoint]);
       expect(forReady.status).toBe(124);
       expect(jsonError(forReady.stderr)["tried"]).toEqual([`${node.endpoint}: no leader is known`]);
     });
