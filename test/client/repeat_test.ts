@@ -121,7 +121,9 @@ test("a write with an unknown outcome stays unknown if its retry is denied", asy
   const deny: Behaviour = (socket, request) =>
     answerWith(socket, request, "notApplied", new ProaError("FORBIDDEN", "Cannot write"));
   for (const loss of [cut, tellUnknown])
-    await withStub(first(loss, deny), (client) => expect(client.put("a", "1")).rejects.toThrow(UnknownOutcomeError));
+    await withStub(first(loss, deny), async (client) =>
+      expect((await unknown(client.put("a", "1"))).applied).toBe("unknown"),
+    );
 });
 
 test("aborted calls are not retried after a rejection, and the remaining calls get a new id", () => {
