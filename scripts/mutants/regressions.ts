@@ -105,6 +105,15 @@ export const regressionMutants: readonly Mutant[] = [
     { file: "src/protocols/etcd/errors.ts", find: 'error.reason === "auth_disabled"', replace: "false" },
     { file: raceTests, title: "an etcd login that overlaps" },
   ),
+  regression(
+    "the nodes of a process share their checks of credentials",
+    {
+      file: "src/service/access/access.ts",
+      find: "new Map<Caller, Promise<void>>()",
+      replace: "(globalThis.renewals ??= new Map())",
+    },
+    { file: raceTests, title: "a node does not wait for another node" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

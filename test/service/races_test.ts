@@ -1,6 +1,7 @@
 /** Requests during which the policy, the leader or the history changes. */
 import { expect, test } from "bun:test";
 import { ownCaller } from "../../src/service/access/access.ts";
+import { anonymousCaller } from "../../src/service/access/caller.ts";
 import { endAccessTokens } from "../../src/service/access/users.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { send } from "./users.ts";
@@ -34,6 +35,14 @@ test("an etcd login that overlaps the end of authentication gets the error that 
       await disabled;
     }
     expect(results).toEqual(new Set(["etcdserver: authentication is not enabled", undefined]));
+  }));
+
+test("a node does not wait for another node of its process before it denies an anonymous client", () =>
+  inVirtualTime(async ({ cluster, world, follower, other }) => {
+    void follower.service.context.access.renew(anonymousCaller);
+    cluster.pause(follower.id);
+    const renewed = other.service.context.access.renew(anonymousCaller).then(() => true);
+    expect(await Promise.race([renewed, world.sleep(5000)])).toBe(true);
   }));
 
 test("a forwarded operation with a password survives a new token secret", () =>

@@ -235,7 +235,7 @@ class RpcSession implements WebSocketReceiver {
 
   private take(request: RpcRequest): void {
     if (this.closeIfSpaceWasReplaced()) return;
-    const { pipeline, limits } = this.options.context;
+    const { access, pipeline, limits } = this.options.context;
     const frameError = validateFrame(request, limits);
     if (frameError !== null) return this.end(request, failed(frameError));
     const caller = this.callerOf(request);
@@ -247,7 +247,8 @@ class RpcSession implements WebSocketReceiver {
       if (isLargeWrite(submitted)) detach(this.writeLarge(request, submitted));
       else pipeline.submit(submitted, (outcome) => this.end(request, outcome));
     }
-    if (caller.renewal !== null) this.waitFor(caller.renewal, request);
+    const renewal = access.renewalOf(caller);
+    if (renewal !== undefined) this.waitFor(renewal, request);
   }
 
   /** Later frames wait, so that the writes of a connection keep their order. */

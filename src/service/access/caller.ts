@@ -62,8 +62,6 @@ export class Caller {
    * The policy under which the credentials were checked, or null. A wrong password stays wrong under the same policy.
    */
   checkedBy: Rules | null = null;
-  /** Set while the credentials are being checked again. */
-  renewal: Promise<void> | null = null;
 
   constructor(
     /** Its IP address. */
