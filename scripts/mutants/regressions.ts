@@ -114,6 +114,15 @@ export const regressionMutants: readonly Mutant[] = [
     },
     { file: raceTests, title: "a node does not wait for another node" },
   ),
+  regression(
+    "forwarding revives an ended token",
+    {
+      file: "src/service/access/access.ts",
+      find: "if (isOfOtherSecret(identity, this.rules)) return null;",
+      replace: "",
+    },
+    { file: raceTests, title: "a deposed leader does not forward" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -45,6 +45,25 @@ test("a node does not wait for another node of its process before it denies an a
     expect(await Promise.race([renewed, world.sleep(5000)])).toBe(true);
   }));
 
+test("a deposed leader does not forward a write whose token has ended", () =>
+  inVirtualTime(async ({ cluster, world, client, leader, follower, other }) => {
+    await client.admin.addUser(root);
+    await client.admin.setAuth(true);
+    const { answer } = await send(leader.url, "POST /v1/auth/token", { body: { user: "root", password: "root" } });
+    const put = () =>
+      send(leader.url, "PUT /v1/kv/k", { body: "v", headers: { authorization: `Bearer ${answer.token}` } });
+    cluster.pause(leader.id);
+    await cluster.isolate(leader.id);
+    const { context } = (await cluster.agreedLeader([follower.id, other.id])).service;
+    await endAccessTokens({ context, caller: ownCaller, deadline: context.clock.now() + 1000 });
+    cluster.resume(leader.id);
+    // The second entry is replaced by the one that ends the token.
+    const puts = [put(), world.sleep(10).then(put)];
+    await world.sleep(30);
+    cluster.heal();
+    expect((await Promise.all(puts)).map(({ status }) => status)).toEqual([401, 401]);
+  }));
+
 test("a forwarded operation with a password survives a new token secret", () =>
   inVirtualTime(async ({ world, client, leader, follower, newSession }) => {
     await client.admin.addUser(root);
