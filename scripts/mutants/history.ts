@@ -24,8 +24,8 @@ export const historyMutants: readonly Mutant[] = [
   }),
   mutant("a watch that meets a node that is behind goes back", {
     file: "src/store/changes.ts",
-    find: "return { revision: Math.max(revision + 1, from.revision), skip: 0 };",
-    replace: "return { revision: revision + 1 + 0 * from.revision, skip: 0 };",
+    find: "from.revision > revision ? from :",
+    replace: "",
   }),
   mutant("time follows a leader's clock backwards", {
     file: "src/store/revision_times.ts",

@@ -123,6 +123,16 @@ export const regressionMutants: readonly Mutant[] = [
     },
     { file: raceTests, title: "a deposed leader does not forward" },
   ),
+  regression(
+    "a store that is behind rewinds a watch",
+    { file: "src/store/changes.ts", find: "revision ? from :", replace: "revision ? { ...from, skip: 0 } :" },
+    { file: raceTests, title: "a watch resumes within a revision" },
+  ),
+  regression(
+    "the change feed rewinds a watch",
+    { file: "src/service/watch/watches.ts", find: " && revision > waiting.query.from.revision", replace: "" },
+    { file: raceTests, title: "a watch resumes within a revision" },
+  ),
 ];
 
 function regression(name: string, edit: Edit, scenario: Scenario): Mutant {

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { ownCaller } from "../../src/service/access/access.ts";
 import { anonymousCaller } from "../../src/service/access/caller.ts";
 import { endAccessTokens } from "../../src/service/access/users.ts";
+import { keyText, readChangesResponse } from "../../src/wire/mod.ts";
 import { inVirtualTime } from "../cluster/virtual_cluster.ts";
 import { send } from "./users.ts";
 
@@ -102,6 +103,20 @@ test("a watch completes a revision whose later pages have no matching change", (
     expect(text).toEndWith(`"more":true}\n\nid: ${revision}\ndata: {"revision":${revision},"events":[]}\n\n`);
     const first = client.watch({ key: "k0" }, { from: revision }).next();
     expect((await Promise.race([first, world.sleep(1000)]))?.value.revision).toBe(revision);
+  }));
+
+test("a watch resumes within a revision on a node that is behind", () =>
+  inVirtualTime(async ({ world, client, follower }) => {
+    world.stateOf(follower).laggingGroup = 0;
+    const { revision } = await client.txn({ then: ["a", "b"].map((put) => ({ put, value: "" })) });
+    const query = { start: new Uint8Array(0), end: null, only: null, previous: false, from: { revision, skip: 1 } };
+    const { promise, resolve } = Promise.withResolvers();
+    follower.service.context.watches.poll({ query, timeoutMs: 5000, caller: ownCaller }, ({ body }) =>
+      resolve(readChangesResponse(body).changes.map(({ key }) => keyText(key))),
+    );
+    await world.sleep(50);
+    world.stateOf(follower).laggingGroup = undefined;
+    expect(await promise).toEqual(["b"]);
   }));
 
 test("a query may escape any character", () =>

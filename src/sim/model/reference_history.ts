@@ -94,7 +94,7 @@ function changesText(view: HistoricalView, query: WatchQuery): string {
       query.previous && change.previous !== null ? ` was ${change.key}=${describeVersion(change.previous)}` : "";
     return `${changeText(change)}${before}`;
   });
-  return `${foundText(revision, shown)} then ${Math.max(revision + 1, from.revision)}+0`;
+  return `${foundText(revision, shown)} then ${from.revision > revision ? `${from.revision}+${from.skip}` : `${revision + 1}+0`}`;
 }
 
 function changeText({ key, revision, version }: Change): string {
