@@ -4,14 +4,14 @@ import type { Store } from "../../store/mod.ts";
 import type { Reference } from "../model/reference.ts";
 import { type HistoricalQuery, encodeHistorical, historicalResponse } from "../workload/historical_queries.ts";
 
-/** The keys of generated calls. Locks and counters have lower keys. */
-const span = { start: "k", end: "l" };
+/** The keys of generated calls in both modes. */
+const span = { start: "a", end: "z" };
 
 export function checkRestoredStore(store: Store, reference: Reference): void {
   const index = store.appliedIndex;
   const state = reference.stateAt(reference.positionOf(index));
   const { revision, compactedRevision } = state;
-  const changes = state.changesAfter(compactedRevision).filter(({ key }) => key >= span.start);
+  const changes = state.changesAfter(compactedRevision);
   const samples = [changes[0], changes.findLast(({ version }) => version === null)].filter((one) => one !== undefined);
   const queries: readonly HistoricalQuery[] = [
     { kind: "rangeAt", ...span, revision },
