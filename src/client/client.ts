@@ -43,8 +43,8 @@ import { lockPrefix, locksOf, type LockState } from "./leases/lock_entries.ts";
 import { type LocksOptions, readLockKeys } from "./leases/lock_listing.ts";
 import type { Operation } from "./operation.ts";
 import { invalidCall, NotAppliedError, outcomeError } from "./outcomes.ts";
-import { Pipeline } from "./rpc/pipeline.ts";
-import { Router, type ClientClock } from "./rpc/router.ts";
+import { CallPipeline } from "./rpc/pipeline.ts";
+import { EndpointRouter, type ClientClock } from "./rpc/router.ts";
 import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
 import { watchRange, type WatchedRevision } from "./watch/watch.ts";
@@ -80,8 +80,8 @@ export class Client {
   private readonly clock: ClientClock;
   private readonly platform: Platform;
   private readonly closing = new AbortController();
-  private readonly router: Router;
-  private readonly pipeline: Pipeline;
+  private readonly router: EndpointRouter;
+  private readonly pipeline: CallPipeline;
   private readonly updater: Updater;
   private readonly root: View<string>;
   private readonly httpOptions: Omit<HttpClientOptions, "deadline"> & { readonly platform: Platform };
@@ -112,12 +112,12 @@ export class Client {
       closing: this.closing.signal,
     };
     this.httpOptions = target;
-    this.router = new Router({ ...target, clock });
+    this.router = new EndpointRouter({ ...target, clock });
     this.admin = new Admin(({ timeoutMs: limitMs = timeoutMs }) => {
       if (this.closing.signal.aborted) throw outcomeError(closedError("administer the cluster"));
       return new HttpClient({ ...target, deadline: clock.now() + checkedTimeout(limitMs) });
     });
-    this.pipeline = new Pipeline({
+    this.pipeline = new CallPipeline({
       router: this.router,
       clock,
       session: repeatUnknown ? randomHex(platform, 10) : null,

@@ -17,7 +17,7 @@ const limitBytesMin = 1024 * 1024;
 /** The initial limit, before the machine's speed is known. Bytes. */
 const initialLimitBytes = 4 * 1024 * 1024;
 
-export class Admission {
+export class WriteAdmission {
   private bytes = 0;
   private count = 0;
   private limitBytes: number;

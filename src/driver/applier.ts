@@ -5,11 +5,11 @@
 import { release } from "../lib/release.ts";
 import { RingQueue } from "../lib/ring_queue.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import type { Machine } from "./state_machine.ts";
+import type { ReplicatedMachine } from "./state_machine.ts";
 import type { Entry } from "../raft/mod.ts";
 
 export interface ApplierPorts {
-  readonly machine: Machine;
+  readonly machine: ReplicatedMachine;
   /** The buffer for the results of `entry`; null if no client is waiting. Called until the entry has begun. */
   readonly resultsFor: (entry: Entry) => ByteWriter | null;
   /** Called once `entry` is fully applied. */

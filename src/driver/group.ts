@@ -26,7 +26,7 @@ import { Applier } from "./applier.ts";
 import { CatchUp } from "./catch_up.ts";
 import { GroupMetrics } from "./group_metrics.ts";
 import { idleHeartbeatMsOf, type ReplicaLimits } from "./limits.ts";
-import type { Machine, MachineContext, PayloadFormat } from "./state_machine.ts";
+import type { ReplicatedMachine, MachineContext, PayloadFormat } from "./state_machine.ts";
 import type { MembershipOutcome } from "./membership.ts";
 import { MembershipChanges, type MembershipChangeOptions } from "./membership_changes.ts";
 import type { Rejection, TransferOutcome, WriteOutcome } from "./outcomes.ts";
@@ -45,7 +45,7 @@ export interface GroupOptions {
   readonly limits: ReplicaLimits;
 }
 
-export interface GroupPorts<M extends Machine> {
+export interface GroupPorts<M extends ReplicatedMachine> {
   readonly restored: Restored;
   readonly log: LogReader;
   readonly snapshots: SnapshotStore;
@@ -61,7 +61,7 @@ export interface GroupPorts<M extends Machine> {
   readonly wake: () => void;
 }
 
-export class Group<M extends Machine = Machine> {
+export class Group<M extends ReplicatedMachine = ReplicatedMachine> {
   private readonly id: GroupId;
   readonly raft: Raft;
   readonly machine: M;

@@ -10,12 +10,12 @@ import type { Storage } from "../storage/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Clock } from "./clock.ts";
 import type { Group } from "./group.ts";
-import type { Machine } from "./state_machine.ts";
+import type { ReplicatedMachine } from "./state_machine.ts";
 
 /** How long writing a commit marker may be delayed, in milliseconds. */
 const commitMarkerDelayMs = 10;
 
-export interface HostedGroupPorts<M extends Machine> {
+export interface HostedGroupPorts<M extends ReplicatedMachine> {
   readonly id: GroupId;
   readonly group: Group<M>;
   readonly events: EventLog;
@@ -26,7 +26,7 @@ export interface HostedGroupPorts<M extends Machine> {
   readonly onMembership: () => void;
 }
 
-export class HostedGroup<M extends Machine = Machine> implements HeapItem {
+export class HostedGroup<M extends ReplicatedMachine = ReplicatedMachine> implements HeapItem {
   due: Millis = Infinity;
   heapIndex = -1;
   readonly id: GroupId;

@@ -1,6 +1,6 @@
 /** The reads of one group: obtains a read index for each, and serves the read once that index is applied. */
 import { ByteWriter } from "../lib/byte_writer.ts";
-import type { QueryContinuation, Machine } from "./state_machine.ts";
+import type { QueryContinuation, ReplicatedMachine } from "./state_machine.ts";
 import type { Index, Millis, Raft, ReadState } from "../raft/mod.ts";
 import type { ReplicaLimits } from "./limits.ts";
 import { ReadQueue, type ReadRequest } from "./read_queue.ts";
@@ -9,7 +9,7 @@ import type { Consistency } from "./requests.ts";
 
 export interface ReadsPorts {
   readonly raft: Raft;
-  readonly machine: Machine;
+  readonly machine: ReplicatedMachine;
   /** Called with the number of queries in each request served. */
   readonly onResponded: (count: number) => void;
   /** Schedules another loop iteration, for work that no incoming request would trigger. */

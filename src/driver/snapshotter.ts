@@ -6,7 +6,7 @@ import { assert } from "../lib/assert.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { type Progress, progressLog, type ProgressPorts } from "../lib/progress_log.ts";
 import type { Random } from "../lib/random.ts";
-import type { ImageSink, ImageSource, Machine } from "./state_machine.ts";
+import type { ImageSink, ImageSource, ReplicatedMachine } from "./state_machine.ts";
 import type {
   ChunkRequest,
   Entry,
@@ -31,7 +31,7 @@ import { type LogSpan, LogSampler } from "./log_sampler.ts";
 
 export interface SnapshotterPorts extends ProgressPorts {
   readonly store: SnapshotStore;
-  readonly machine: Machine;
+  readonly machine: ReplicatedMachine;
   readonly random: Random;
 }
 

@@ -3,7 +3,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Entry, Index, Millis } from "../raft/mod.ts";
 import type { Propose } from "./requests.ts";
 
-export interface Machine extends MachineHooks {
+export interface ReplicatedMachine extends MachineHooks {
   readonly format: PayloadFormat;
   /** The last index applied. It changes together with the state (rule P14). */
   readonly appliedIndex: Index;

@@ -1,6 +1,6 @@
 /** Builds the status of a node from the state of the driver. */
 import { assert } from "../lib/assert.ts";
-import type { Machine } from "./state_machine.ts";
+import type { ReplicatedMachine } from "./state_machine.ts";
 import type { GroupId, Millis, RaftState, Role, Server } from "../raft/mod.ts";
 import type { TransportCounters } from "../transport/mod.ts";
 import type { ReplicaConfig } from "./config.ts";
@@ -35,7 +35,7 @@ export interface StatusSources {
   readonly boot: number;
   readonly uptimeMs: Millis;
   readonly raft: Readonly<RaftState>;
-  readonly machine: Machine;
+  readonly machine: ReplicatedMachine;
   readonly servers: readonly Server[];
   readonly counters: Readonly<TransportCounters>;
   readonly counted: Pick<GroupMetrics, "reads" | "commits">;

@@ -4,7 +4,7 @@ import { ByteWriter } from "../lib/byte_writer.ts";
 import type { ProaError } from "../lib/errors.ts";
 import { runToEnd } from "../lib/steps.ts";
 import type { Entry, EntryId, Index, Millis, Raft } from "../raft/mod.ts";
-import { Admission } from "./admission.ts";
+import { WriteAdmission } from "./admission.ts";
 import { Batcher, type BatchPart } from "./batcher.ts";
 import type { GroupMetrics } from "./group_metrics.ts";
 import type { ReplicaLimits } from "./limits.ts";
@@ -20,7 +20,7 @@ import { mark } from "../lib/simulation.ts";
 const immediateCheckBytesMax = 16 * 1024;
 
 export class Writes {
-  private readonly admission: Admission;
+  private readonly admission: WriteAdmission;
   private readonly checks = new WriteChecks(
     () => this.admission.waitingBytes,
     (request, part, error) => {
@@ -42,7 +42,7 @@ export class Writes {
       readonly beforeWrite: (stamp: number) => void;
     },
   ) {
-    this.admission = new Admission(limits);
+    this.admission = new WriteAdmission(limits);
     this.batcher = new Batcher(limits.payloadBytesMax, ports.format);
     this.waiters = new Waiters(ports.format);
   }

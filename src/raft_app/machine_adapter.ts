@@ -3,7 +3,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { CorruptError, UnknownVersionError } from "../lib/errors.ts";
 import type { Entry, Index, EntryId } from "../raft/mod.ts";
-import type { ImageSink, ImageSource, Machine, QueryResult } from "../driver/mod.ts";
+import type { ImageSink, ImageSource, ReplicatedMachine, QueryResult } from "../driver/mod.ts";
 import { type BatchId, type EncodedCommand, machineFormat, readBatch, formatVersion } from "./batch.ts";
 import { messagePack, canonicalMessagePack, encodePlain } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
@@ -36,7 +36,7 @@ type Origin = Pick<AppliedCommand, "time" | "isReplay">;
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
-export class MachineAdapter implements Machine {
+export class MachineAdapter implements ReplicatedMachine {
   readonly format = machineFormat;
   appliedIndex: Index = 0;
   /** The number of commands passed to the application. */

@@ -34,7 +34,7 @@ export interface DataStats {
   readonly fileSystem: string | null;
 }
 
-export interface Machine {
+export interface HostStatistics {
   /** Identifies the running kernel, and so is shared by all its processes and containers; null if unavailable. */
   readonly id: string | null;
   readonly host: string;
@@ -48,7 +48,7 @@ export interface Machine {
 export function machineOf(
   { name, version }: Pick<Runtime, "name" | "version">,
   data: { readonly directory: string; readonly snapshots: string },
-): Machine {
+): HostStatistics {
   let measuring: Promise<DataStats> | null = null;
   let syncing: Promise<number> | null = null;
   const limit = process.platform === "win32" ? Infinity : descriptorsMax();

@@ -19,12 +19,12 @@ import { parseTarget } from "../protocols/rest/request/target.ts";
 import { serveRoute, awaitCaughtUp, routeOf, routesWith } from "../protocols/rest/routes.ts";
 import { serveInSpace, spaceTargetOf } from "../protocols/rest/spaces/in_space.ts";
 import { newRpcCounters, type RpcCounters, RpcService } from "../protocols/rpc/rpc.ts";
-import type { Machine } from "../runtime/host_statistics.ts";
+import type { HostStatistics } from "../runtime/host_statistics.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { Access } from "../service/access/access.ts";
 import { authBusyError } from "../service/access/access_errors.ts";
 import { auditLeaders } from "../service/access/audit.ts";
-import { Admission } from "../service/access/origin_check.ts";
+import { OriginCheck } from "../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../service/access/tls.ts";
 import { BackupScheduler } from "../service/backup/scheduler.ts";
 import { deny } from "../service/call.ts";
@@ -76,7 +76,7 @@ export interface ServiceOptions {
   /** The audit log for changes and denials. If omitted, nothing is audited. */
   readonly audit?: AuditLog | null;
   /** The source of process and disk metrics. If omitted, those metrics are absent. */
-  readonly machine?: Machine;
+  readonly machine?: HostStatistics;
   /** Null or omitted for plain HTTP. */
   readonly tls?: ServiceTls | null;
   /** Default: the listener of `tls`, or else that of the runtime. */
@@ -182,7 +182,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     certificates: tls?.certificates ?? (() => []),
   };
   const tokens = new TokenSharing(context, options.tokenStorage ?? null);
-  const admission = new Admission({
+  const originCheck = new OriginCheck({
     hostname: options.hostname,
     allowedHosts: options.allowedHosts ?? [],
     servers: () => node.servers,
@@ -195,7 +195,7 @@ export async function createService(options: ServiceOptions): Promise<Service> {
     hostname: options.hostname,
     port: options.port,
     listen: options.listen ?? tls?.listen,
-    fetch: (request, upgrade) => serve({ context, routes: allRoutes, admission, tls, page }, request, upgrade),
+    fetch: (request, upgrade) => serve({ context, routes: allRoutes, originCheck, tls, page }, request, upgrade),
     connectionLimit,
     webSocket: new RpcService({
       context,
@@ -239,7 +239,7 @@ interface RouteLabel {
 interface RequestEnvironment {
   readonly context: ServiceContext;
   readonly routes: readonly Route[];
-  readonly admission: Admission;
+  readonly originCheck: OriginCheck;
   readonly tls: ServiceTls | null;
   readonly page: Page | null;
 }
@@ -253,7 +253,7 @@ async function serve(
   const matched: RouteLabel = { route: null };
   const { status, headers, body } = await handleRequest(environment, matched, request, upgrade);
   environment.context.requests.addHttp({ route: matched.route, method: request.method, code: status });
-  const allHeaders = { ...headers, ...environment.admission.headersFor(request.headers) };
+  const allHeaders = { ...headers, ...environment.originCheck.headersFor(request.headers) };
   const advertisesTls = environment.tls !== null && !request.client.isEncrypted;
   return new ServerResponse(body, {
     status,
@@ -266,13 +266,13 @@ async function serve(
  * have passed.
  */
 async function handleRequest(
-  { context, routes, admission, tls, page }: RequestEnvironment,
+  { context, routes, originCheck, tls, page }: RequestEnvironment,
   matched: RouteLabel,
   request: ServerRequest,
   upgrade: Upgrade,
 ): Promise<ServerResponse> {
   try {
-    admission.check(request.headers);
+    originCheck.check(request.headers);
     const deadline = context.clock.now() + timeoutOf(request.headers, context.limits);
     const target = parseTarget(request.url);
     const isPage = page !== null && target.path === "/" && wantsPage(request);

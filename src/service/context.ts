@@ -1,7 +1,7 @@
 /** The parts of the service layer that an operation may use. */
 import type { Clock, NodeService } from "../store/groups/mod.ts";
 import type { GroupId, Server } from "../raft/mod.ts";
-import type { Machine } from "../runtime/host_statistics.ts";
+import type { HostStatistics } from "../runtime/host_statistics.ts";
 import type { Access } from "./access/access.ts";
 import type { ActiveCertificate } from "./access/tls.ts";
 import type { EventStreams } from "./cluster/event_streams.ts";
@@ -34,7 +34,7 @@ export interface ServiceContext {
   readonly bodies: BodyReceiver;
   readonly requests: RequestCounts;
   /** Null if process and disk statistics are unavailable. */
-  readonly machine: Machine | null;
+  readonly machine: HostStatistics | null;
   /** Null if the start parameters are unknown. */
   readonly start: Json<"machine">["start"];
   /** The certificates in use; empty without TLS. */

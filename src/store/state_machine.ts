@@ -27,7 +27,7 @@ export interface StoreMemory {
   readonly names: number;
 }
 
-export interface StateMachine {
+export interface KeyValueStore {
   /**
    * Applies the next entry: a pure function of state and entry (rule C5). Each command of a `commands` entry appends
    * exactly one result to `results`, if a client waits for them; null if none does.

@@ -22,7 +22,7 @@ import type { LeaseIndex, LeaseListener, LeaseTime } from "./leases.ts";
 import { addsData, growthBy } from "./growth.ts";
 import { type ImportedState, importState } from "./imported_state.ts";
 import { LongRead } from "./long_read.ts";
-import type { ImageSink, ImageSource, ReadStatus, ReadOptions, StateMachine, StoreMemory } from "./state_machine.ts";
+import type { ImageSink, ImageSource, ReadStatus, ReadOptions, KeyValueStore, StoreMemory } from "./state_machine.ts";
 import { PriorStore, summarizeStore, type StoreSummary } from "./prior_store.ts";
 import { type CursorRange, RangeCursor } from "./range_cursor.ts";
 import { QueryExecutor, type ReadSource } from "./query_executor.ts";
@@ -45,7 +45,7 @@ const slackFraction = 1 / 10;
 const slackRevisionsMax = 1000;
 const slackBytesMax = 4 * 1024 * 1024;
 
-export class Store implements StateMachine {
+export class Store implements KeyValueStore {
   private state: StoreState;
   private readonly result = newResult();
   private readonly budget = new WorkBudget();
@@ -107,7 +107,7 @@ export class Store implements StateMachine {
     return (this.summary ?? this.state).records;
   }
 
-  get times(): StateMachine["times"] {
+  get times(): KeyValueStore["times"] {
     return this.state.keys.times;
   }
 
@@ -119,7 +119,7 @@ export class Store implements StateMachine {
     return this.budget.total;
   }
 
-  get changeCounts(): StateMachine["changeCounts"] {
+  get changeCounts(): KeyValueStore["changeCounts"] {
     return this.state.keys.changeCounts;
   }
 

@@ -1,6 +1,6 @@
 /** Host and Origin checks reject browser requests from unknown sites, over HTTP and WebSocket. */
 import { expect, test } from "bun:test";
-import { Admission } from "../../src/service/access/origin_check.ts";
+import { OriginCheck } from "../../src/service/access/origin_check.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { sendRaw } from "./raw_client.ts";
 import { withSingleNode } from "../cluster/single_node.ts";
@@ -11,7 +11,7 @@ const servers = [
 ];
 
 function verdict(place: { hostname: string; allowedHosts?: string[] }, headers: Record<string, string>): string {
-  const admission = new Admission({ allowedHosts: [], ...place, servers: () => servers });
+  const admission = new OriginCheck({ allowedHosts: [], ...place, servers: () => servers });
   try {
     admission.check(new Headers(headers));
     return "served";
@@ -44,7 +44,7 @@ test("a node on a network interface checks Host only if allowed hosts are config
     expect([host, verdict(named, { host })]).toEqual([host, "served"]);
   for (const host of ["balancer.example", "admin.example.org", "admin.example.org:1"])
     expect([host, verdict(named, { host })]).toEqual([host, "FORBIDDEN"]);
-  expect(() => new Admission({ ...network, allowedHosts: ["*.example.org"], servers: () => [] })).toThrow(
+  expect(() => new OriginCheck({ ...network, allowedHosts: ["*.example.org"], servers: () => [] })).toThrow(
     "*.example.org",
   );
 });

@@ -16,7 +16,7 @@ import type { Operation, Consistency } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
 import { failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
-import type { ClientClock, Route, Router } from "./router.ts";
+import type { ClientClock, Route, EndpointRouter } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -28,8 +28,8 @@ export interface CallLimits {
   readonly pin?: HistoryPin | null;
 }
 
-export interface PipelineOptions {
-  readonly router: Router;
+export interface CallPipelineOptions {
+  readonly router: EndpointRouter;
   readonly clock: ClientClock;
   /** The unique name in the ids of writes. Null: writes get no ids, and are not sent again if their outcome is unknown. */
   readonly session: string | null;
@@ -43,8 +43,8 @@ const attemptMs = 1000;
 /** A rejected frame is split into this many parts. With two, a node would check each call of a large frame 13 times. */
 const splitPartsMax = 16;
 
-export class Pipeline {
-  private readonly options: PipelineOptions;
+export class CallPipeline {
+  private readonly options: CallPipelineOptions;
   private readonly queue = new RingQueue<Call>();
   private readonly deadlines: Deadlines<Expiry>;
   private latestExpiry: Expiry | null = null;
@@ -56,7 +56,7 @@ export class Pipeline {
   private responseBytes = 0;
   private closed = false;
 
-  constructor(options: PipelineOptions) {
+  constructor(options: CallPipelineOptions) {
     this.options = options;
     this.ids = options.session === null ? null : new RequestIds(options.session);
     this.deadlines = new Deadlines(options.clock, ({ calls }) => {

@@ -22,7 +22,7 @@ export interface ClientClock extends Timers {
   defer(callback: () => void): void;
 }
 
-export interface RouterOptions {
+export interface EndpointRouterOptions {
   /** At least one, as `host:port`. */
   readonly endpoints: readonly string[];
   readonly clock: ClientClock;
@@ -76,9 +76,9 @@ interface Candidate extends Route {
   readonly elapsedMs: number;
 }
 
-export class Router {
+export class EndpointRouter {
   readonly discovery: Discovery;
-  private readonly options: RouterOptions;
+  private readonly options: EndpointRouterOptions;
   private readonly connections = new Map<string, RpcConnection>();
   /** The latest status of each endpoint. It lists the addresses of the other nodes. */
   private readonly learned = new Map<string, NodeReport>();
@@ -93,7 +93,7 @@ export class Router {
   private lastAppliedIndex = 0;
   private closed = false;
 
-  constructor(options: RouterOptions) {
+  constructor(options: EndpointRouterOptions) {
     this.options = options;
     this.discovery = new Discovery(options.endpoints, options.clock, options.closing);
   }

@@ -15,7 +15,7 @@ import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { Pacer } from "../pacer.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
 import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
-import type { ClientClock, Route, Router } from "../rpc/router.ts";
+import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
 
@@ -53,7 +53,7 @@ export interface WatchRequest extends Pick<ChangesQuery, "start" | "end" | "prev
 }
 
 interface WatchDependencies {
-  readonly router: Router;
+  readonly router: EndpointRouter;
   readonly clock: ClientClock;
 }
 
@@ -155,7 +155,7 @@ async function fetchChanges(
 function pollNode(
   { query, timeoutMs, travelMs }: { readonly query: Uint8Array; readonly travelMs: number; readonly timeoutMs: number },
   signal: AbortSignal,
-  router: Router,
+  router: EndpointRouter,
 ): Promise<{ readonly endpoint: string; readonly history: string; readonly outcome: RpcOutcome }> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {

@@ -6,7 +6,7 @@ import type { ConnectionLimit, HttpServer, ServerRequest } from "../../net/http/
 import { grpcCodes, type GrpcMethod, serveHttp2 } from "../../net/http2/mod.ts";
 import type { Runtime } from "../../runtime/runtime.ts";
 import { Caller } from "../../service/access/caller.ts";
-import { Admission } from "../../service/access/origin_check.ts";
+import { OriginCheck } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls } from "../../service/access/tls.ts";
 import { deny } from "../../service/call.ts";
 import type { ServiceContext } from "../../service/context.ts";
@@ -172,7 +172,7 @@ function serve(
   const { node } = service;
   const { methods, traffic, messageBytesMax } = api;
   const gateway = serves === "metrics" ? null : api.gateway;
-  const admission = new Admission({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
+  const originCheck = new OriginCheck({ hostname, allowedHosts: options.allowedHosts, servers: () => node.servers });
   const http2 = serveHttp2({
     methods: serves === "all" ? methods : new Map(),
     messageBytesMax,
@@ -182,7 +182,7 @@ function serve(
     admit: (call) =>
       rejectionOf(
         admit(service, call.client, () => {
-          admission.checkOrigin(call.metadata("origin"));
+          originCheck.checkOrigin(call.metadata("origin"));
           if (tls !== null) checkClient(call.client, "/", tls);
         }),
       ),
@@ -193,12 +193,12 @@ function serve(
   async function fetch(request: ServerRequest): Promise<ServerResponse> {
     const rejection = admit(service, request.client, () => {
       // No browser reaches a Unix socket, and its clients send any host name.
-      if (ownListen === undefined) admission.check(request.headers);
+      if (ownListen === undefined) originCheck.check(request.headers);
       if (tls !== null) checkClient(request.client, "/", tls);
     });
     const { status, headers, body } =
       rejection === null ? await handleHttp(request, { ...api, gateway }) : forbidden(rejection);
-    return new ServerResponse(body, { status, headers: { ...headers, ...admission.headersFor(request.headers) } });
+    return new ServerResponse(body, { status, headers: { ...headers, ...originCheck.headersFor(request.headers) } });
   }
   const listen = ownListen ?? tls?.listen ?? runtime.listen;
   return runtime.serve({

@@ -5,7 +5,7 @@ import { ServerResponse } from "../../net/http/response.ts";
 import type { ServeOptions, ServerRequest } from "../../net/http/types.ts";
 import { timeoutOf } from "../../protocols/rest/request/exchange.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
-import { Admission } from "../../service/access/origin_check.ts";
+import { OriginCheck } from "../../service/access/origin_check.ts";
 import { checkClient, type ServiceTls, tlsHeader } from "../../service/access/tls.ts";
 import { statusJson } from "../../service/cluster/status_json.ts";
 import { otherEndpoints } from "../../service/errors.ts";
@@ -34,11 +34,11 @@ export interface AdminPortOptions {
 const connectionsMax = 128;
 
 export class AdminPort {
-  private readonly origins: Admission;
+  private readonly origins: OriginCheck;
   private readonly bodies = new BodyReceiver(systemClock, limits);
 
   constructor(private readonly options: AdminPortOptions) {
-    this.origins = new Admission({ ...options, servers: () => options.node.servers });
+    this.origins = new OriginCheck({ ...options, servers: () => options.node.servers });
   }
 
   get serveOptions(): ServeOptions {

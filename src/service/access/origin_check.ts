@@ -7,7 +7,7 @@ import { type Host, isAddress, isLoopbackName, parseAllowedHost, parseHost } fro
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Server } from "../../raft/mod.ts";
 
-export interface AdmissionOptions {
+export interface OriginCheckOptions {
   /** The address on which the service port listens. */
   readonly hostname: string;
   /** The hosts that the operator allows besides the members. */
@@ -23,7 +23,7 @@ const securityHeaders = {
   "cross-origin-resource-policy": "same-origin",
 };
 
-export class Admission {
+export class OriginCheck {
   private readonly servers: () => readonly Server[];
   private readonly allowed: readonly Host[];
   private readonly isLoopback: boolean;
@@ -31,7 +31,7 @@ export class Admission {
   private lastAllowedHost = "";
 
   /** Throws USAGE for an invalid host. */
-  constructor({ hostname, allowedHosts, servers }: AdmissionOptions) {
+  constructor({ hostname, allowedHosts, servers }: OriginCheckOptions) {
     this.servers = servers;
     this.allowed = allowedHosts.map(parseAllowedHost);
     this.isLoopback = isLoopbackName(hostname);

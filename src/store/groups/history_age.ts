@@ -5,7 +5,7 @@
 import { RingQueue } from "../../lib/ring_queue.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { secondOf } from "../../wire/mod.ts";
-import type { StateMachine } from "../mod.ts";
+import type { KeyValueStore } from "../mod.ts";
 
 /** A revision that existed at a time of the monotonic clock. */
 interface Sample {
@@ -26,7 +26,7 @@ export class HistoryAge {
   private expired: Sample | null = null;
 
   constructor(
-    private readonly store: StateMachine,
+    private readonly store: KeyValueStore,
     private readonly wallTime: () => number,
   ) {}
 

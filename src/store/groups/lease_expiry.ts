@@ -12,7 +12,7 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { DeadlineHeap, type HeapItem } from "../../lib/deadline_heap.ts";
-import type { LeaseClock, LeaseListener, LeaseTime, StateMachine } from "../mod.ts";
+import type { LeaseClock, LeaseListener, LeaseTime, KeyValueStore } from "../mod.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { type LeaseCheckpoint, writeLease } from "../../wire/mod.ts";
 import type { Propose } from "../../driver/mod.ts";
@@ -33,7 +33,7 @@ interface Timer extends HeapItem {
 }
 
 export class LeaseExpiryManager implements LeaseListener, LeaseClock {
-  private readonly machine: StateMachine;
+  private readonly machine: KeyValueStore;
   private readonly propose: Propose;
   private readonly now: () => Millis;
   private timers = new Map<number, Timer>();
@@ -43,7 +43,7 @@ export class LeaseExpiryManager implements LeaseListener, LeaseClock {
   private leading = false;
   private proposing = false;
 
-  constructor(machine: StateMachine, ports: { readonly propose: Propose; readonly now: () => Millis }) {
+  constructor(machine: KeyValueStore, ports: { readonly propose: Propose; readonly now: () => Millis }) {
     this.machine = machine;
     this.propose = ports.propose;
     this.now = ports.now;

@@ -1,5 +1,5 @@
 /** The counters and timings of one group, for `GET /metrics`. For the node's state, see status.ts. */
-import type { StateMachine, StoreMemory } from "../mod.ts";
+import type { KeyValueStore, StoreMemory } from "../mod.ts";
 import type { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { NodeId, RaftState } from "../../raft/mod.ts";
 import type { Transport } from "../../transport/mod.ts";
@@ -12,7 +12,7 @@ export interface NodeMetrics {
   readonly load: GroupLoad;
   /** Bytes. */
   readonly memory: StoreMemory & { readonly log: number };
-  readonly changeCounts: StateMachine["changeCounts"];
+  readonly changeCounts: KeyValueStore["changeCounts"];
   readonly isReceivingSnapshot: boolean;
   /** For each other node. */
   readonly peers: readonly PeerLoad[];
@@ -30,7 +30,7 @@ export function nodeMetrics(node: {
   readonly counted: GroupMetrics;
   readonly syncs: DurationHistogram;
   readonly load: GroupLoad;
-  readonly machine: StateMachine;
+  readonly machine: KeyValueStore;
   readonly raft: Readonly<RaftState>;
   readonly peers: readonly NodeId[];
   readonly transport: Transport;

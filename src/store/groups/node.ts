@@ -4,7 +4,7 @@
  */
 import type { Rules } from "../../auth/rules.ts";
 import type { EventLog, EventData } from "../../events/mod.ts";
-import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, StateMachine } from "../mod.ts";
+import type { CursorRange, LeaseIndex, RangeCursor, Records, Spaces, KeyValueStore } from "../mod.ts";
 import { DurationHistogram } from "../../lib/duration_histogram.ts";
 import type { Steps } from "../../lib/steps.ts";
 import type { GroupId, NodeId, RaftState, Server } from "../../raft/mod.ts";
@@ -227,7 +227,7 @@ export class Node implements NodeService {
   }
 
   /** The store of a group, for reading only. */
-  storeOf(group: GroupId): StateMachine {
+  storeOf(group: GroupId): KeyValueStore {
     return this.groupOf(group).machine.store;
   }
 

@@ -5,7 +5,7 @@ import {
   WorkBudget,
   type RangeCursor,
   type ReadOptions,
-  type StateMachine,
+  type KeyValueStore,
 } from "../mod.ts";
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
@@ -13,7 +13,7 @@ import type { Entry, Index, Millis } from "../../raft/mod.ts";
 import type {
   ImageSink,
   ImageSource,
-  Machine,
+  ReplicatedMachine,
   MachineContext,
   PayloadFormat,
   Propose,
@@ -60,7 +60,7 @@ export interface StoreMachineContext extends MachineContext {
   readonly clusterLevel: () => number;
 }
 
-export class StoreMachine implements Machine {
+export class StoreMachine implements ReplicatedMachine {
   readonly format = storeFormat;
   readonly leases: LeaseExpiryManager;
   /** Called after each turn that changed the revision. */
@@ -87,7 +87,7 @@ export class StoreMachine implements Machine {
   private readonly longReads = new WorkBudget();
 
   constructor(
-    readonly store: StateMachine,
+    readonly store: KeyValueStore,
     private readonly limits: NodeLimits,
     context: StoreMachineContext,
   ) {
@@ -228,7 +228,7 @@ export class StoreMachine implements Machine {
 
 /** Automatic history compaction, which the leader proposes according to the cluster settings. */
 export class AutoCompactor {
-  private readonly machine: StateMachine;
+  private readonly machine: KeyValueStore;
   private readonly propose: Propose;
   /** The revisions of paged listings in progress. */
   private readonly holds: PageHolds;
@@ -237,7 +237,7 @@ export class AutoCompactor {
   /** Whether a compaction is in flight. */
   private compacting = false;
 
-  constructor(machine: StateMachine, ports: { readonly propose: Propose; readonly holds: PageHolds }) {
+  constructor(machine: KeyValueStore, ports: { readonly propose: Propose; readonly holds: PageHolds }) {
     this.machine = machine;
     this.propose = ports.propose;
     this.holds = ports.holds;

@@ -8,7 +8,7 @@ import type { Propose } from "../../driver/mod.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Millis } from "../../raft/mod.ts";
 import { clockSkewSecondsMax, secondOf, writeTime } from "../../wire/mod.ts";
-import type { StateMachine } from "../mod.ts";
+import type { KeyValueStore } from "../mod.ts";
 
 export interface TimeRecorderPorts {
   readonly propose: Propose;
@@ -39,7 +39,7 @@ export class TimeRecorder {
   private suspendedUntilMs: number | null = null;
 
   constructor(
-    private readonly store: StateMachine,
+    private readonly store: KeyValueStore,
     private readonly ports: TimeRecorderPorts,
   ) {}
 

@@ -4,7 +4,7 @@ import { ByteReader } from "../../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { silentLogger } from "../../../src/lib/logger.ts";
 import { seededRandom } from "../../../src/lib/random.ts";
-import { type StateMachine, Store } from "../../../src/store/mod.ts";
+import { type KeyValueStore, Store } from "../../../src/store/mod.ts";
 import {
   type Clock,
   type Consistency,
@@ -134,7 +134,7 @@ export class TestCluster {
     this.broken.set(id, message);
   }
 
-  private newMachine(id: number): StateMachine {
+  private newMachine(id: number): KeyValueStore {
     const store = new Store();
     const applySlice = store.applySlice.bind(store);
     store.applySlice = (entry, results, keysMax) => {
