@@ -1,5 +1,5 @@
 /** Warns when a command goes to the demo although another server listens on a default port. */
-import { defaultEndpoints } from "../../src/client/endpoints.ts";
+import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import type { Context } from "../context.ts";
 import { demoServices } from "./endpoints.ts";
 

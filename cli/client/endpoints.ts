@@ -1,5 +1,5 @@
 /** Selects a command's endpoints: the given ones, else those of this user's running demo, else the default ports. */
-import { defaultEndpoints } from "../../src/client/endpoints.ts";
+import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { demoServices } from "../../src/demo/demo_services.ts";

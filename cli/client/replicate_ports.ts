@@ -1,5 +1,5 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
-import { defaultEndpoints } from "../../src/client/endpoints.ts";
+import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import { etcdPortError, etcdPortReason, exchange } from "../../src/client/http/exchange.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";

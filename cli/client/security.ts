@@ -3,7 +3,7 @@
  */
 import { demoServices, explicitEndpoints } from "./endpoints.ts";
 import type { Context } from "../context.ts";
-import { hasSecureScheme } from "../../src/client/endpoints.ts";
+import { hasSecureScheme } from "../../src/api/endpoints.ts";
 import { demoDirectory, demoTlsPaths } from "../../src/demo/paths.ts";
 import type { TlsPaths } from "../../src/net/tls/credentials.ts";
 

@@ -6,7 +6,7 @@ import {
   readClientEndpoint,
   readEndpoint,
   splitEndpoints,
-} from "../../src/client/endpoints.ts";
+} from "../../src/api/endpoints.ts";
 import { durationMs } from "../../src/lib/duration.ts";
 import { isSpaceName, spaceNameError } from "../../src/lib/space_name.ts";
 

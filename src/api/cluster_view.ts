@@ -2,7 +2,7 @@
 import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
 import { type Alarm, stopsNode } from "../lib/alarms.ts";
 import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "./cluster_health.ts";
-import type { EndpointFailure } from "../client/discovery.ts";
+import type { EndpointFailure } from "./endpoints.ts";
 
 export { leaderOf } from "./cluster_health.ts";
 

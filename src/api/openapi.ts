@@ -7,7 +7,7 @@ import { spaceNamePattern } from "../lib/space_name.ts";
 import type { Schemas, Parameter, RouteDefinition, Content } from "./route_definition.ts";
 import { nodeEvent } from "./event_schema.ts";
 import { type RouteName, spaceRoutes, apiRoutes } from "./routes.ts";
-import { pathInSpaces } from "../client/space_path.ts";
+import { pathInSpaces } from "./space_path.ts";
 import { contentTypes, statusOfCode } from "./http.ts";
 
 /** Possible for any request from a browser, and for any request that needs a permission. */

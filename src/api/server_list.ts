@@ -1,5 +1,5 @@
 /** Parses and formats server lists, `id,host:replicate[,host:service];…`. Resolves no names. */
-import { readEndpoint } from "../client/endpoints.ts";
+import { readEndpoint } from "./endpoints.ts";
 import { ProaError } from "../lib/errors.ts";
 
 export interface HostPort {

@@ -1,7 +1,8 @@
 /** The errors that the client library creates itself, and the server errors that it retries. */
 import { ProaError, type ErrorCode } from "../lib/errors.ts";
 import type { Operation } from "./operation.ts";
-import type { EndpointFailure, Discovery } from "./discovery.ts";
+import type { Discovery } from "./discovery.ts";
+import type { EndpointFailure } from "../api/endpoints.ts";
 
 /** Transient errors: a later attempt, or another node, may succeed. */
 export const transientCodes: ReadonlySet<ErrorCode> = new Set([

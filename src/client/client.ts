@@ -22,7 +22,7 @@ import type {
   WriteResult,
 } from "./calls.ts";
 import { authorizationOf } from "./credentials.ts";
-import { defaultEndpoints, hasSecureScheme, readClientEndpoint } from "./endpoints.ts";
+import { defaultEndpoints, hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
 import { bytesOf, type Bytes, type KeyValue } from "./keys/key_value.ts";
 import {
   deleteOperation,

@@ -1,6 +1,6 @@
 /** Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. */
-import type { EndpointFailure } from "./discovery.ts";
 import { ProaError } from "../lib/errors.ts";
+import type { EndpointFailure } from "../api/endpoints.ts";
 
 /** Identifies the cluster in every HTTP response. Nodes up to 0.2.0 omit it. */
 export const clusterHeader = "x-proa-cluster";

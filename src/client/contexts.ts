@@ -4,7 +4,7 @@ import { isAbsolute, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJson } from "../lib/json.ts";
 import { errorCode } from "../lib/system_errors.ts";
-import { hasSecureScheme, readClientEndpoint } from "./endpoints.ts";
+import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
 

@@ -5,21 +5,7 @@
 import type { Timers } from "../lib/deadlines.ts";
 import type { ProaError } from "../lib/errors.ts";
 import { backoffMs, pause } from "./retry.ts";
-
-/** Why an endpoint did not serve a request. */
-export interface EndpointFailure {
-  readonly reason: string;
-  /** The connection was refused, or the host is unknown. */
-  readonly isDown?: boolean;
-  readonly isTimeout?: boolean | undefined;
-  readonly isLeaderless?: boolean;
-  /** The error that explains the failure, if the node or its certificate gave one. */
-  readonly rejection?: ProaError | undefined;
-  /** A retry would fail in the same way. */
-  readonly isPermanent?: boolean;
-  /** The node that rejected the client knows a leader, and so the current users. */
-  readonly knowsLeader?: boolean;
-}
+import type { EndpointFailure } from "../api/endpoints.ts";
 
 export interface Search<T> {
   /** The time limit for one endpoint in the first round. It doubles with each round. */

@@ -2,7 +2,7 @@
 import { durationMs } from "../lib/duration.ts";
 import type { ConnectOptions } from "./calls.ts";
 import { givenCredentials, withContext, type Variables } from "./contexts.ts";
-import { splitEndpoints } from "./endpoints.ts";
+import { splitEndpoints } from "../api/endpoints.ts";
 import { invalidCall } from "./outcomes.ts";
 
 export interface EnvironmentOptions extends ConnectOptions {

@@ -1,6 +1,6 @@
 /** Finds the endpoints of the user's running demo. */
 import { readFileSync } from "node:fs";
-import { isEndpoint, hasSecureScheme } from "../client/endpoints.ts";
+import { isEndpoint, hasSecureScheme } from "../api/endpoints.ts";
 import { demoEndpointsFile, type PathEnvironment } from "./paths.ts";
 
 export interface DemoServices {

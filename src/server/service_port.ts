@@ -47,7 +47,7 @@ import { defaultSpace } from "../wire/mod.ts";
 import { newConnectionLimit } from "./connection_limit.ts";
 import { containedClock } from "./node_boundary.ts";
 import type { Json } from "../api/types.ts";
-import { pathInSpaces } from "../client/space_path.ts";
+import { pathInSpaces } from "../api/space_path.ts";
 import type { ServicePlatform } from "../service/platform.ts";
 import { withTimeoutOrNull } from "../service/metrics/timeout.ts";
 import type { Listen } from "../net/http/stream.ts";

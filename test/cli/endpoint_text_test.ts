@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { endpointList, serviceList } from "../../cli/parser/values.ts";
 import { withPortDiagnosis } from "../../cli/client/replicate_ports.ts";
-import { readEndpoint } from "../../src/client/endpoints.ts";
+import { readEndpoint } from "../../src/api/endpoints.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { ErrorCode } from "../../src/lib/errors.ts";
 import { nodeHeaders } from "../client/foreign_server.ts";

@@ -1,7 +1,7 @@
 /** Sends a sample call to a node in virtual time over each protocol that serves it, and records all responses. */
 import { RpcConnection, type RpcOutcome } from "../../src/client/rpc/connection.ts";
 import { plainHttp } from "../../src/client/security.ts";
-import { pathInSpace } from "../../src/client/space_path.ts";
+import { pathInSpace } from "../../src/api/space_path.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { writeMessage } from "../../src/protocols/etcd/proto/binary.ts";
 import { messageOfJson } from "../../src/protocols/etcd/proto/json.ts";

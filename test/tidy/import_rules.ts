@@ -33,7 +33,7 @@ const reaches: Readonly<Record<string, Reach>> = {
     types: ["raft", "runtime", "tls", "http"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
-  api: { uses: ["client", "events", "wire", "lib"], types: [], builtins: [] },
+  api: { uses: ["events", "wire", "lib"], types: [], builtins: [] },
   recovery: {
     uses: ["api", "auth", "client", "etcd", "host", "raft", "raft_app", "storage", "store", "wire", "lib"],
     types: ["runtime"],
@@ -100,7 +100,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/service\/backup\//, to: /^src\/runtime\/bundled_require\.ts$/, because: "the AWS SDK is CommonJS" },
   {
     from: /^src\/ui\/page\//,
-    to: /^src\/(client\/(space_path|leases\/lock_entries)|net\/tls\/instant)\.ts$/,
+    to: /^src\/(client\/leases\/lock_entries|net\/tls\/instant)\.ts$/,
     because: "pure helpers that the commands use too",
   },
   {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { readClientEndpoint } from "../../../src/client/endpoints.ts";
+import { readClientEndpoint } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
 import { checkMaterial } from "../../../src/net/tls/checks.ts";

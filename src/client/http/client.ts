@@ -4,10 +4,10 @@
  */
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
-import { Discovery, type EndpointFailure } from "../discovery.ts";
+import { Discovery } from "../discovery.ts";
 import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind, pause } from "../retry.ts";
 import { exchange, endpointFailureOf, type Exchange, type HttpResponse, type HttpRequest } from "./exchange.ts";
-import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
+import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
 import type { Security } from "../security.ts";
 import { type ClusterChoice, clusterHeader } from "../cluster_choice.ts";
@@ -16,6 +16,7 @@ import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
+import type { EndpointFailure } from "../../api/endpoints.ts";
 
 const noTimeLeft: EndpointFailure = { reason: "no time left to send the request" };
 

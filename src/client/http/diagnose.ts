@@ -1,10 +1,10 @@
 /** Finds out by HTTP why a WebSocket did not open: the WebSocket API does not expose the response. */
 import { ProaError } from "../../lib/errors.ts";
 import { upgradeFailed } from "../call_errors.ts";
-import type { EndpointFailure } from "../discovery.ts";
 import { exchange, endpointFailureOf, type Sender } from "./exchange.ts";
-import { withSpacesUpgradeError, pathInSpace } from "../space_path.ts";
+import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
+import type { EndpointFailure } from "../../api/endpoints.ts";
 
 /** The client's TLS settings, credentials and space. */
 interface DiagnoseOptions extends Sender {

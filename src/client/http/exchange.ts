@@ -3,8 +3,8 @@ import { ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "./fetch_failure.ts";
-import type { EndpointFailure } from "../discovery.ts";
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
+import type { EndpointFailure } from "../../api/endpoints.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";

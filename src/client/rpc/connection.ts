@@ -8,7 +8,7 @@ import { CorruptError, ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { decodeError, decodeResponse, writeRequestHeader, type RpcRequest, type RpcResponse } from "../../wire/mod.ts";
-import { pathInSpace } from "../space_path.ts";
+import { pathInSpace } from "../../api/space_path.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { Failure } from "../retry.ts";

@@ -5,7 +5,7 @@
 import type { Timers } from "../../lib/deadlines.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { RpcResponse } from "../../wire/mod.ts";
-import { Discovery, type EndpointFailure } from "../discovery.ts";
+import { Discovery } from "../discovery.ts";
 import { nodeTimeoutMsMax, pause } from "../retry.ts";
 import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
@@ -15,6 +15,7 @@ import { leaderUnknown, upgradeFailed } from "../call_errors.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { historyOf } from "../history_pin.ts";
+import type { EndpointFailure } from "../../api/endpoints.ts";
 
 /** The timers that a client needs. */
 export interface ClientClock extends Timers {

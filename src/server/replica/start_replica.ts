@@ -19,7 +19,7 @@ import { startServer, type NodeParts, type AttachedApplication } from "../startu
 import { ReplicaAdmin } from "./admin.ts";
 import { PeerApi } from "../../service/routing/peer_api.ts";
 import { startOptionsOf } from "../library_options.ts";
-import { readEndpoint } from "../../client/endpoints.ts";
+import { readEndpoint } from "../../api/endpoints.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { StateAccess } from "./state_access.ts";
 import { ValueEncoding } from "./value_encoding.ts";

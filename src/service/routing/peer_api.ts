@@ -9,7 +9,7 @@ import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { defaultSpace } from "../../wire/mod.ts";
 import { requestOf } from "../../api/build_request.ts";
-import { pathInSpace } from "../../client/space_path.ts";
+import { pathInSpace } from "../../api/space_path.ts";
 import { parseJson, isRecord } from "../../lib/json.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";

@@ -1,6 +1,6 @@
 /** Forwards HTTP requests of clients to other nodes. The router decides which node gets them. */
 import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
-import { pathInSpace } from "../../client/space_path.ts";
+import { pathInSpace } from "../../api/space_path.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";

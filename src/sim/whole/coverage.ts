@@ -1,7 +1,7 @@
 /** The routes, parameters, etcd methods, log commands and marks that a run has reached. The tables supply the lists. */
 import type { RouteDefinition } from "../../api/route_definition.ts";
 import { apiRoutes } from "../../api/routes.ts";
-import { spaceInPath } from "../../client/space_path.ts";
+import { spaceInPath } from "../../api/space_path.ts";
 import { markNames } from "../../lib/simulation.ts";
 import { routeOf, routesWith } from "../../protocols/rest/routes.ts";
 import { commandKinds } from "../../wire/mod.ts";

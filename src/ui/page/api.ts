@@ -5,7 +5,7 @@ import { signal } from "@preact/signals";
 import { type Bytes, percentEncoded } from "./bytes.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
 import { setSession, sessionHeaders } from "./session.ts";
-import { pathInSpace as inSpace } from "../../client/space_path.ts";
+import { pathInSpace as inSpace } from "../../api/space_path.ts";
 import type { DemoState, KeyItem, NodeReply, Permission, Version } from "./shapes.ts";
 import { pathInSpace, space } from "./location.ts";
 import { type ApiRequest, requestOf } from "../../api/build_request.ts";

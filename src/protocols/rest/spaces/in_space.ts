@@ -1,6 +1,6 @@
 /** Requests whose path names a space: the routes of `default`, under `/v1/spaces/NAME`. */
 import { utf8Text } from "../../../client/keys/key_text.ts";
-import { spaceInPath } from "../../../client/space_path.ts";
+import { spaceInPath } from "../../../api/space_path.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
 import { authorize } from "../../../service/call.ts";

@@ -24,7 +24,7 @@ import type { Platform } from "../../../runtime/platform.ts";
 import { type Security, plainHttp } from "../../../client/security.ts";
 import { type GrpcStatus, grpcCodes } from "../../../net/http2/mod.ts";
 import { spaceHeader } from "../../../protocols/etcd/clients.ts";
-import { pathInSpace } from "../../../client/space_path.ts";
+import { pathInSpace } from "../../../api/space_path.ts";
 import type { WholeNode } from "../world/whole_node.ts";
 import { AuthenticateRequest, AuthenticateResponse } from "../../../protocols/etcd/proto/auth_messages.ts";
 

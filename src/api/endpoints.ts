@@ -1,4 +1,5 @@
 /** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
+import type { ProaError } from "../lib/errors.ts";
 
 /** The endpoints of a local cluster on the default ports. */
 export const defaultEndpoints: readonly string[] = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];
@@ -88,4 +89,19 @@ function isAddress(text: string): boolean {
 
 function invalid(reason: string | null): EndpointParseResult {
   return { ok: false, reason };
+}
+
+/** Why an endpoint did not serve a request. */
+export interface EndpointFailure {
+  readonly reason: string;
+  /** The connection was refused, or the host is unknown. */
+  readonly isDown?: boolean;
+  readonly isTimeout?: boolean | undefined;
+  readonly isLeaderless?: boolean;
+  /** The error that explains the failure, if the node or its certificate gave one. */
+  readonly rejection?: ProaError | undefined;
+  /** A retry would fail in the same way. */
+  readonly isPermanent?: boolean;
+  /** The node that rejected the client knows a leader, and so the current users. */
+  readonly knowsLeader?: boolean;
 }
