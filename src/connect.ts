@@ -56,7 +56,15 @@ export type { Election, Leader } from "./client/leases/election.ts";
 export { ValidationError, type Schema } from "./client/views/codec.ts";
 export type { Entry, FollowOptions, Update, View } from "./client/views/view.ts";
 export type { GrantedLease } from "./wire/mod.ts";
-export { ProaError, type Applied, type ErrorCode, type ErrorReason } from "./lib/errors.ts";
+export {
+  ProaError,
+  type Applied,
+  type Attempt,
+  type ErrorCode,
+  type ErrorReason,
+  type HintPart,
+  type Permission,
+} from "./lib/errors.ts";
 
 /**
  * Creates a client for the cluster at `endpoints`. The client connects on its first call, so this succeeds even if the

@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { ids, number, text, backupSettings, storeSettings, access, keyRange } from "./schema_parts.ts";
 import { statusOfCode } from "./http.ts";
-import { errorReasons } from "../lib/errors.ts";
-import { alarmKinds } from "../lib/alarms.ts";
+import { attemptCauses, errorReasons } from "../lib/errors.ts";
+import { alarmCauses, alarmKinds } from "../lib/alarms.ts";
 
 /** The format of all errors, over HTTP and on the command line. */
 export const errorBody = z.object({
@@ -16,6 +16,17 @@ export const errorBody = z.object({
     applied: z.enum(["no", "unknown", "yes"]).describe("whether the request took effect"),
     tried: z.array(text),
     revision: number.optional().describe("the mod revision of the key, or the nearest revision that can be read"),
+    attempts: z.array(z.object({ endpoint: text, cause: z.enum(attemptCauses), message: text })).optional(),
+    permission: z
+      .object({ space: text, key: text, end: text, lease: number })
+      .partial()
+      .extend({ user: text, access: z.enum(["read", "write", "root"]) })
+      .optional()
+      .describe("the permission that a denied request needs; keys are percent-encoded"),
+    hint_parts: z
+      .array(z.union([text, z.object({ command: z.array(text) })]))
+      .optional()
+      .describe("the hint, with each suggested command as an argument list"),
   }),
 });
 
@@ -117,7 +128,9 @@ export const status = z.object({
     .describe("the node has not caught up since its start, and reports the revision 0 and no keys"),
   health: z
     .object({
-      alarms: z.array(z.object({ kind: z.enum(alarmKinds), node: number, message: text })),
+      alarms: z.array(
+        z.object({ kind: z.enum(alarmKinds), node: number, message: text, cause: z.enum(alarmCauses).optional() }),
+      ),
       unavailable_spaces: z.array(text),
     })
     .optional(),

@@ -24,7 +24,6 @@ export function invalidCall(message: string): NotAppliedError {
 
 /** Converts `error` to one of the two classes, keeping `cause`. */
 export function outcomeError(error: ProaError): NotAppliedError | UnknownOutcomeError {
-  const { code, message, reason, subject, hint, applied, tried, revision, cause } = error;
-  const detail = { reason, subject, hint, revision, cause, applied, tried, final: error.exit === 2 };
+  const { code, message, applied, detail } = error;
   return applied === "no" ? new NotAppliedError(code, message, detail) : new UnknownOutcomeError(code, message, detail);
 }

@@ -1,13 +1,28 @@
 /** Alarms as nodes exchange them and as `GET /api/status` lists them. See docs/operating/alarms.md. */
+import { releasedAlarmCause } from "./released_texts.ts";
+
 export const alarmKinds = ["NOSPACE", "NOMEMORY", "CORRUPT", "MISMATCH", "ROLLBACK", "CLONE"] as const;
 
 export type AlarmKind = (typeof alarmKinds)[number];
+
+/** What raised a NOSPACE or NOMEMORY alarm. Each other kind has only one cause. */
+export const alarmCauses = [
+  "disk_low",
+  "manual_alarm",
+  "data_too_large",
+  "key_names_too_large",
+  "process_too_large",
+] as const;
+
+export type AlarmCause = (typeof alarmCauses)[number];
 
 export interface Alarm {
   readonly kind: AlarmKind;
   /** The affected node, which need not be the node that raised the alarm; 0 for all nodes. */
   readonly node: number;
   readonly message: string;
+  /** Released nodes omit it, so read it with {@link causeOfAlarm}. */
+  readonly cause?: AlarmCause | undefined;
 }
 
 /** One node's view of health. Field names are a contract. */
@@ -16,6 +31,11 @@ export interface HealthStatus {
   readonly alarms: readonly Alarm[];
   /** Spaces other than `default` that have no working leader. */
   readonly unavailable_spaces: readonly string[];
+}
+
+/** The cause of an alarm from a node of any version. */
+export function causeOfAlarm({ cause, message }: Alarm): AlarmCause | undefined {
+  return cause ?? releasedAlarmCause(message);
 }
 
 /** Whether the alarm makes the node's spaces reject writes that add data. */

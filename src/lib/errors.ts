@@ -2,7 +2,10 @@
  * The few errors that reach a user, each with a code that scripts may test and the exit status of `proa`.
  * Expected outcomes inside the node are values, never these; bugs are assertions.
  */
+import { alarmCauses } from "./alarms.ts";
 import { isRecord } from "./json.ts";
+import { releasedReason } from "./released_texts.ts";
+import { quoteLine } from "./shell_quote.ts";
 
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
 export class CorruptError extends Error {
@@ -103,21 +106,77 @@ export const errorReasons = [
   "unreadable_file",
   "other_history",
   "unreliable_time",
+  ...alarmCauses,
 ] as const;
 
 export type ErrorReason = (typeof errorReasons)[number];
+
+/** Why an endpoint did not serve a request. */
+export const attemptCauses = [
+  "connection_refused",
+  "host_not_found",
+  "connection_failed",
+  "connection_lost",
+  "timeout",
+  /** One side did not accept the certificate of the other. */
+  "certificate",
+  "not_proa",
+  "etcd_port",
+  "no_websocket",
+  "other_cluster",
+  "no_leader",
+  /** The node did not admit the client's user or token. */
+  "denied",
+  /** The node responded with another error. */
+  "rejected",
+] as const;
+
+export type AttemptCause = (typeof attemptCauses)[number];
+
+/** One failed attempt to reach an endpoint. */
+export interface Attempt {
+  readonly endpoint: string;
+  readonly cause: AttemptCause;
+  /** The cause in words. */
+  readonly message: string;
+}
+
+/** The permission that a denied request needs. */
+export interface Permission {
+  readonly user: string;
+  /** `root` is the role of that name. */
+  readonly access: "read" | "write" | "root";
+  readonly space?: string | undefined;
+  /** One key or the start of a range, percent-encoded as in a URL. Omitted if the user may not know the key. */
+  readonly key?: string | undefined;
+  /** The exclusive end of the range, percent-encoded; empty if the range has no end. */
+  readonly end?: string | undefined;
+  /** The lease whose keys need the permission. */
+  readonly lease?: number | undefined;
+}
+
+/** A command for the user to run, as an argument list that begins with the program. */
+export interface SuggestedCommand {
+  readonly command: readonly string[];
+}
+
+export type HintPart = string | SuggestedCommand;
+
+/** A next step. Commands stay apart from the prose, so that the CLI can direct them to the user's cluster. */
+export type Hint = HintPart | readonly HintPart[];
 
 /** Additional fields of an error. */
 export interface ErrorDetail {
   readonly reason?: ErrorReason | undefined;
   /** The node id or the path that `reason` refers to. */
   readonly subject?: number | string | undefined;
-  /** The suggested next step, naming a command if there is one. */
-  readonly hint?: string | undefined;
+  readonly hint?: Hint | undefined;
+  readonly permission?: Permission | undefined;
   /** Default: "unknown" for OUTCOME_UNKNOWN, else "no". */
   readonly applied?: Applied;
-  /** The endpoints that were tried, with the result of each. */
-  readonly tried?: readonly string[];
+  readonly attempts?: readonly Attempt[];
+  /** What was observed before the failure, as lines for a reader. Default: one line for each attempt. */
+  readonly tried?: readonly string[] | undefined;
   /**
    * After a failed precondition, the key's current revision. After a read of an unavailable revision, the nearest
    * readable one.
@@ -139,8 +198,12 @@ export class ProaError extends Error {
   readonly exit: number;
   readonly reason: ErrorReason | undefined;
   readonly subject: number | string | undefined;
+  /** The text of {@link hintParts}. */
   readonly hint: string | undefined;
+  readonly hintParts: readonly HintPart[];
+  readonly permission: Permission | undefined;
   readonly applied: Applied;
+  readonly attempts: readonly Attempt[];
   readonly tried: readonly string[];
   readonly revision: number | undefined;
   readonly requestId: string | undefined;
@@ -152,35 +215,81 @@ export class ProaError extends Error {
     this.exit = detail.final === true && exitOfCode[code] === 3 ? 2 : exitOfCode[code];
     this.reason = detail.reason;
     this.subject = detail.subject;
-    this.hint = detail.hint;
+    this.hintParts = [detail.hint ?? []].flat();
+    this.hint = detail.hint === undefined ? undefined : hintText(detail.hint);
+    this.permission = detail.permission;
     this.applied = detail.applied ?? (code === "OUTCOME_UNKNOWN" ? "unknown" : "no");
-    this.tried = detail.tried ?? [];
+    this.attempts = detail.attempts ?? [];
+    this.tried = detail.tried ?? this.attempts.map(attemptText);
     this.revision = detail.revision;
     this.requestId = detail.requestId;
     this.passing = detail.passing ?? false;
   }
 
-  /** A copy with other details, or with another message. */
-  with({ message = this.message, ...changes }: ErrorDetail & { readonly message?: string }): ProaError {
-    const { code, exit, reason, subject, hint, applied, tried, revision, requestId, passing } = this;
-    const detail = { reason, subject, hint, applied, tried, revision, requestId, passing };
-    return new ProaError(code, message, { ...detail, final: exit === 2, cause: this, ...changes });
+  /** The fields from which an equal error can be constructed. */
+  get detail(): ErrorDetail {
+    const { reason, subject, permission, applied, attempts, tried, revision, requestId, passing, cause } = this;
+    const hint = this.hint === undefined ? undefined : this.hintParts;
+    const final = this.exit === 2;
+    return { reason, subject, hint, permission, applied, attempts, tried, revision, requestId, passing, final, cause };
+  }
+
+  /** A copy with other details, or with another code or message. An error that wraps another keeps its facts this way. */
+  with(changes: ErrorDetail & { readonly code?: ErrorCode; readonly message?: string }): ProaError {
+    const { code = this.code, message = this.message } = changes;
+    const tried = changes.attempts === undefined ? this.tried : undefined;
+    const final = code === this.code && this.exit === 2;
+    return new ProaError(code, message, { ...this.detail, tried, final, cause: this, ...changes });
   }
 
   /** The object that the CLI prints with `--json` and that the service port responds with. */
   toJSON(): { error: Record<string, unknown> } {
-    const { code, exit, reason, message, hint, applied, tried, revision, requestId } = this;
-    return { error: { code, exit, reason, message, hint, applied, tried, revision, request_id: requestId } };
+    const { code, exit, reason, message, hint, hintParts, applied, tried, attempts, permission, revision } = this;
+    const facts = {
+      attempts: attempts.length > 0 ? attempts : undefined,
+      permission,
+      hint_parts: hintParts.some((part) => typeof part !== "string") ? hintParts : undefined,
+    };
+    return {
+      error: { code, exit, reason, message, hint, applied, tried, revision, request_id: this.requestId, ...facts },
+    };
   }
 }
 
+/**
+ * A template tag for a command of the CLI: proa`user passwd ${name}`. Spaces separate the literal words. Each value is
+ * one whole argument, or a list of arguments.
+ */
+export function proa(
+  literals: TemplateStringsArray,
+  ...values: readonly (string | number | readonly string[])[]
+): SuggestedCommand {
+  const words = literals.flatMap((literal, at) => [
+    ...literal.split(" ").filter((word) => word !== ""),
+    ...[values[at] ?? []].flat().map(String),
+  ]);
+  return { command: ["proa", ...words] };
+}
+
+/** The hint as one line, with its commands quoted for a shell. */
+export function hintText(hint: Hint): string {
+  return [hint]
+    .flat()
+    .map((part) => (typeof part === "string" ? part : quoteLine(part.command)))
+    .join("");
+}
+
+export function attemptText({ endpoint, message }: Attempt): string {
+  return `${endpoint}: ${message}`;
+}
+
 /** The error for an invalid request: "Cannot <action>: <reason>". */
-export function invalidRequest(action: string, reason: string, hint?: string): ProaError {
-  return new ProaError("INVALID_REQUEST", `Cannot ${action}: ${reason}`, hint === undefined ? {} : { hint });
+export function invalidRequest(action: string, reason: string, hint?: Hint): ProaError {
+  return new ProaError("INVALID_REQUEST", `Cannot ${action}: ${reason}`, { hint });
 }
 
 /** Binds {@link invalidRequest} to one action. `hint` shows a valid request. */
-export function invalidRequestTo(action: string, hint: string): (reason: string) => ProaError {
+export function invalidRequestTo(action: string, hint: Hint): (reason: string) => ProaError {
   return (reason) => invalidRequest(action, reason, hint);
 }
 
@@ -191,12 +300,18 @@ export function errorFromJson(
 ): ProaError | null {
   const error = isRecord(json) ? json["error"] : null;
   if (!isRecord(error) || typeof error["message"] !== "string") return null;
-  const { code, exit, reason, message, hint, tried, revision } = error;
+  const { code, exit, reason, message, hint, hint_parts, tried, attempts, permission, revision } = error;
   const applied = (["no", "unknown", "yes"] as const).find((known) => known === error["applied"]) ?? defaults.applied;
   return new ProaError(typeof code === "string" && isErrorCode(code) ? code : defaults.code, message, {
-    reason:
-      errorReasons.find((known) => known === reason) ?? reasonsOfOlderNodes.find(([text]) => text.test(message))?.[1],
-    hint: typeof hint === "string" ? hint : undefined,
+    reason: errorReasons.find((known) => known === reason) ?? releasedReason(message),
+    hint:
+      Array.isArray(hint_parts) && hint_parts.every(isHintPart)
+        ? hint_parts
+        : typeof hint === "string"
+          ? hint
+          : undefined,
+    permission: isPermission(permission) ? permission : undefined,
+    attempts: Array.isArray(attempts) ? attempts.filter(isAttempt) : [],
     tried: Array.isArray(tried) ? tried.filter((line) => typeof line === "string") : [],
     revision: typeof revision === "number" ? revision : undefined,
     final: exit === 2,
@@ -208,12 +323,17 @@ function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(exitOfCode, code);
 }
 
-/** Nodes up to 0.2.0 send no reason. Their messages no longer change. */
-const reasonsOfOlderNodes: readonly (readonly [RegExp, ErrorReason])[] = [
-  [/^Cannot change the members: nodes? [\d, ]+ has that address already$/, "address_taken"],
-  [/^Cannot serve this client: node \d+ was removed from the cluster,/, "certificate_revoked"],
-  [/^Cannot run the transaction: it puts a key /, "duplicate_key"],
-  [/^Cannot serve this client: this node requires TLS$/, "tls_required"],
-  [/^Cannot serve \/.*: there is no such route$/, "unknown_route"],
-  [/^Cannot read the request: unknown query parameter "at"$/, "times_unsupported"],
-];
+function isHintPart(part: unknown): part is HintPart {
+  const words: unknown = isRecord(part) ? part["command"] : [part];
+  return Array.isArray(words) && words.every((word) => typeof word === "string");
+}
+
+function isPermission(value: unknown): value is Permission {
+  return isRecord(value) && typeof value["user"] === "string" && typeof value["access"] === "string";
+}
+
+/** An attempt whose cause only a newer node knows remains in `tried`. */
+function isAttempt(value: unknown): value is Attempt {
+  const { endpoint, cause, message } = isRecord(value) ? value : {};
+  return typeof endpoint === "string" && typeof message === "string" && attemptCauses.some((known) => known === cause);
+}

@@ -1,6 +1,6 @@
 /** The errors with which alarms reject requests. They use existing codes, so that released clients handle them. */
-import type { Alarm } from "../lib/alarms.ts";
-import { ProaError } from "../lib/errors.ts";
+import { type Alarm, causeOfAlarm } from "../lib/alarms.ts";
+import { proa, ProaError } from "../lib/errors.ts";
 
 /** This node's data cannot be trusted. On the code STOPPING, clients move on to another node. */
 export class OutOfServiceError extends ProaError {
@@ -11,9 +11,14 @@ export class OutOfServiceError extends ProaError {
   }
 }
 
-export function capacityError({ kind, message }: Alarm): ProaError {
+export function capacityError(alarm: Alarm): ProaError {
+  const { kind, message } = alarm;
   const remedy = kind === "NOSPACE" ? "free disk space" : "raise the memory limit";
   return new ProaError("QUOTA_EXCEEDED", `Cannot write (alarm ${kind}): ${message}`, {
-    hint: `delete keys or ${remedy}; the alarm then clears automatically, or, if automatic compaction is off, after: proa cluster compact`,
+    reason: causeOfAlarm(alarm),
+    hint: [
+      `delete keys or ${remedy}; the alarm then clears automatically, or, if automatic compaction is off, after: `,
+      proa`cluster compact`,
+    ],
   });
 }

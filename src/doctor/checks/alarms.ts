@@ -1,5 +1,5 @@
 /** Alarms that the nodes have raised. */
-import type { Alarm } from "../../lib/alarms.ts";
+import { type Alarm, causeOfAlarm } from "../../lib/alarms.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
@@ -14,17 +14,11 @@ export function alarmFindings(examination: Examination): readonly Finding[] {
   const { view, machines } = examination;
   return view.alarms.map((alarm) => {
     const data = quoteLine([machines.get(alarm.node)?.start?.directory ?? "DIRECTORY"]);
-    const [check, effect, command] = isProcessTooLarge(alarm)
-      ? limitAdvice(examination, alarm.node)
-      : adviceFor(alarm, data);
+    const [check, effect, command] =
+      causeOfAlarm(alarm) === "process_too_large" ? limitAdvice(examination, alarm.node) : adviceFor(alarm, data);
     const message = `alarm ${alarm.kind}: ${alarm.message}; ${effect}`;
     return { severity: "critical", check, nodes: [alarm.node], here: false, message, command };
   });
-}
-
-/** Whether the keys fit in their budget, and only the process is too large. Nodes report the cause only as text. */
-function isProcessTooLarge({ kind, message }: Alarm): boolean {
-  return kind === "NOMEMORY" && message.includes("the process uses");
 }
 
 function limitAdvice(examination: Examination, id: number): Advice {

@@ -1,5 +1,5 @@
 /** Watches this node's disk and memory, raises an alarm before either runs out, and reclaims disk space. */
-import type { Alarm } from "../../lib/alarms.ts";
+import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
@@ -117,7 +117,7 @@ export class Capacity {
     if (this.spareBytes < 0) this.spareBytes += disk.usage().partialSnapshots;
     if (this.spareBytes >= (this.diskAlarm === null ? 0 : this.marginBytes / 8)) return null;
     disk.shrinkReserveIfFull();
-    return this.alarm("NOSPACE", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
+    return this.alarm("disk_low", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
   }
 
   /** For the keys and the history of all groups. Bytes. */
@@ -133,13 +133,16 @@ export class Capacity {
     const low = `is low on memory (limit ${mib(limit)})`;
     if (used > hysteresis * budget) {
       const usage = `keys and history take ${mib(used)} of the ${mib(budget)} allowed`;
-      return this.alarm("NOMEMORY", `${low}: ${usage}, and must fall to ${mib(clearingShare * budget)}`);
+      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${mib(clearingShare * budget)}`);
     }
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
-      return this.alarm("NOMEMORY", `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`);
+      return this.alarm(
+        "key_names_too_large",
+        `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`,
+      );
     const resident = this.measureResident();
     if (resident <= hysteresis * residentShares.alarm * limit) return null;
-    return this.alarm("NOMEMORY", `${low}: the process uses ${mib(resident)}`);
+    return this.alarm("process_too_large", `${low}: the process uses ${mib(resident)}`);
   }
 
   /** The runtime lets garbage grow to a fifth of the data, which must not raise the alarm. */
@@ -163,8 +166,9 @@ export class Capacity {
     }, 0);
   }
 
-  private alarm(kind: Alarm["kind"], reason: string): Alarm {
-    return { kind, node: this.node.id, message: `node ${this.node.id} ${reason}` };
+  private alarm(cause: AlarmCause, text: string): Alarm {
+    const { id: node } = this.node;
+    return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
   }
 }
 

@@ -387,7 +387,7 @@ function rollbackOf(node: NodeId): Alarm {
 function manualAlarm({ name }: { readonly name: string }): Alarm {
   const message =
     "an operator activated this alarm, or --quota-backend-bytes was exceeded; clear it with etcdctl alarm disarm";
-  return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message };
+  return { kind: "NOSPACE", node: Number(name.slice(manualAlarmPrefix.length)), message, cause: "manual_alarm" };
 }
 
 function isSame(a: Alarm, b: Alarm): boolean {
