@@ -1,32 +1,43 @@
 /** Formats tables: columns aligned by display width, two spaces apart, without trailing spaces. */
 
-export interface Column {
-  readonly title: string;
-  readonly align?: "left" | "right";
+/** A title, or a title with its alignment. The default is left. */
+export type Column = string | { readonly title: string; readonly align?: "left" | "right" };
+
+/** The rows under their titles, one line each. The time and the size of the text are linear in the cells. */
+export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
+  const titles = columns.map((column) => (typeof column === "string" ? column : column.title));
+  const alignsRight = columns.map((column) => typeof column !== "string" && column.align === "right");
+  return aligned([titles, ...rows], alignsRight);
 }
 
-/** The rows under their titles, one line each. */
-export function table(columns: readonly Column[], rows: readonly (readonly string[])[]): string {
-  const lines = [columns.map((column) => column.title), ...rows];
-  const widths = columns.map((_, at) => Math.max(...lines.map((line) => displayWidth(line[at] ?? ""))));
-  return lines.map((line) => `${alignLine(columns, widths, line).trimEnd()}\n`).join("");
+/** One line for each name and its value, except for null and empty values. Names take at least `nameWidth` columns. */
+export function fieldLines(fields: readonly (readonly [name: string, value: string | null])[], nameWidth = 0): string {
+  const rows = fields.flatMap(([name, value]) => (value ? [[name.padEnd(nameWidth), value]] : []));
+  return aligned(rows, [false, false]);
 }
 
 /**
  * The display width of `text`, excluding colour codes. Assumes one column per character, as in all of proa's own text.
  */
 export function displayWidth(text: string): number {
-  return [...text.replace(colorSequence, "")].length;
+  return /^[ -~]*$/.test(text) ? text.length : [...text.replace(colorSequence, "")].length;
 }
 
 const colorSequence = new RegExp("\\u001b\\[\\d+m", "g");
 
-function alignLine(columns: readonly Column[], widths: readonly number[], cells: readonly string[]): string {
-  return columns
-    .map((column, at) => {
-      const cell = cells[at] ?? "";
-      const padding = " ".repeat((widths[at] ?? 0) - displayWidth(cell));
-      return column.align === "right" ? padding + cell : cell + padding;
-    })
-    .join("  ");
+/** A wider cell shifts the rest of its own row. Otherwise one key of 8 KiB would add 8 KiB to each of a million rows. */
+const alignedWidthMax = 128;
+
+function aligned(lines: readonly (readonly string[])[], alignsRight: readonly boolean[]): string {
+  const widths = alignsRight.map((_, at) =>
+    lines.reduce((widest, cells) => {
+      const width = displayWidth(cells[at] ?? "");
+      return width > alignedWidthMax ? widest : Math.max(widest, width);
+    }, 0),
+  );
+  const padded = (cell: string, at: number): string => {
+    const padding = " ".repeat(Math.max(0, (widths[at] ?? 0) - displayWidth(cell)));
+    return alignsRight[at] === true ? padding + cell : cell + padding;
+  };
+  return lines.map((cells) => `${cells.slice(0, widths.length).map(padded).join("  ").trimEnd()}\n`).join("");
 }

@@ -11,7 +11,7 @@ export function authorizationOf(credentials: Credentials): string {
     if (typeof given[name] !== "string") throw wrongType(`credentials.${name}`, "a string", given[name]);
   if ("token" in credentials) return `Bearer ${credentials.token}`;
   const bytes = new TextEncoder().encode(`${credentials.user}:${credentials.password}`);
-  return `Basic ${btoa(String.fromCharCode(...bytes))}`;
+  return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
 }
 
 let defaultAuthorization: string | null = null;

@@ -197,7 +197,8 @@ export class LocalCluster {
     const { servers, mode, transport, secure = false } = file;
     const etcdPort = etcdPorts(file)[id - 1];
     const command = [...this.runtime.self, "node", "start", "--id", String(id), "--servers", formatServers(servers)];
-    command.push("--data", this.layout.nodeDirectory(id), "--cluster", clusterName, "--transport", transport, ...flags);
+    command.push("--data", this.layout.nodeDirectory(id), "--cluster", clusterName, "--transport", transport);
+    for (const flag of flags) command.push(flag);
     if (secure) command.push("--cert", join(this.layout.tlsDirectory, `node-${id}.crt`));
     if (etcdPort !== undefined) command.push("--etcd-port", String(etcdPort));
     const attached = mode === "foreground";

@@ -429,7 +429,7 @@ export class Raft {
     const mustWait = state.heldMessages.length > 0 && state.persistedSeq < state.persistSeq;
     if (!dirty && !state.log.hasUnwritten && !state.compactionDue && !mustWait) {
       if (state.heldMessages.length > 0) {
-        state.messages.push(...state.heldMessages); // the state they depend on is already durable
+        for (const held of state.heldMessages) state.messages.push(held); // the state they depend on is already durable
         state.heldMessages = [];
       }
       return null;

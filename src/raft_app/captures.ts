@@ -78,7 +78,7 @@ export class Captures {
 
   private setRequests(requests: readonly Request[]): void {
     this.requests = requests;
-    this.group.machine.pauseAfter = Math.min(...requests.map(({ index }) => index));
+    this.group.machine.pauseAfter = requests.reduce((first, { index }) => Math.min(first, index), Infinity);
     this.wake();
   }
 }

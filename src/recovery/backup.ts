@@ -86,7 +86,7 @@ export async function saveToFile(
     await output.append(encoder.finish());
     await output.end();
     if (!(target instanceof AtomicFile)) return outcome;
-    outcome.previous.push(...keepIfMoreComplete(file, outcome));
+    for (const kept of keepIfMoreComplete(file, outcome)) outcome.previous.push(kept);
     target.commit();
     return outcome;
   } finally {

@@ -62,7 +62,7 @@ export async function mapInSlices<T, U>(items: readonly T[], convert: (item: T) 
 
 export async function filterInSlices<T>(items: readonly T[], predicate: (item: T) => boolean): Promise<T[]> {
   const matching: T[] = [];
-  for await (const slice of slicesOf(items)) matching.push(...slice.filter(predicate));
+  for await (const slice of slicesOf(items)) for (const item of slice) if (predicate(item)) matching.push(item);
   return matching;
 }
 

@@ -107,7 +107,7 @@ export class GroupCommitStorage implements Storage {
 
   persist(writes: readonly Persist[]): void {
     this.store.assertWritable();
-    this.waiting.push(...writes);
+    for (const write of writes) this.waiting.push(write);
     this.processQueue();
   }
 

@@ -51,7 +51,7 @@ export function checkDirectory(
     issues.push(`${databaseFile}-wal: frame ${frame} is corrupt, and the acknowledged data after it was not checked`);
   }
   const groups = inspectDirectory(location, (log) => {
-    issues.push(...log.integrityErrors(), ...identityIssues(directory, log));
+    for (const issue of [...log.integrityErrors(), ...identityIssues(directory, log)]) issues.push(issue);
     return log.groups.map((group) => checkGroup(log, group, { problems: issues, validatePayload }));
   });
   const snapshots = checkSnapshots(directory, issues);

@@ -243,7 +243,7 @@ export class MemoryStorage implements Storage {
         disk.entries = disk.entries.slice(compaction.compacted.index - disk.compacted.index);
         Object.assign(disk, compaction);
       }
-      disk.entries.push(...entries);
+      for (const entry of entries) disk.entries.push(entry);
       if (entries.length > 0) disk.committed = committed ?? null;
     }
   }

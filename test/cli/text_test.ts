@@ -26,6 +26,17 @@ test("a table aligns its columns and has no trailing whitespace", () => {
   expect(displayWidth("\u001b[1m–\u001b[0m")).toBe(1);
 });
 
+test("a table has a row for each of the million leases that a space may hold", () => {
+  const rows = Array.from({ length: 1_000_000 }, (_, at) => [String(at)]);
+  expect(table([{ title: "LEASE", align: "right" }], rows)).toHaveLength(7 * 1_000_001);
+});
+
+test("a very wide cell does not widen the other rows of a table", () => {
+  const key = "k".repeat(8192);
+  const rows = [key, "short"].map((name) => [name, "held"]);
+  expect(table(["LOCK", "STATE"], rows)).toBe(`LOCK   STATE\n${key}  held\nshort  held\n`);
+});
+
 describe("byte escaping", () => {
   for (const [name, bytes, line] of [
     ["leaves plain text unchanged", utf8.encode("grüße/日本 x"), "grüße/日本 x"],

@@ -209,6 +209,7 @@ const forbiddenLines: readonly (readonly [name: string, path: string, line: stri
   ["reports await in a pure folder", "src/raft/raft.ts", "await 1;", "await"],
   ["reports for await in a pure folder", "src/raft/raft.ts", "for await (const x of y) z(x);", "for await"],
   ["reports Promise in a pure folder", "src/raft/raft.ts", "let x: Promise<number>;", "Promise"],
+  ["reports a list spread into push", "cli/main.ts", "all.push(...page);", "overflows the stack"],
   ["reports the any type", "src/raft/raft.ts", "let x: any;", "any"],
   ["reports an enum", "cli/main.ts", "enum X { A }", "enum"],
   ["reports a default export", "cli/main.ts", "export default run;", "default export"],

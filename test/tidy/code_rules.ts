@@ -70,6 +70,7 @@ function checkChildren({ path, ast, imports }: Source): readonly Violation[] {
 function problemOf(path: string, node: ts.Node): string | null {
   return (
     problemOfTypes(node) ??
+    spreadArguments(path, node) ??
     (runtimeFiles.test(path) ? null : runtimeName(node)) ??
     (pure.test(path) ? impurity(node) : null) ??
     (injected.test(path) && !notInjected.test(path) ? ambientUse(node) : null)
@@ -82,6 +83,21 @@ function problemOfTypes(node: ts.Node): string | null {
   if (ts.isExportAssignment(node)) return "no default exports";
   if (ts.isExportSpecifier(node) && node.name.text === "default") return "no default exports";
   return node.kind === ts.SyntaxKind.DefaultKeyword && !ts.isDefaultClause(node.parent) ? "no default exports" : null;
+}
+
+/** The code that lists keys, leases, users and the like. Elsewhere, the lists of numbers are of members or spaces. */
+const listsUserData =
+  /^(cli\/(output|import|export|commands\/(kv|lease|lock|user|role|token|backup))|src\/(auth|client|service\/keys))\//;
+
+/** A call takes about 120,000 arguments on Node.js, and a longer list overflows the stack. */
+function spreadArguments(path: string, node: ts.Node): string | null {
+  if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return null;
+  if (!node.arguments.some(ts.isSpreadElement)) return null;
+  const name = node.expression.name.text;
+  const isUnbounded =
+    /^(push|unshift|splice|fromCharCode|fromCodePoint)$/.test(name) ||
+    (/^(max|min|of)$/.test(name) && listsUserData.test(path));
+  return isUnbounded ? `a long list spread into ${name}() overflows the stack; use a loop` : null;
 }
 
 function runtimeName(node: ts.Node): string | null {

@@ -1,6 +1,7 @@
 /** `proa backup info`: verifies a backup and lists its contents. */
 import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
+import { fieldLines } from "../../output/table.ts";
 import { missingSpaces, storeOf, withBackup } from "../../../src/recovery/backup_reader.ts";
 import { readEtcdSnapshot } from "../../../src/recovery/etcd_snapshot.ts";
 import { sizeText, type SnapshotInfo, snapshotInfo } from "./metadata.ts";
@@ -42,9 +43,7 @@ async function showFile(source: BackupSource, { output }: Context): Promise<void
         proa: (backup, digest) => describeBackup(contentsOf(backup, digest)),
         etcd: describeEtcdSnapshot,
       });
-  output.result({ file: source.name, ok: true, ...info }, () =>
-    rows.map(([name, value]) => (value === "" ? "" : `${name.padEnd(9)} ${value}\n`)).join(""),
-  );
+  output.result({ file: source.name, ok: true, ...info }, () => fieldLines(rows, 8));
 }
 
 function describeEtcdSnapshot(file: RandomAccessFile): Description {

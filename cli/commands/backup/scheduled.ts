@@ -1,7 +1,7 @@
 /** Scheduled backups on the command line: their status, their listing, and reading one from its address. */
 import type { Context } from "../../context.ts";
 import { bytesText } from "../../../src/lib/bytes_text.ts";
-import { table } from "../../output/table.ts";
+import { fieldLines, table } from "../../output/table.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
@@ -36,11 +36,7 @@ export async function showStatus(context: Context): Promise<void> {
     warning,
     unpruned: status.unpruned ?? null,
   };
-  context.output.result(status, () =>
-    Object.entries(rows)
-      .map(([name, value]) => (value === null ? "" : `${name.padEnd(9)} ${value}\n`))
-      .join(""),
-  );
+  context.output.result(status, () => fieldLines(Object.entries(rows), 8));
   if (state === "off" || state === "paused")
     noteCommand(`to start backups: proa cluster set ${quoteWord(`backup_to=${to ?? "ADDRESS"}`)}`, context);
 }
@@ -68,7 +64,7 @@ export async function listAt({ address }: { readonly address: string | undefined
   }));
   context.output.result({ backups }, () =>
     table(
-      [{ title: "NAME" }, { title: "SIZE", align: "right" }],
+      ["NAME", { title: "SIZE", align: "right" }],
       backups.map(({ name, bytes }) => [name, bytesText(bytes)]),
     ),
   );

@@ -1,6 +1,6 @@
 /** Formats the output of `proa bench`: one line per second, and the result as text or JSON. Does no I/O. */
 import { cpus, release } from "node:os";
-import { table } from "../../output/table.ts";
+import { fieldLines, table } from "../../output/table.ts";
 import type { Histogram } from "../../../src/lib/histogram.ts";
 import type { CheckSummary } from "./history.ts";
 import type { BenchPlan } from "./plan.ts";
@@ -67,9 +67,8 @@ export function benchText(plan: BenchPlan, { tally, elapsedMs }: Measurement, ch
   );
   const quantiles = [0.5, 0.9, 0.99, 0.999] as const;
   const percentiles = quantiles.map((share) => `p${share * 100} ${timeText(latency.percentile(share))}`);
-  const width = Math.max(...fields.map(([name]) => name.length));
-  const lines = fields.map(([name, value]) => `${name.padEnd(width)}  ${value}\n`).join("");
-  return `${lines}${"latency".padEnd(width)}  ${[...percentiles, `max ${timeText(latency.max)}`].join("   ")}\n${histogramText(latency)}${checkText(check)}`;
+  fields.push(["latency", [...percentiles, `max ${timeText(latency.max)}`].join("   ")]);
+  return fieldLines(fields) + histogramText(latency) + checkText(check);
 }
 
 /** One second of a run. */
@@ -110,7 +109,7 @@ function histogramText(latency: Histogram): string {
     if (count > 0) rows.push([`≤ ${timeText(upTo)}`, percent(share), "#".repeat(Math.round(share * histogramWidth))]);
     before = count;
   }
-  return `\n${table([{ title: "WITHIN", align: "right" }, { title: "SHARE", align: "right" }, { title: "" }], rows)}`;
+  return `\n${table([{ title: "WITHIN", align: "right" }, { title: "SHARE", align: "right" }, ""], rows)}`;
 }
 
 function checkText(check: CheckSummary | null): string {

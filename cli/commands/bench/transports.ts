@@ -137,7 +137,7 @@ async function highestTerm(endpoints: readonly string[]): Promise<number> {
 /** The rows as a table. */
 export function rowsText(op: BenchRequest["op"], rows: readonly TransportRow[]): string {
   const columns = [
-    { title: "TRANSPORT" },
+    "TRANSPORT",
     { title: "LOSS", align: "right" },
     { title: op === "mixed" ? "OPS/S" : `${op.toUpperCase()}S/S`, align: "right" },
     { title: "P50", align: "right" },

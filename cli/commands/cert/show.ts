@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { tlsPathsOf } from "../../client/security.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
+import { fieldLines } from "../../output/table.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { readClientEndpoint } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -38,7 +39,7 @@ export async function showCertificates(
   const infos: CertificateInfo[] = [];
   for (const source of sources) {
     const endpoint = endpointOf(source);
-    if (endpoint === null) infos.push(...inspectFile(source, options));
+    if (endpoint === null) for (const info of inspectFile(source, options)) infos.push(info);
     else infos.push(await inspectEndpoint(endpoint, options.ca ?? tlsPathsOf(context)?.ca ?? null, timeoutMs));
   }
   context.output.result(infos.map(jsonOf), () => infos.map(textOf).join("\n"));
@@ -134,11 +135,10 @@ function textOf({ source, facts, problem }: CertificateInfo): string {
     ["signed by", issuer],
     ["expires", formatInstant(until)],
     ["sha256", fingerprint],
-    ["problem", problem ?? ""],
-  ];
-  return [
-    source,
-    ...rows.flatMap(([title = "", value = ""]) => (value === "" ? [] : [`  ${title.padEnd(10)} ${value}`])),
-    "",
-  ].join("\n");
+    ["problem", problem],
+  ] as const;
+  return `${source}\n${fieldLines(
+    rows.map(([name, value]) => [`  ${name}`, value]),
+    11,
+  )}`;
 }

@@ -45,10 +45,7 @@ function membersText({ leader, voters, outgoing, learners, servers }: Json<"memb
     ];
   });
   const titles = ["NODE", ...(hasNames ? ["NAME"] : []), "ROLE", "PEER", "CLIENT", ""];
-  return table(
-    titles.map((title) => ({ title })),
-    rows,
-  );
+  return table(titles, rows);
 }
 
 export async function add(

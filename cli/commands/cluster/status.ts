@@ -47,14 +47,14 @@ export function statusText(view: ClusterView, output: Pick<Output, "paint">, isT
     output.paint(styleOfHealth[view.health], humanize(view.health)),
   ].join("   ");
   const columns = [
-    { title: "NODE" },
-    { title: "ROLE" },
-    { title: "CLIENT" },
+    "NODE",
+    "ROLE",
+    "CLIENT",
     { title: "MATCH", align: "right" },
     { title: "APPLIED", align: "right" },
     { title: "LAG", align: "right" },
-    { title: "RTT" },
-    { title: "STATE" },
+    "RTT",
+    "STATE",
   ] as const;
   const problems = view.problems.map((problem) => `${output.paint("red", "!")} ${problem}\n`).join("");
   return `${head}\n${table(

@@ -50,7 +50,7 @@ export function ls({ env, output }: Context): void {
     has_password: password !== undefined,
     has_token: token !== undefined,
   }));
-  const columns = ["CURRENT", "NAME", "ENDPOINTS", "CREDENTIALS", "SPACE"].map((title) => ({ title }));
+  const columns = ["CURRENT", "NAME", "ENDPOINTS", "CREDENTIALS", "SPACE"];
   const rows = listed.map(({ name, endpoints, user, has_token, cert, space = "default" }) => {
     const credentials = [cert && "certificate", user && `user ${user}`, has_token && "token"].filter(Boolean);
     return [name === current ? "*" : "", name, endpoints.join(","), credentials.join(", ") || "none", space];

@@ -157,18 +157,9 @@ export function clusterTable(cluster: LocalCluster, file: ClusterFile, states: r
     formatHostPort(server.replicate),
     isPaused ? "paused" : stateOf({ process, view }),
   ]);
-  const columns = [
-    { title: "NODE" },
-    { title: "PID" },
-    { title: "ROLE" },
-    { title: "CLIENT" },
-    { title: "PEER" },
-    { title: "STATE" },
-  ];
+  const columns = ["NODE", "PID", "ROLE", "CLIENT", "PEER", "STATE"];
   const faults = faultRows(readFaults(cluster.layout.faultsDirectory));
-  return (
-    title + table(columns, rows) + (faults.length === 0 ? "" : table([{ title: "LINK" }, { title: "FAULT" }], faults))
-  );
+  return title + table(columns, rows) + (faults.length === 0 ? "" : table(["LINK", "FAULT"], faults));
 }
 
 /** The error of a failed start. The tail of the node's log goes to stderr, or into the JSON error. */

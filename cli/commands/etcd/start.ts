@@ -176,7 +176,8 @@ async function processOf(
   const allowedHosts = ["host-whitelist", "cors"]
     .flatMap((name) => flags.list(name, String))
     .filter((host) => host !== "*");
-  if (allowedHosts.length > 0) allowedHosts.push(...flags.list("advertise-client-urls", clientUrl).map(formatHostPort));
+  if (allowedHosts.length > 0)
+    for (const url of flags.list("advertise-client-urls", clientUrl)) allowedHosts.push(formatHostPort(url));
   const clientSigner = clientTls === null ? null : selfSignerOf(flags, "client");
   const peerSigner = peerTls?.isUnverified === true ? selfSignerOf(flags, "peer") : null;
   if (clientSigner !== null && peerTls === clientTls)

@@ -5,6 +5,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
+import { table } from "../../output/table.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
 import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
@@ -26,7 +27,7 @@ export async function history(request: HistoryRequest, context: Context): Promis
   let page: HistoryPage;
   do {
     page = await keyHistory(clientOf(context), { key, below, limit: remaining, consistency });
-    versions.push(...page.versions);
+    for (const version of page.versions) versions.push(version);
     below = page.below;
     if (remaining !== null) remaining -= page.versions.length;
   } while (below !== null && (remaining === null || remaining > 0));
@@ -52,12 +53,7 @@ function historyTable(versions: readonly Readonly<Record<string, unknown>>[]): s
     const [revision = "", operation = "", ...value] = historyLine(version).slice(0, -1).split("\t");
     return [revision, typeof time === "string" ? localTimeText(Date.parse(time)) : "-", operation, ...value];
   });
-  // The shared table would pad every row to the longest value.
-  const lines = [["REVISION", "TIME", "OP", "VALUE"], ...rows];
-  const widths = [0, 1].map((column) => lines.reduce((width, line) => Math.max(width, line[column]?.length ?? 0), 0));
-  return lines
-    .map((line) => `${line.map((cell, column) => cell.padEnd(column === 3 ? 0 : (widths[column] ?? 3))).join("  ")}\n`)
-    .join("");
+  return table(["REVISION", "TIME", "OP", "VALUE"], rows);
 }
 
 function historyLine(version: Readonly<Record<string, unknown>>): string {

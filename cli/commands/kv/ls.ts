@@ -41,7 +41,7 @@ export async function ls(typed: LsRequest, context: Context): Promise<void> {
   for await (const page of pages(listingOf(request, keysOnly), context)) {
     first ??= page;
     next = page.next;
-    if (mode === "json") collected.push(...page.kvs);
+    if (mode === "json") for (const kv of page.kvs) collected.push(kv);
     else out(page.kvs.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
   if (mode === "json")

@@ -25,7 +25,7 @@ export async function prefixWithKeys(
   const client = clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, (context.deadline - now) / 2) });
   try {
     const { kvs } = await listKeys(client, {
-      range: prefixRange(hasSlash ? key : Uint8Array.of(...key, slash)),
+      range: prefixRange(hasSlash ? key : Uint8Array.from([...key, slash])),
       ...{ limit: 1, keysOnly: true, consistency: "stale", revision: typed.revision ?? null },
     });
     return kvs.length === 0 ? null : hasSlash ? typed.text : `${typed.text}/`;

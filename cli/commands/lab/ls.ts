@@ -10,7 +10,7 @@ export function listExperiments({ output }: Context): void {
   else
     output.result({ experiments: rows }, () =>
       table(
-        [{ title: "NR", align: "right" }, { title: "NAME" }, { title: "WHAT IT SHOWS" }],
+        [{ title: "NR", align: "right" }, "NAME", "WHAT IT SHOWS"],
         rows.map(({ number, name, title }) => [String(number), name, title]),
       ),
     );

@@ -63,7 +63,7 @@ export async function ls({ limit }: { readonly limit: number | undefined }, cont
       limit: remaining === Infinity ? null : Math.min(remaining, pageMax),
     });
     if (mode === "jsonl") out(page.leases.map(jsonLine).join(""));
-    else leases.push(...page.leases);
+    else for (const lease of page.leases) leases.push(lease);
     remaining -= page.leases.length;
     ({ next } = page);
   } while (next !== null && remaining > 0);
@@ -105,7 +105,7 @@ export async function ttl(
   let start: Uint8Array | null = new Uint8Array();
   do {
     page = await showLease(clientOf(context), { id, start: percentEncode(start), limit: withKeys ? null : 1 });
-    keys.push(...page.keys);
+    for (const key of page.keys) keys.push(key);
     start = page.next;
   } while (withKeys && start !== null);
   const { lease, revision } = page;

@@ -52,7 +52,7 @@ function locksText(locks: readonly LockState[]): string {
     ...waiters.map((entry) => rowOf(name, "waiting", entry)),
   ]);
   const hasValues = locks.some(({ holders, waiters }) => [...holders, ...waiters].some(({ value }) => value !== null));
-  const columns = (hasValues ? titles : titles.slice(0, -1)).map((title) => ({ title }));
+  const columns = hasValues ? titles : titles.slice(0, -1);
   return table(columns, rows);
 }
 

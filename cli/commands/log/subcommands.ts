@@ -59,7 +59,7 @@ export function verifyLog({ directory: typed }: { readonly directory: string }, 
         `group ${group}: ${entries} valid entries, ${firstIndex}..${lastIndex}, ${bytes} bytes, term ${term ?? "unknown"}`,
     );
     if (snapshots > 0) lines.push(`snapshots: ${snapshots}`);
-    lines.push(...problems.map((problem) => `problem: ${problem}`));
+    for (const problem of problems) lines.push(`problem: ${problem}`);
     return lines.map((line) => `${line}\n`).join("");
   });
   if (problems.length === 0) return output.note("ok");

@@ -1,6 +1,6 @@
 /** The two text forms of `proa node status`: a summary for a terminal, and every field for a pipe. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
-import { table } from "../../output/table.ts";
+import { fieldLines, table } from "../../output/table.ts";
 
 /** One line for each fact that an operator looks for, and on a leader one for each peer. */
 export function statusSummary(status: NodeReport): string {
@@ -10,7 +10,7 @@ export function statusSummary(status: NodeReport): string {
   const role = status.removed ? "removed from the cluster" : isLearner ? "learner" : status.role;
   const leaderText = leader === id ? "" : leader === null ? ", no leader" : `, node ${leader} leads`;
   const learners = members.learners.length === 0 ? "" : `, learners ${members.learners.join(",")}`;
-  const rows: readonly (readonly [string, string | null])[] = [
+  return fieldLines([
     ["node", `${id} of the cluster ${status.cluster}`],
     ["role", `${role} in term ${status.term}${leaderText}`],
     ["ports", self === undefined ? null : `client ${self.service}, peer ${self.replicate}`],
@@ -32,10 +32,7 @@ export function statusSummary(status: NodeReport): string {
       ({ kind, node, message }) => ["alarm", `${kind} on node ${node}: ${message}`] as const,
     ),
     ["unavailable", health?.unavailable_spaces.join(", ") || null],
-  ];
-  const shown = rows.filter(([, text]) => text !== null);
-  const width = Math.max(...shown.map(([name]) => name.length));
-  return shown.map(([name, text]) => `${name.padEnd(width)}  ${text}\n`).join("");
+  ]);
 }
 
 /** One line for each status field, with nested values as JSON. No field is omitted. */
@@ -44,7 +41,7 @@ export function statusFields(status: Readonly<Record<string, unknown>>): string 
     name,
     typeof value === "string" ? value : JSON.stringify(value),
   ]);
-  return table([{ title: "FACT" }, { title: "VALUE" }], rows);
+  return table(["FACT", "VALUE"], rows);
 }
 
 function peerText({ active, state, lag, rtt_ms: roundTripMs }: NodeReport["peers"][number]): string {

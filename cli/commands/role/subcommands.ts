@@ -116,7 +116,7 @@ function rangeOf(
   return { ...jsonBytes("start", bounds.start), ...jsonBytes("end", bounds.end) };
 }
 
-const columns = [{ title: "ROLE" }, { title: "ACCESS" }, { title: "KEYS" }, { title: "SPACE" }];
+const columns = ["ROLE", "ACCESS", "KEYS", "SPACE"];
 
 export async function ls(context: Context): Promise<void> {
   const response = await adminOf(context).roles();

@@ -35,19 +35,22 @@ export async function complete(line: string, options: CompletionOptions): Promis
     path.every((word, at) => each.path[at] === word) ? (each.path[path.length] ?? []) : [],
   );
   const isDemoCommand = (word: string): boolean => commands.some((each) => each.path.join(" ") === `demo ${word}`);
-  const candidates = [
+  let candidates = [
     ...subcommands,
     ...(typed.length === 0
       ? [...options.shorthands.filter(isDemoCommand), "get", "put", "del", "ls", "watch", "help", "quit"]
       : []),
   ];
   if (currentWord.startsWith("-"))
-    candidates.push(...Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`));
-  else if (command?.path[0] === "demo" || words.at(-1) === "--to") candidates.push(...options.nodes.map(String));
+    candidates = candidates.concat(
+      Object.keys({ ...command?.options, ...globalOptions }).map((name) => `--${kebabCase(name)}`),
+    );
+  else if (command?.path[0] === "demo" || words.at(-1) === "--to")
+    candidates = candidates.concat(options.nodes.map(String));
   else if (command?.path.join(" ") === "cluster set")
-    candidates.push(...(await settingWords()).map(({ text }) => text));
+    candidates = candidates.concat((await settingWords()).map(({ text }) => text));
   else if (command?.path[0] === "kv" && subcommands.length === 0)
-    candidates.push(...(await keysFrom(currentWord, options)));
+    candidates = candidates.concat(await keysFrom(currentWord, options));
   const matches = [...new Set(candidates)].filter((word) => word.startsWith(currentWord)).sort();
   return [
     matches.length === 1 ? matches.map((word) => (/^\w+=$/.test(word) ? word : `${word} `)) : matches,

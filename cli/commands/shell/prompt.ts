@@ -100,7 +100,7 @@ export class Prompt {
   }
 
   private async readLine(): Promise<InputLine> {
-    while (this.pendingLines.length === 0) this.pendingLines.push(...(await this.readLines()));
+    while (this.pendingLines.length === 0) for (const line of await this.readLines()) this.pendingLines.push(line);
     return this.pendingLines.shift() ?? { kind: "end" };
   }
 

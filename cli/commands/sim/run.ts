@@ -44,7 +44,7 @@ export async function simulate(request: SimRequest, context: Context): Promise<v
   let printedAt = startedAt + firstProgressMs - progressIntervalMs;
   for await (const part of runs) {
     total.seeds += part.seeds;
-    total.failures.push(...part.failures);
+    for (const failure of part.failures) total.failures.push(failure);
     total.virtual_hours += part.virtual_hours;
     total.events += part.events;
     unreached = part.unreached?.filter((name) => unreached?.includes(name) ?? true) ?? unreached;

@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts";
 import { bytesText } from "../../../src/lib/bytes_text.ts";
-import { table } from "../../output/table.ts";
+import { fieldLines, table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference, Admin } from "../../../src/client/admin.ts";
@@ -39,9 +39,9 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
 export async function ls(context: Context): Promise<void> {
   const response = await adminOf(context).spaces();
   const columns = [
-    { title: "SPACE" },
-    { title: "LEADER" },
-    { title: "VOTERS" },
+    "SPACE",
+    "LEADER",
+    "VOTERS",
     { title: "KEYS", align: "right" },
     { title: "SIZE", align: "right" },
     { title: "QUOTA", align: "right" },
@@ -65,7 +65,7 @@ export async function show({ name }: { readonly name: string }, context: Context
   const space = await adminOf(context).space(name);
   context.output.result(space, () => {
     const inheritedText = space.wanted_voters === null ? ", as the cluster" : "";
-    const rows = [
+    return fieldLines([
       ["space", space.name],
       ["leader", numberOrDash(space.leader)],
       ["voters", `${votersText(space)}${inheritedText}`],
@@ -73,8 +73,7 @@ export async function show({ name }: { readonly name: string }, context: Context
       ["keys", numberOrDash(space.keys)],
       ["size", space.bytes === null ? "–" : bytesText(space.bytes)],
       ["quota", quotaText(space)],
-    ] as const;
-    return rows.map(([title, value]) => `${title.padEnd(8)}  ${value}\n`).join("");
+    ]);
   });
 }
 

@@ -25,7 +25,7 @@ export async function ls(context: Context): Promise<void> {
     expires_at ?? "never",
     expired ? "expired" : "valid",
   ]);
-  context.output.result(response, () => table([{ title: "ID" }, { title: "EXPIRES" }, { title: "STATE" }], rows));
+  context.output.result(response, () => table(["ID", "EXPIRES", "STATE"], rows));
 }
 
 export async function revoke(

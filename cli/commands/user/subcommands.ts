@@ -52,7 +52,7 @@ export async function ls(context: Context): Promise<void> {
   const response = await adminOf(context).users();
   context.output.result(response, () =>
     table(
-      [{ title: "USER" }, { title: "PASSWORD" }, { title: "ROLES" }],
+      ["USER", "PASSWORD", "ROLES"],
       response.users.map(({ name, password, roles }) => [name, password ? "yes" : "no", roles.join()]),
     ),
   );
@@ -65,7 +65,7 @@ export async function show({ name }: { readonly name: string }, context: Context
   context.output.result({ ...user, rights: roles }, () => {
     const rows = roles.flatMap((role) => role.rights.map((permission) => [role.name, ...permissionCells(permission)]));
     const head = `user ${name}${user.password ? "" : ", without a password"}\n`;
-    return head + table([{ title: "ROLE" }, { title: "ACCESS" }, { title: "KEYS" }, { title: "SPACE" }], rows);
+    return head + table(["ROLE", "ACCESS", "KEYS", "SPACE"], rows);
   });
 }
 

@@ -134,5 +134,5 @@ export function lockKeyPrefix(name: string): string {
 
 /** Whether `key` is in the queue of a lock or an election. */
 export function isLockKey(key: Uint8Array): boolean {
-  return key[0] === 0x2f && String.fromCharCode(...key.subarray(0, lockPrefix.length)) === lockPrefix;
+  return key[0] === 0x2f && lockPrefix.split("").every((character, at) => key[at] === character.charCodeAt(0));
 }

@@ -25,7 +25,7 @@ export function permissionsOfTxn(request: TxnRequest, found: KeyPermission[] = [
   for (const operation of [...request.success, ...request.failure]) {
     const { request_range: range, request_put: put, request_delete_range: remove, request_txn: nested } = operation;
     if (range !== null) found.push(permissionOn(range, "read"));
-    if (put !== null) found.push(...permissionsOfPut(put));
+    if (put !== null) for (const permission of permissionsOfPut(put)) found.push(permission);
     if (remove !== null) found.push(permissionOn(remove, "write"));
     if (remove?.prev_kv === true) found.push(permissionOn(remove, "read"));
     if (nested !== null) permissionsOfTxn(nested, found);

@@ -134,7 +134,7 @@ async function timeToLive(
     const response: LeaseResponse = readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1));
     const { lease, more } = response;
     if (lease === null) return none;
-    keys.push(...response.keys);
+    for (const key of response.keys) keys.push(key);
     const last = response.keys.at(-1);
     if (withKeys && more && last !== undefined) start = successor(last);
     else return { TTL: Math.floor(lease.remainingMs / 1000), grantedTTL: Math.round(lease.ttlMs / 1000), keys };
@@ -159,7 +159,7 @@ async function storedLeases(store: StoreAccess): Promise<readonly LeaseView[]> {
   for (let after = 0; ;) {
     const query = { after, limit: leasesPageMax };
     const response = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
-    leases.push(...response.leases);
+    for (const lease of response.leases) leases.push(lease);
     const last = response.leases.at(-1);
     if (!response.more || last === undefined) return leases;
     after = last.granted;

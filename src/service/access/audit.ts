@@ -64,7 +64,7 @@ export function auditRequest(
     const next = result === null ? outcomeOf(error) : { outcome: statusOf(command, result), revision: result.revision };
     if (change !== null) return audit.record(change.event, { ...common, ...change, ...next });
     if (next["outcome"] !== outcomeFields["outcome"] || operations.length >= operationsMax) flush();
-    operations.push(...operationsAt(command));
+    for (const operation of operationsAt(command)) operations.push(operation);
     outcomeFields = next;
   });
   flush();
@@ -120,7 +120,8 @@ function outcomeOf(error: ProaError | null): AuditFields {
 /** The operation and keys of each command, without values. */
 function operationsOf(commands: Uint8Array): readonly AuditFields[] {
   const found: AuditFields[] = [];
-  for (const cursor = new CommandCursor(commands); cursor.next();) found.push(...operationsAt(cursor));
+  for (const cursor = new CommandCursor(commands); cursor.next();)
+    for (const operation of operationsAt(cursor)) found.push(operation);
   return found;
 }
 

@@ -58,7 +58,7 @@ export async function listBackups(
   const backups: StoredBackup[] = [];
   for (let start = 0; start < named.length; start += parallelReadsMax) {
     const batch = named.slice(start, start + parallelReadsMax);
-    backups.push(...(await Promise.all(batch.map((backup) => withHeader(target, backup)))));
+    for (const read of await Promise.all(batch.map((backup) => withHeader(target, backup)))) backups.push(read);
   }
   // The indexes of different clusters cannot be compared.
   const rank = new Map(backups.map(({ cluster }, position) => [cluster, position]));

@@ -60,7 +60,7 @@ export const rotateCa = operation<Json<"caRotation">, Json<"caStatus">>({
       const changes: RecordChange[] = [{ name: rotationRecord, value: JSON.stringify(rotation), ifRevision }];
       if (current.previous === undefined) {
         const next = await successorOf(current, call.context);
-        changes.push(...replacementOf(records, next));
+        for (const change of replacementOf(records, next)) changes.push(change);
       }
       if (!(await changeRecords(call, changes))) continue;
       await afterChange(awaitApplied(call));

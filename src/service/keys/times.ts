@@ -110,7 +110,7 @@ export async function timesOf(
   for (let start = 0; start < revisions.length; start += timesPerQueryMax) {
     const part = revisions.slice(start, start + timesPerQueryMax);
     const seconds = await query(call, consistency, (writer) => writeTimesQuery(writer, part), readTimesResponse);
-    times.push(...seconds.map((second) => (second === null ? null : 1000 * second)));
+    for (const second of seconds) times.push(second === null ? null : 1000 * second);
   }
   return times;
 }

@@ -42,6 +42,7 @@ export function shuffled<T>(random: Random, values: readonly T[]): readonly T[] 
 export function sample<T>(random: Random, values: readonly T[], count: number): readonly T[] {
   const rest = [...values];
   const taken: T[] = [];
-  while (taken.length < count && rest.length > 0) taken.push(...rest.splice(random.integer(0, rest.length - 1), 1));
+  while (taken.length < count && rest.length > 0)
+    for (const item of rest.splice(random.integer(0, rest.length - 1), 1)) taken.push(item);
   return taken;
 }

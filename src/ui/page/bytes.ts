@@ -25,10 +25,9 @@ export function toUint8Array(bytes: Bytes): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(bytes, (character) => character.charCodeAt(0));
 }
 
-/** Converts in chunks, because a call accepts a limited number of arguments. */
 export function fromUint8Array(bytes: Uint8Array): Bytes {
   let text = "";
-  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  for (const byte of bytes) text += String.fromCharCode(byte);
   return text;
 }
 

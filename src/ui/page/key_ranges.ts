@@ -39,7 +39,7 @@ export function limitedTo(ranges: readonly KeyRange[], source: Source): Source {
       const end = range.end === null || (wanted.end !== null && wanted.end < range.end) ? wanted.end : range.end;
       if (end !== null && start >= end) continue;
       const page = await source({ start, end, limit: wanted.limit });
-      kvs.push(...page.kvs);
+      for (const kv of page.kvs) kvs.push(kv);
       if (page.more || kvs.length > wanted.limit) return { kvs: kvs.slice(0, wanted.limit), more: true };
       if (end === null) break;
       next = end;

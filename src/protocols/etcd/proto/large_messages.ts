@@ -42,8 +42,9 @@ async function jsonOfLargeMessage(type: MessageType<Fields>, message: Values): P
       heavy === null
         ? jsonOfMessage(type, { [name]: isRepeated ? items : items[0] })[name]
         : await jsonOfLargeMessage(heavy.type, heavy.message);
-    if (isRepeated) ((json[name] ??= []) as unknown[]).push(...(heavy === null ? (value as unknown[]) : [value]));
-    else json[name] = value;
+    if (!isRepeated) json[name] = value;
+    else
+      for (const item of heavy === null ? (value as unknown[]) : [value]) ((json[name] ??= []) as unknown[]).push(item);
   }
   return json;
 }

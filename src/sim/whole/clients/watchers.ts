@@ -161,7 +161,7 @@ export class Watcher {
       options,
     )) {
       if (existing === null) this.onRevision(watch, step.revision, step.events);
-      else if (step.initial === true) existing.push(...step.events);
+      else if (step.initial === true) for (const event of step.events) existing.push(event);
       else {
         expected.onInitial(step.revision, existing);
         existing = null;
@@ -188,7 +188,7 @@ export class Watcher {
         "U5",
         () => `${session.name} received the id ${id} for ${data} (U5)`,
       );
-      events.push(...(json.events ?? []));
+      for (const event of json.events ?? []) events.push(event);
       if (id === undefined) return;
       if (json.initial === true && watch.lastEventId === undefined) expected.onInitial(json.revision, events);
       else this.onRevision(watch, json.revision, events);
