@@ -14,7 +14,7 @@ export {
   RejectedError,
   type StateMachine,
 } from "./raft_app/mod.ts";
-export { recoverReplica, restoreReplica } from "./server/replica/offline.ts";
+export { recoverReplica, restoreReplica } from "./recovery/replica_directory.ts";
 export { startReplica } from "./server/replica/start_replica.ts";
 export type {
   AdminOptions,

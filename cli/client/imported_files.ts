@@ -5,7 +5,7 @@ import type { Environment } from "../context.ts";
 import { contextsFile, readContexts, type ConnectionSettings } from "../../src/client/contexts.ts";
 import { AtomicFile } from "../../src/host/atomic_file.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { canonicalPath, isSameFile } from "../../src/host/same_file.ts";
+import { canonicalPath, isSameFile } from "../../src/lib/same_file.ts";
 
 type TlsFields = Pick<ConnectionSettings, "ca" | "cert" | "key">;
 

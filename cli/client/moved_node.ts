@@ -5,7 +5,7 @@ import type { Environment } from "../context.ts";
 import { writeContexts } from "./contexts.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { hasCode } from "../../src/lib/system_errors.ts";
-import { isSameFile } from "../../src/host/same_file.ts";
+import { isSameFile } from "../../src/lib/same_file.ts";
 
 /** Redirects the contexts that use the node's former `pki` directory to the directory of `node.cert`. */
 export function followMovedNode(

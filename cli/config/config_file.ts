@@ -8,7 +8,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { keysOf, settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
 import { validateConfig, textOf, type ConfigIssue } from "./schema.ts";
 import { linesOfKeys } from "./toml_lines.ts";
-import { readOnce, isPipe } from "../../src/host/pipes.ts";
+import { readOnce, isPipe } from "../../src/lib/pipes.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 
 /** A setting from the file, in its command-line form. */

@@ -12,7 +12,7 @@ import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
 import type { Json } from "../api/types.ts";
 import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
-import { isSameFile } from "../host/same_file.ts";
+import { isSameFile } from "../lib/same_file.ts";
 
 /** What `proa demo` printed, and its exit status. */
 export interface DemoCommandResult {

@@ -20,7 +20,7 @@ import {
 import { restoredGroup } from "./restore.ts";
 import { endSavedRotation } from "./restored_ca.ts";
 import { ProaError } from "../lib/errors.ts";
-import { checkStartupFiles, resetStartupFiles } from "../server/startup_files.ts";
+import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { fenceStore, fencingNotes } from "./fencing.ts";
 import { defaultRevisionBump } from "../wire/mod.ts";

@@ -18,7 +18,7 @@ import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { assessHealth, spareVoters } from "../api/cluster_health.ts";
-import { checkStartupFiles, resetStartupFiles } from "../server/startup_files.ts";
+import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { sleep } from "../lib/sleep.ts";
 
 export interface RepairRequest extends DirectoryLocation, ClusterAccess {

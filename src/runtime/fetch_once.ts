@@ -4,7 +4,7 @@
  * it rejects the ports that browsers block. Those two runtimes use `node:http` instead.
  */
 import type { IncomingMessage } from "node:http";
-import { onNode } from "./on_node.ts";
+import { onNode } from "../lib/on_node.ts";
 import { connectionOptions } from "./secure_context.ts";
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 

@@ -5,7 +5,7 @@
  */
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { NodeWebSocket } from "./node_web_socket.ts";
-import { onNode } from "./on_node.ts";
+import { onNode } from "../lib/on_node.ts";
 import { connectionOptions } from "./secure_context.ts";
 
 /** The part of Deno that is used here; Deno's own types are not installed. */

@@ -20,7 +20,7 @@ import { detach } from "../net/http/failure_boundary.ts";
 import type { Server } from "../raft/mod.ts";
 import { systemClock } from "../runtime/system_clock.ts";
 import { pause } from "../client/retry.ts";
-import { canonicalPath } from "../host/same_file.ts";
+import { canonicalPath } from "../lib/same_file.ts";
 
 /** Records of directories that were deleted long ago are dropped, oldest first. */
 const recordsMax = 256;

@@ -5,7 +5,7 @@ import { durationMs } from "../lib/duration.ts";
 import { certificateLifetimeMsDefault } from "../net/tls/member_certificate.ts";
 import { parseListenAddress, formatListenAddress } from "../api/listen_address.ts";
 import { ProaError } from "../lib/errors.ts";
-import { readOnce } from "../host/pipes.ts";
+import { readOnce } from "../lib/pipes.ts";
 import { readClusterKey } from "../transport/mod.ts";
 import { writeStateFile, hasIdentity, readStateJson, securityFile } from "../storage/mod.ts";
 import type { NodeTlsSettings } from "../net/tls/node_tls.ts";

@@ -12,35 +12,40 @@ interface Reach {
 
 const ports = ["storage", "transport", "runtime"];
 
-/** By folder of src. What is not listed may not exist. */
-const reaches: Readonly<Record<string, Reach>> = {
+/**
+ * The folders of src, from the lowest layer to the highest. The files directly in src, and then cli, are above them all.
+ * Every import goes down, even a type import or an exception. A row names the lower layers that its folder may import;
+ * null stands for all of them. A folder that is not listed may not exist.
+ */
+const reaches: Readonly<Record<string, Reach | null>> = {
   lib: { uses: [], types: [], builtins: [] },
   events: { uses: ["lib"], types: [], builtins: [] },
   raft: { uses: ["lib"], types: ["events"], builtins: [] },
   wire: { uses: ["lib"], types: ["raft"], builtins: [] },
-  auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
-  store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
-  driver: { uses: ["events", "raft", "lib"], types: ["api", "storage", "transport"], builtins: [] },
-  raft_app: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
-  groups: {
-    uses: ["driver", "events", "raft", "wire", "store", "lib"],
-    types: ["api", "auth", ...ports],
-    builtins: [],
-  },
+  http: { uses: ["lib"], types: [], builtins: null },
+  http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
+  tls: { uses: ["http", "lib"], types: [], builtins: null },
+  runtime: { uses: ["http", "lib"], types: ["tls"], builtins: null },
   storage: { uses: ["lib"], types: ["raft"], builtins: ["node:fs", "node:path", "node:crypto", "node:worker_threads"] },
+  host: { uses: ["storage", "lib"], types: ["runtime"], builtins: null },
+  auth: { uses: ["lib", "wire"], types: [], builtins: ["node:crypto", "node:fs"] },
   transport: {
     uses: ["lib", "wire"],
     types: ["raft", "runtime", "tls", "http"],
     builtins: ["node:net", "node:dns", "node:crypto", "node:fs"],
   },
   api: { uses: ["events", "wire", "lib"], types: [], builtins: [] },
-  recovery: {
-    uses: ["api", "auth", "client", "etcd", "host", "raft", "raft_app", "storage", "store", "wire", "lib"],
-    types: ["runtime"],
-    builtins: null,
+  driver: { uses: ["events", "raft", "lib"], types: ["api", "storage", "transport"], builtins: [] },
+  store: { uses: ["auth", "lib", "wire"], types: ["raft", "driver"], builtins: [] },
+  raft_app: { uses: ["driver", "events", "raft", "lib"], types: [], builtins: [] },
+  groups: {
+    uses: ["driver", "events", "raft", "wire", "store", "lib"],
+    types: ["api", "auth", ...ports],
+    builtins: [],
   },
-  host: { uses: ["storage", "lib"], types: ["runtime"], builtins: null },
+  client: { uses: ["api", "wire", "lib", "tls"], types: [], builtins: null },
   faults: { uses: ["lib"], types: ["raft", "transport", "client", "wire"], builtins: [] },
+  doctor: { uses: ["api", "lib", "tls", "wire"], types: [], builtins: [] },
   service: {
     uses: ["api", "tls", "auth", "events", "http", "groups", "wire", "lib", "client"],
     types: ["raft", "runtime"],
@@ -52,23 +57,23 @@ const reaches: Readonly<Record<string, Reach>> = {
     builtins: null,
   },
   rpc: { uses: ["service", "auth", "http", "wire", "lib"], types: ["groups", "raft"], builtins: [] },
-  client: { uses: ["api", "wire", "lib", "tls"], types: [], builtins: null },
-  http: { uses: ["lib"], types: [], builtins: null },
-  runtime: { uses: ["http", "lib"], types: ["groups", "tls"], builtins: null },
-  http2: { uses: ["http", "lib"], types: [], builtins: ["node:net", "node:tls"] },
   etcd: {
     uses: ["api", "http2", "http", "service", "wire", "lib"],
     types: ["groups", "raft", "runtime"],
     builtins: ["node:crypto"],
   },
-  tls: { uses: ["http", "lib"], types: [], builtins: null },
   demo: {
     uses: ["api", "host", "client", "storage", "wire", "lib", "tls"],
     types: ["runtime", "faults"],
     builtins: null,
   },
-  doctor: { uses: ["api", "lib", "tls", "wire"], types: [], builtins: [] },
   ui: { uses: ["api", "doctor", "lib", "http"], types: ["rest", "events"], builtins: ["node:util", "node:zlib"] },
+  server: null,
+  recovery: {
+    uses: ["api", "auth", "client", "etcd", "host", "raft", "raft_app", "storage", "store", "wire", "lib"],
+    types: ["runtime"],
+    builtins: null,
+  },
   sim: {
     uses: ["events", "raft_app", "driver", "groups", "raft", "store", "wire", "storage", "transport", "lib"],
     types: [],
@@ -76,12 +81,18 @@ const reaches: Readonly<Record<string, Reach>> = {
   },
 };
 
-/** Single files that may do what their folder may not. */
+const layers = Object.keys(reaches);
+
+/** Single files that may do what their folder may not. No exception permits an import from a higher layer. */
 const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonly because: string }[] = [
   { from: /^src\/auth\/passwords\.ts$/, to: /^src\/runtime\/bcrypt\.ts$/, because: "only Bun has a native bcrypt" },
   { from: /^src\/auth\/hash_queue\.ts$/, to: /^node:(os|process)$/, because: "the size of the thread pool" },
-  { from: /^src\/net\/tls\//, to: /^src\/host\/pipes\.ts$/, because: "a certificate may come from a pipe" },
-  { from: /^src\/recovery\//, to: /^src\/server\/startup_files\.ts$/, because: "its result must start" },
+  { from: /^src\/lib\/(pipes|same_file)\.ts$/, to: /^node:(fs|path)$/, because: "a certificate may come from a pipe" },
+  {
+    from: /^src\/recovery\/(startup_files|replica_directory)\.ts$/,
+    to: /^src\/(server\/|net\/tls\/|runtime\/current\.ts$)/,
+    because: "a node must be able to start in the directory",
+  },
   {
     from: /^src\/recovery\/restored_ca\.ts$/,
     to: /^src\/service\/join\/join_records\.ts$/,
@@ -94,8 +105,8 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/(demo\/|service\/(platform|backup\/s3_transport)\.ts$)/,
-    to: /^src\/runtime\/(proxy_variables|system_trust)\.ts$/,
-    because: "requests to S3 use the host's proxies and CAs",
+    to: /^src\/runtime\/proxy_variables\.ts$/,
+    because: "requests to S3 use the host's proxies",
   },
   { from: /^src\/service\/backup\//, to: /^src\/runtime\/bundled_require\.ts$/, because: "the AWS SDK is CommonJS" },
   {
@@ -112,11 +123,6 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
   { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
-  {
-    from: /^src\/net\/tls\//,
-    to: /^src\/runtime\/(system_trust|on_node)\.ts$/,
-    because: "the runtimes differ in the CAs that they trust",
-  },
   { from: /^src\/driver\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
   {
     from: /^src\/(store\/groups|driver)\//,
@@ -206,6 +212,10 @@ function problemOf(project: Project, from: string, item: Import): string | null 
   if (target !== null && !/\.(tsx?|mjs|json)$/.test(target)) return "an import path ends in .ts";
   const isProduct = from.startsWith("src/") || from.startsWith("cli/");
   if (!isProduct) return from.startsWith("test/") ? problemOfTest(from, item) : null;
+  if (target?.startsWith("src/") && layerOf(target) > layerOf(from)) {
+    const name = folderOf(target) === null ? target : `src/${folderOf(target)}`;
+    return `src/${folderOf(from)} may not ${item.isType ? "name" : "use"} ${name}, which is in a higher layer`;
+  }
   if (exceptions.some((exception) => exception.from.test(from) && exception.to.test(target ?? specifier))) return null;
   if (target !== null) return problemOfOurs(project, from, target, item.isType);
   if (specifier.startsWith("node:")) return problemOfBuiltin(from, specifier);
@@ -253,10 +263,9 @@ function problemOfOurs(project: Project, from: string, target: string, isType: b
       : "only cli/bun.ts and cli/deno.ts choose a runtime";
   }
   if (fromFolder === toFolder && from.startsWith("src/")) return problemOfEntry(project, from, target);
-  const isWhole = /^src\/([^/]+$|server\/)/.test(from); // puts the parts together: what a program that embeds proa starts with
-  if (from.startsWith("src/") && !isWhole) {
-    const reach = reaches[fromFolder ?? ""];
-    if (reach === undefined) return "the tables of this test do not know this folder";
+  const reach = fromFolder === null ? null : reaches[fromFolder];
+  if (reach === undefined) return "the tables of this test do not know this folder";
+  if (reach !== null) {
     const mayUse = reach.uses.includes(toFolder ?? "");
     if (!mayUse && !isType) return `src/${fromFolder} may not use src/${toFolder}`;
     if (!mayUse && !reach.types.includes(toFolder ?? "")) return `src/${fromFolder} may not name src/${toFolder}`;
@@ -273,6 +282,12 @@ function problemOfEntry(project: Project, from: string, target: string): string 
     if (!from.startsWith(folder) && project.has(mod)) return target === mod ? null : `across folders, import ${mod}`;
   }
   return null;
+}
+
+/** The position in `layers`. A file outside of them is above all layers. */
+function layerOf(path: string): number {
+  const layer = layers.indexOf(folderOf(path) ?? "");
+  return layer === -1 ? layers.length : layer;
 }
 
 /** `raft` for `src/raft/log.ts`, `http` for `src/net/http/head.ts`; null outside of the folders of src. */

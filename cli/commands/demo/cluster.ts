@@ -13,7 +13,7 @@ import type { Layout } from "../../../src/demo/layout.ts";
 import { demoDirectory, demoTlsPaths } from "../../../src/demo/paths.ts";
 import { formatHostPort } from "../../../src/api/server_list.ts";
 import { globalsInContext } from "../../client/contexts.ts";
-import { isSameFile } from "../../../src/host/same_file.ts";
+import { isSameFile } from "../../../src/lib/same_file.ts";
 
 /** The cluster in `dir`, or this user's own. */
 export function clusterIn(dir: string | undefined, { env, runtime }: Context): LocalCluster {

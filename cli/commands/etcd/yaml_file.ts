@@ -4,7 +4,7 @@ import { isRecord } from "../../../src/lib/json.ts";
 import { readText } from "../../input/text_file.ts";
 import { flagNamed } from "./flag_names.ts";
 import { type RawSetting, etcdUsageError } from "./flags.ts";
-import { readOnce } from "../../../src/host/pipes.ts";
+import { readOnce } from "../../../src/lib/pipes.ts";
 
 /** The prefixes that turn a key of a section into a flag, in the order in which they are tried. */
 const sections = new Map([

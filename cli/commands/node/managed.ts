@@ -10,7 +10,7 @@ import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import { readTokenFile } from "../token/subcommands.ts";
 import type { ManagedOptions, AdministratorAccess } from "../../../src/server/settings.ts";
-import { isSameFile } from "../../../src/host/same_file.ts";
+import { isSameFile } from "../../../src/lib/same_file.ts";
 
 export interface ManagedFlags {
   readonly token: string | undefined;

@@ -11,7 +11,7 @@ import { memoryLimit } from "../../../src/runtime/memory_limit.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { hasCode } from "../../../src/lib/system_errors.ts";
-import { dependsOnPipes } from "../../../src/host/pipes.ts";
+import { dependsOnPipes } from "../../../src/lib/pipes.ts";
 
 interface StartRequest extends Partial<Omit<NodeSettingValues, "tokenFile">>, FlagOnlyOptions {
   readonly config: string | undefined;

@@ -6,7 +6,7 @@ import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/client.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { readOnce } from "../../../src/host/pipes.ts";
+import { readOnce } from "../../../src/lib/pipes.ts";
 
 export async function create(
   { ttl, fromFile }: { readonly ttl: number; readonly fromFile: string | undefined },

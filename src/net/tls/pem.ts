@@ -7,7 +7,7 @@ import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
-import { readOnce } from "../../host/pipes.ts";
+import { readOnce } from "../../lib/pipes.ts";
 
 /** The blocks of one file in their order, each as PEM with a trailing newline. */
 export interface PemFile {

@@ -4,7 +4,7 @@ import { errorCode } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { fingerprintFiles } from "./files.ts";
 import { tlsError } from "./pem.ts";
-import { readOnce } from "../../host/pipes.ts";
+import { readOnce } from "../../lib/pipes.ts";
 import { childrenOf } from "./der.ts";
 import type { ClientCertificate } from "../http/client_connection.ts";
 import { distinguishedNameOf } from "./names.ts";

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Logger } from "../../lib/logger.ts";
 import { errorCode } from "../../lib/system_errors.ts";
-import { onNode } from "../../runtime/on_node.ts";
+import { onNode } from "../../lib/on_node.ts";
 import { type ClientConnection, PlainClient } from "../http/client_connection.ts";
 import { reportInternalError } from "../http/failure_boundary.ts";
 import { clientOf } from "./client_certificate.ts";

@@ -18,7 +18,7 @@ import { addressesOf } from "../../api/server_list.ts";
 import type { NodeSecurity } from "../secure_node.ts";
 import type { NodeParts } from "../startup.ts";
 import type { ServiceContext } from "../../service/context.ts";
-import { isSameFile } from "../../host/same_file.ts";
+import { isSameFile } from "../../lib/same_file.ts";
 import type { Logger } from "../../lib/logger.ts";
 
 /** Aborts a start after new certificates were written, because TLS is set up before the node's data is loaded. */

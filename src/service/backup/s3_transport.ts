@@ -10,8 +10,7 @@ import { Readable } from "node:stream";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { trustOnly } from "../../net/tls/trust.ts";
-import { systemCaCertificates } from "../../runtime/system_trust.ts";
+import { systemCaCertificates, trustOnly } from "../../net/tls/trust.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 

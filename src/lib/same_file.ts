@@ -1,7 +1,7 @@
 /** Compares files by identity, whatever links and relative parts their paths contain. */
 import { realpathSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { errorCode } from "../lib/system_errors.ts";
+import { errorCode } from "./system_errors.ts";
 
 /** Whether two paths lead to one file or directory, or would do so if it existed. */
 export function isSameFile(one: string | null | undefined, other: string): boolean {

@@ -7,10 +7,10 @@ import { parseCertificate, parseKey } from "../net/tls/inspect.ts";
 import { splitPem } from "../net/tls/pem.ts";
 import type { Server } from "../raft/mod.ts";
 import { copyOwner, isEtcdMemberDirectory, readIdentity, rejectEtcdData, wrapFileErrors } from "../storage/mod.ts";
-import { isSameAddress, joiningPath } from "./addresses.ts";
-import { managedMember, PkiDirectory, readmeText } from "./managed/pki_directory.ts";
-import { checkRecordedSecurity } from "./recorded_security.ts";
-import { readCodecRecord } from "./replica/value_encoding.ts";
+import { isSameAddress, joiningPath } from "../server/addresses.ts";
+import { managedMember, PkiDirectory, readmeText } from "../server/managed/pki_directory.ts";
+import { checkRecordedSecurity } from "../server/recorded_security.ts";
+import { readCodecRecord } from "../server/replica/value_encoding.ts";
 import { ProaError } from "../lib/errors.ts";
 
 /** Throws the error of the next start if it concerns a file that only the operator can replace. Changes nothing. */

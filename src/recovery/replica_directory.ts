@@ -1,14 +1,14 @@
 /** Creates the data directory of a replica from a backup, or from the directory of a survivor. */
 import { resolve } from "node:path";
 import process from "node:process";
-import { parseServers } from "../../api/server_list.ts";
-import { ProaError } from "../../lib/errors.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
-import { newMembership } from "../../raft/mod.ts";
-import { checkOptionNames } from "../../raft_app/mod.ts";
-import { currentRuntime } from "../../runtime/current.ts";
-import { notListed, serversOf } from "../addresses.ts";
-import type { RecoveredReplica, RecoverOptions, RestoreOptions } from "./types.ts";
+import { parseServers } from "../api/server_list.ts";
+import { ProaError } from "../lib/errors.ts";
+import { quoteWord } from "../lib/shell_quote.ts";
+import { newMembership } from "../raft/mod.ts";
+import { checkOptionNames } from "../raft_app/mod.ts";
+import { currentRuntime } from "../runtime/current.ts";
+import { notListed, serversOf } from "../server/addresses.ts";
+import type { RecoveredReplica, RecoverOptions, RestoreOptions } from "../server/replica/types.ts";
 
 /**
  * Creates the data directory of one replica of a new cluster, which must be empty or missing. Call it for each replica,
@@ -21,7 +21,7 @@ export async function restoreReplica(options: RestoreOptions): Promise<{ readonl
   const listed = parseServers(options.servers);
   if (!listed.some((server) => server.id === id)) throw notListed(id, listed);
   const servers = serversOf({ id, servers: listed });
-  const { restoreBackup } = await import("../../recovery/restore.ts");
+  const { restoreBackup } = await import("./restore.ts");
   const { revision } = await restoreBackup(
     { runtime: await currentRuntime(), directory: resolve(data) },
     {
@@ -43,7 +43,7 @@ export async function recoverReplica(options: RecoverOptions): Promise<Recovered
   checkOptionNames(options, ["data", "servers"]);
   const { data, servers } = options;
   requireStrings({ data, servers: servers ?? data });
-  const { recoverDirectory } = await import("../../recovery/recover.ts");
+  const { recoverDirectory } = await import("./recover.ts");
   const {
     kept,
     self,
