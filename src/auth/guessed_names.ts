@@ -3,6 +3,7 @@
  * and a guesser does not. So a password that the source has not sent recently is refused without a check.
  */
 import { createHash } from "node:crypto";
+import { BoundedMap } from "../lib/bounded_map.ts";
 
 /** A name counts as guessed after this many different passwords from a source that has used up its allowance. */
 const passwordsMax = 5;
@@ -23,9 +24,9 @@ export interface Guesses {
 }
 
 export class GuessedNames {
-  private readonly names = new Map<string, Guesses>();
+  private readonly names = new BoundedMap<string, Guesses>(entriesMax);
   /** When each password stops being recent, by the key of its attempt. */
-  private readonly recent = new Map<string, number>();
+  private readonly recent = new BoundedMap<string, number>(entriesMax);
   private activeUntil = -Infinity;
 
   constructor(private readonly now: () => number) {}
@@ -40,7 +41,7 @@ export class GuessedNames {
     const known = this.names.get(key);
     const guesses =
       known !== undefined && known.until > this.now() ? known : { passwords: 0, until: 0, refilledAt: -Infinity };
-    remember(this.names, key, guesses);
+    this.names.set(key, guesses);
     return guesses;
   }
 
@@ -69,15 +70,6 @@ export class GuessedNames {
   }
 
   markRecent(key: string): void {
-    this.recent.delete(key); // it is evicted last
-    remember(this.recent, key, this.now() + recentMs);
+    this.recent.renew(key, this.now() + recentMs);
   }
-}
-
-/** Adds an entry to a bounded cache, and evicts the oldest entry if the cache is full. */
-export function remember<T>(cache: Map<string, T>, key: string, value: T): void {
-  cache.set(key, value);
-  if (cache.size <= entriesMax) return;
-  const [first] = cache.keys();
-  if (first !== undefined) cache.delete(first);
 }

@@ -9,10 +9,11 @@
  */
 import { createHmac, randomBytes } from "node:crypto";
 import { ProaError } from "../lib/errors.ts";
-import { GuessedNames, remember } from "./guessed_names.ts";
+import { GuessedNames } from "./guessed_names.ts";
 import type { User } from "./rules.ts";
 import type { Timers } from "../lib/deadlines.ts";
 import { scryptHasher } from "./passwords.ts";
+import { BoundedMap } from "../lib/bounded_map.ts";
 
 export type PasswordCheck =
   | { readonly kind: "right" }
@@ -35,7 +36,8 @@ const tickMs = 50;
 const waitingMax = { node: 8192, source: 1024, credentialsLength: 2048 };
 /** Equal passwords share an attempt, so this also bounds the guesses that can match the attempt of another client. */
 const attemptsOfNameMax = 64;
-const sourcesMax = 10_000;
+/** The size of each cache, and of the table of sources. */
+const entriesMax = 10_000;
 
 /** One name and password from one source. */
 interface Credentials {
@@ -75,12 +77,14 @@ interface Source {
 export class PasswordChecks {
   private readonly key = randomBytes(32);
   /** Right passwords, as digests under a key that only this process has. */
-  private readonly accepted = new Map<string, true>();
+  private readonly accepted = new BoundedMap<string, true>(entriesMax);
   /** Wrong passwords by source. Repeating one is no new guess, so an outdated client does not slow down its host. */
-  private readonly rejected = new Map<string, true>();
+  private readonly rejected = new BoundedMap<string, true>(entriesMax);
   /** The attempts that got no check. A client that retries in time keeps its place ahead of newer guesses. */
-  private readonly throttled = new Map<string, { readonly firstRequestedAt: number; readonly until: number }>();
-  private readonly sources = new Map<string, Source>();
+  private readonly throttled = new BoundedMap<string, { readonly firstRequestedAt: number; readonly until: number }>(
+    entriesMax,
+  );
+  private readonly sources = new BoundedMap<string, Source>(entriesMax);
   private readonly waitingSources = new Set<Source>();
   private readonly guessedNames: GuessedNames;
   private requests = 0;
@@ -176,7 +180,7 @@ export class PasswordChecks {
     attempt.state = "open";
     source.openChecks++;
     const kind = await this.verify(source, attempt).finally(() => source.openChecks--);
-    if (kind === "wrong") remember(this.rejected, attempt.key, true);
+    if (kind === "wrong") this.rejected.set(attempt.key, true);
     // "Busy" counts as a guess too: it reveals that the password is not in the cache.
     if (kind !== "right") source.refilledAt = Math.max(source.refilledAt, this.timers.now()) + pauseMs;
     this.respond(source, attempt, kind === "wrong" ? { kind, isSlowed: this.allowance(source) < 1 } : { kind });
@@ -208,7 +212,7 @@ export class PasswordChecks {
       if (error instanceof ProaError && error.code === "OVERLOADED") return "busy";
       throw error;
     }
-    remember(this.accepted, cacheKey, true);
+    this.accepted.set(cacheKey, true);
     return "right";
   }
 
@@ -248,7 +252,7 @@ export class PasswordChecks {
         attempt.state === "open" ? 0 : attempt.requests.findLastIndex(({ until }) => until <= now) + 1;
       if (expiredCount === 0) continue;
       const { state, key, firstRequestedAt } = attempt;
-      if (state === "waiting") remember(this.throttled, key, { firstRequestedAt, until: now + retryMs });
+      if (state === "waiting") this.throttled.set(key, { firstRequestedAt, until: now + retryMs });
       this.respond(source, attempt, this.rejection(source), expiredCount);
     }
     if (source.attempts.size > 0) this.scheduleTick(source);
@@ -267,7 +271,7 @@ export class PasswordChecks {
   private sourceOf(from: string): Source {
     let source = this.sources.get(from);
     if (source !== undefined) return source;
-    if (this.sources.size >= sourcesMax) this.forgetSources();
+    if (this.sources.size >= entriesMax) this.forgetSources();
     const never = -Infinity;
     source = {
       from,
@@ -282,15 +286,11 @@ export class PasswordChecks {
     return source;
   }
 
-  /** Evicts idle sources that have their full allowance, and then the oldest sources if the table is still full. */
+  /** Evicts idle sources that have their full allowance, so that a new source need not evict the oldest. */
   private forgetSources(): void {
     const now = this.timers.now();
     for (const [from, { refilledAt, requests }] of this.sources)
       if (requests === 0 && refilledAt <= now) this.sources.delete(from);
-    for (const from of this.sources.keys()) {
-      if (this.sources.size < sourcesMax) break;
-      this.sources.delete(from);
-    }
   }
 }
 

@@ -11,8 +11,9 @@ import { clusterIdOf, type EtcdContext } from "./context.ts";
 import { etcdNotFound } from "./errors.ts";
 import { requestTimeoutMs, StoreAccess } from "./store_access.ts";
 import { mark } from "../../lib/simulation.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
-/** The size of the client cache. The oldest entry is evicted first. */
+/** The size of the client cache. */
 const clientsMax = 10_000;
 /** Longer than any token that a node issues. Any client can send a token, so longer ones must not fill the cache. */
 const cachedTokenLengthMax = 1024;
@@ -68,7 +69,7 @@ export function credentialsOfCall(call: CallHead): Credentials {
 }
 
 class ClientsOfSpace {
-  private readonly known = new Map<string, EtcdContext>();
+  private readonly known = new BoundedMap<string, EtcdContext>(clientsMax);
   private readonly open: EtcdContext;
   private readonly acknowledged = { revision: 0 };
   /** Used while this node does not host the space. One long poll serves all watches. */
@@ -110,8 +111,6 @@ class ClientsOfSpace {
     if (known !== undefined) return known;
     const context = this.contextFor(new Caller(client.address, credentials));
     this.known.set(name, context);
-    const [first] = this.known.keys();
-    if (this.known.size > clientsMax && first !== undefined) this.known.delete(first);
     return context;
   }
 

@@ -29,6 +29,7 @@ import {
 } from "../../wire/mod.ts";
 import { isLargeWrite, writeInParts } from "./large_writes.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 const utf8 = new TextEncoder();
 
@@ -104,7 +105,7 @@ class RpcSession implements WebSocketReceiver {
   private readonly options: RpcServiceOptions & { readonly caller: Caller; readonly space: string | null };
   private readonly writer: ByteWriter;
   /** The clients whose requests a node forwards, by delegation token. */
-  private readonly forwarded = new Map<string, Caller>();
+  private readonly forwarded = new BoundedMap<string, Caller>(forwardedMax);
   private readonly anonymous: Caller;
   /** The pending polls of this connection. */
   private readonly polls = new Set<{ cancel: () => void }>();
@@ -277,7 +278,6 @@ class RpcSession implements WebSocketReceiver {
       caller = this.options.context.access.callerOfDelegationToken(proof, this.options.caller);
       // Any client can send a delegation token, so the cache keeps neither invalid nor padded tokens.
       if (caller.identity.kind === "nobody" || proof.length > cachedTokenLengthMax) return caller;
-      if (this.forwarded.size >= forwardedMax) this.forwarded.clear();
       this.forwarded.set(proof, caller);
     }
     return caller;

@@ -1,5 +1,6 @@
 /** Compares the state hashes that the replicas of one group had at the same applied index. */
 import type { Index, Membership, NodeId } from "../../raft/mod.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 /** Samples kept for each replica. Under load, this covers a replica that lags by several seconds. */
 const samplesMax = 128;
@@ -20,9 +21,8 @@ export class HashCheck {
   constructor(private readonly self: NodeId) {}
 
   add(node: NodeId, { index, hash }: { readonly index: Index; readonly hash: string }): void {
-    const samples = this.samples.get(node) ?? new Map<Index, string>();
+    const samples = this.samples.get(node) ?? new BoundedMap<Index, string>(samplesMax);
     this.samples.set(node, samples.set(index, hash));
-    if (samples.size > samplesMax) samples.delete(samples.keys().next().value ?? 0);
     const own = this.hashOf(this.self, index);
     if (own === undefined) return;
     for (const [peer, theirs] of this.samples) {

@@ -10,6 +10,7 @@ import type { Router } from "../routing/router.ts";
 import type { NamedSpace } from "../spaces/served_spaces.ts";
 import { spaceStatus } from "./status_json.ts";
 import type { Json } from "../../api/types.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 /**
  * The bounds of the timeout of a status request, which outlives the client's request. A responsive node gets four times
@@ -50,17 +51,13 @@ const spacesMax = 32;
 
 /** One survey per space, because a node has a separate status in each space. */
 export class NodeSurveys {
-  /** In LRU order: the most recently used survey is last. */
-  private readonly surveys = new Map<GroupId, NodeSurvey>();
+  private readonly surveys = new BoundedMap<GroupId, NodeSurvey>(spacesMax);
 
   constructor(private readonly dependencies: SurveyDependencies) {}
 
   of(space: NamedSpace): NodeSurvey {
     const survey = this.surveys.get(space.id) ?? new NodeSurvey(this.dependencies, space);
-    this.surveys.delete(space.id);
-    this.surveys.set(space.id, survey);
-    const [oldest] = this.surveys.keys();
-    if (this.surveys.size > spacesMax && oldest !== undefined) this.surveys.delete(oldest);
+    this.surveys.renew(space.id, survey);
     return survey;
   }
 }

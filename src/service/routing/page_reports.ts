@@ -9,6 +9,7 @@ import { writeRange } from "../../wire/mod.ts";
 import { type Access, ownCaller } from "../access/access.ts";
 import { groupZero } from "../group.ts";
 import type { LeaderConnections } from "./leader_connections.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 /**
  * The minimum interval between reports of one revision. The leader retains the revision several times as long.
@@ -54,12 +55,12 @@ export class PageReports {
   private begin(group: GroupId): () => void {
     const { node, clock, access } = this.options;
     let reportedTo: NodeId | null = null;
-    const reported = new Map<number, number>();
+    const reported = new BoundedMap<number, number>(reportedMax);
     return node.onPage(group, (revision) => {
       const { leader } = node.view(group);
       if (leader === null || leader === node.id) return;
       const now = clock.now();
-      if (leader !== reportedTo || reported.size >= reportedMax) reported.clear();
+      if (leader !== reportedTo) reported.clear();
       reportedTo = leader;
       // Also ends a loop of two nodes that each consider the other the leader.
       if (now - (reported.get(revision) ?? -Infinity) < intervalMs) return;

@@ -7,6 +7,7 @@ import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import { datagramHeadBytes, type DatagramHead, type Seal } from "../udp/datagram.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
 
 /** The minimum length of a secret. Bytes. */
 export const secretBytesMin = 32;
@@ -62,7 +63,7 @@ export class ClusterKey {
 export class AesGcmSeal implements Seal {
   readonly kind = 1;
   readonly tagBytes = tagBytes;
-  private readonly keys = new Map<string, Buffer>();
+  private readonly keys = new BoundedMap<string, Buffer>(keysMax);
 
   constructor(
     private readonly clusterKey: ClusterKey,
@@ -103,11 +104,7 @@ export class AesGcmSeal implements Seal {
   }
 
   private cacheKey(head: DatagramHead, key: Buffer): Buffer {
-    const incarnation = incarnationKey(head);
-    if (this.keys.has(incarnation)) return key;
-    const [oldest] = this.keys.keys();
-    if (this.keys.size >= keysMax && oldest !== undefined) this.keys.delete(oldest);
-    this.keys.set(incarnation, key);
+    this.keys.set(incarnationKey(head), key);
     return key;
   }
 }

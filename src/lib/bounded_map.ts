@@ -1,0 +1,20 @@
+/** A cache with a fixed number of entries. */
+
+/** A new key evicts the oldest key if the map is full. */
+export class BoundedMap<K, V> extends Map<K, V> {
+  constructor(private readonly sizeMax: number) {
+    super();
+  }
+
+  override set(key: K, value: V): this {
+    super.set(key, value);
+    if (this.size > this.sizeMax) this.delete(this.keys().next().value as K);
+    return this;
+  }
+
+  /** Like {@link set}, but a key that exists also becomes the newest. */
+  renew(key: K, value: V): void {
+    this.delete(key);
+    this.set(key, value);
+  }
+}
