@@ -6,7 +6,7 @@ import { createContext, type Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
 import { globalsInContext, usesContext, withContextHint } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
-import { fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
+import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
 import { err, out } from "./output/output.ts";
 import { withEndpointSourceHint } from "./client/endpoints.ts";
@@ -28,15 +28,15 @@ export async function main(runtime: Runtime): Promise<never> {
   const isEtcd = [process.argv0, process.argv[1] ?? ""].some((path) => /(?:^|[/\\])etcd(?:\.exe)?$/.test(path));
   const argv = [...(isEtcd ? ["etcd"] : []), ...process.argv.slice(2)];
   const env = process.env;
-  const json = wantsJson(argv, env);
+  const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
   const fail = (error: unknown): never => {
-    const report = errorReport(error, json);
+    const report = errorReport(error, wantsJson());
     err(report.text);
     process.exit(report.exit);
   };
   installDefaultHandlers(fail);
   try {
-    await runInvocation(parseCommandLine(argv, commands), { runtime, env, startedAt: performance.now(), json });
+    await runInvocation(parseCommandLine(argv, commands), { runtime, env, startedAt: performance.now(), wantsJson });
   } catch (error) {
     fail(await withPortDiagnosis(error));
   }
@@ -63,7 +63,7 @@ interface ProcessContext {
   readonly env: Environment;
   readonly startedAt: number;
   /** Whether stderr is read by a program. */
-  readonly json: boolean;
+  readonly wantsJson: () => boolean;
 }
 
 async function runInvocation(invocation: Invocation, processContext: ProcessContext): Promise<void> {
@@ -86,7 +86,7 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       if (resolved.context !== undefined) context.output.trace(`using context ${resolved.context}`);
       if (command.timeLimit !== "step" && context.globals.timeoutMs !== null) {
         const { enforceTimeout } = await import("./process/time_limit.ts");
-        enforceTimeout(context, processContext.json);
+        enforceTimeout(context, context.globals.output !== "table");
       }
       if (isInContext) await warnOfShadowedNode(context);
       const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
@@ -117,11 +117,11 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       out(await requireHelpPage(invocation.path, processContext.env));
       return;
     case "missingVerb":
-      if (!processContext.json && invocation.path.length === 0) {
+      if (!processContext.wantsJson() && invocation.path.length === 0) {
         err(firstSteps((await import("./parser/terminal.ts")).terminalColumns(processContext.env)));
         process.exit(missingSubcommandError([]).exit);
       }
-      if (!processContext.json) err(`${await requireHelpPage(invocation.path, processContext.env)}\n`);
+      if (!processContext.wantsJson()) err(`${await requireHelpPage(invocation.path, processContext.env)}\n`);
       throw missingSubcommandError(invocation.path);
     default:
       return unreachable(invocation);
@@ -158,12 +158,4 @@ function missingSubcommandError(path: readonly string[]): ProaError {
   return new ProaError("USAGE", `Cannot run ${["proa", ...path].join(" ")}: a ${missing} is missing`, {
     hint: `see ${helpCommand(path)}`,
   });
-}
-
-/** Whether to print errors as JSON. Examines the raw arguments, because the command line itself may be invalid. */
-function wantsJson(argv: readonly string[], env: Environment): boolean {
-  const words = argv.slice(0, argv.includes("--") ? argv.indexOf("--") : undefined).join(" ");
-  if (/(^| )--json( |$)/.test(words)) return true;
-  const format = / (?:-o|--output)[ =]?(table|jsonl?)(?: |$)/.exec(` ${words}`)?.[1] ?? env["PROA_OUTPUT"];
-  return format === "json" || format === "jsonl";
 }

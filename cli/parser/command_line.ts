@@ -1,19 +1,20 @@
 /**
- * Parses a command line against the table of commands. This is the only file that uses commander, and only to split
- * options and arguments into strings. Their meaning and all output come from the table and from help.ts.
+ * Parses a command line against the table of commands. This is the only file that uses commander, which finds the
+ * command, collects its words and reports a mistake by a code. Values and all texts come from the table and help.ts.
  */
-import { Argument, Command as Parser, Option } from "@commander-js/extra-typings";
-import type { CommanderError, CommandUnknownOpts } from "@commander-js/extra-typings";
+import { Command as Parser, Option } from "@commander-js/extra-typings";
+import type { CommandUnknownOpts } from "@commander-js/extra-typings";
 import { resolveAliases } from "./aliases.ts";
 import { InvalidValueError, kebabCase } from "./command.ts";
 import type { ArgumentSpecs, Command, Input, OptionSpecs } from "./command.ts";
 import type { CommandOutline, OptionOutline } from "../context.ts";
 import { globalOptions, type GlobalInput } from "./global_options.ts";
 import { markBarePrefix } from "./key_prefix.ts";
-import { adviceFor, correctedCommand, correctionOf, equivalentCommand, translateOptions } from "./synonyms.ts";
+import { adviceFor, correctedCommand, correctionsOf, equivalentCommand, translateOptions } from "./synonyms.ts";
 import { usageError } from "./usage_error.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { ProaError } from "../../src/lib/errors.ts";
+import { similarWords } from "../../src/lib/suggestion.ts";
 
 /** What a command line asks for. */
 export type Invocation =
@@ -40,19 +41,24 @@ export function parseCommandLine(typedArgv: readonly string[], table: readonly C
     root.parse(passthroughArgs(argv, table) ?? markBarePrefix(argv), { from: "user" });
   } catch (error) {
     if (!(error instanceof ParserExit)) throw error;
-    const accepts = (line: readonly string[]): boolean => isAccepted(line, table);
-    decisions.push(() =>
-      invocationOfExit(error, {
-        words: (typed) => equivalentCommand(argv, typed, accepts),
-        options: () => translateOptions(argv, accepts),
-        typo: (typed, meant) => correctedCommand(argv, { typed, meant }, accepts),
-      }),
-    );
+    decisions.push(() => invocationOfExit(error, argv, (line) => isAccepted(line, table)));
   }
   const [decision] = decisions;
   if (root.getOptionValue("version") !== undefined) return { kind: "version", globals: readGlobals(root) };
   assert(decision !== undefined, "commander neither ran an action nor refused");
   return decision();
+}
+
+/** Whether the command line asks for JSON; undefined if it names no format. The rest of the line may be invalid. */
+export function asksForJson(argv: readonly string[]): boolean | undefined {
+  const root = newParser([], globalOptions);
+  try {
+    root.parseOptions(markBarePrefix(argv).slice());
+  } catch (error) {
+    if (!(error instanceof ParserExit)) throw error; // the last option lacks its value
+  }
+  const format = textsOf(root, "json").length > 0 ? "json" : textsOf(root, "output").at(-1);
+  return format === "table" ? false : format === "json" || format === "jsonl" || undefined;
 }
 
 /** The words for commander if the command parses its own flags; otherwise null. */
@@ -109,28 +115,15 @@ export function fullPath(path: readonly string[], table: readonly CommandOutline
 
 /** Builds the parser for the routes. It calls `decide` with the parsed request. */
 function buildParser(routes: readonly Route[], decide: (decision: () => Invocation) => void): CommandUnknownOpts {
-  const root = newParser([]);
-  addOptions(root, globalOptions);
+  const root = newParser([], globalOptions);
   for (const { words, command } of routes) {
-    const parser = newParser(command.path);
-    addArguments(parser, command.args);
-    addOptions(parser, command.options);
-    const group = groupOf(root, words);
-    parser.action(() => {
-      if (group !== root) inheritGroupOptions(group, parser, command.path);
-      shareOptions(root, parser);
-      decide(() => {
-        const input = readInput(command, parser);
-        return {
-          kind: "run",
-          command,
-          input,
-          globals: readGlobals(root),
-          warnings: checkRepeats(command, parser, input),
-        };
-      });
-    });
-    group.addCommand(parser);
+    const parser = newParser(command.path, command.options);
+    for (const [name, { arity }] of Object.entries(command.args)) {
+      const title = kebabCase(name);
+      parser.argument(arity === "required" ? `<${title}>` : arity === "optional" ? `[${title}]` : `[${title}...]`);
+    }
+    parser.action(() => decide(() => invocationOf(command, parser, root)));
+    groupOf(root, words).addCommand(parser);
   }
   const help = newParser(["help"]).argument("[words...]");
   help.action(() => decide(() => ({ kind: "help", path: help.args })));
@@ -138,29 +131,36 @@ function buildParser(routes: readonly Route[], decide: (decision: () => Invocati
   return root;
 }
 
-/** Thrown in place of commander's exit, for help or for a usage error. */
+/** Thrown in place of commander's exit, for help or for a usage error. `code` is commander's. */
 class ParserExit extends Error {
-  readonly path: readonly string[];
-  readonly parser: CommandUnknownOpts;
-  readonly reason: CommanderError;
-
-  constructor(at: { readonly path: readonly string[]; readonly parser: CommandUnknownOpts }, reason: CommanderError) {
-    super(reason.message);
-    this.path = at.path;
-    this.parser = at.parser;
-    this.reason = reason;
+  constructor(
+    readonly code: string,
+    readonly path: readonly string[],
+    readonly parser: CommandUnknownOpts,
+  ) {
+    super(code);
   }
 }
 
-/** A parser for the words of `path` that prints nothing and throws {@link ParserExit} instead of exiting. */
-function newParser(path: readonly string[]): CommandUnknownOpts {
+/**
+ * A parser for the words of `path` that prints nothing and throws {@link ParserExit} instead of exiting. Every option
+ * collects the texts it was given, in order; a flag collects an empty text each time.
+ */
+function newParser(path: readonly string[], options: OptionSpecs = {}): CommandUnknownOpts {
   const parser: CommandUnknownOpts = new Parser(path.at(-1) ?? "proa");
+  const collect = (text: string, before: readonly string[] = []): readonly string[] => [...before, text];
+  for (const [name, spec] of Object.entries(options)) {
+    const option = new Option(optionFlags(name, spec)).preset("").argParser(collect);
+    option.negate = false; // --no-ui is a flag like others, not the opposite of one
+    parser.addOption(option);
+  }
   return parser
     .helpCommand(false)
+    .showSuggestionAfterError(false)
     .configureHelp({ formatHelp: () => "" })
     .configureOutput(silentOutput)
-    .exitOverride((reason) => {
-      throw new ParserExit({ path, parser }, reason);
+    .exitOverride(({ code }) => {
+      throw new ParserExit(code, path, parser);
     });
 }
 
@@ -185,59 +185,6 @@ function groupOf(root: CommandUnknownOpts, path: readonly string[]): CommandUnkn
   return parser;
 }
 
-/**
- * A parent command, such as `demo` for `demo up`, consumes its own options anywhere on the line. Passes on those that
- * `subcommand` also has, and rejects the others, so that none is ignored.
- */
-function inheritGroupOptions(group: CommandUnknownOpts, subcommand: CommandUnknownOpts, path: readonly string[]): void {
-  for (const groupOption of group.options) {
-    const name = groupOption.attributeName();
-    const texts: unknown = group.getOptionValue(name);
-    if (texts === undefined) continue;
-    if (subcommand.options.some((own) => own.attributeName() === name)) {
-      subcommand.setOptionValue(name, texts);
-      continue;
-    }
-    throw new ProaError(
-      "USAGE",
-      `Cannot read the command line: unknown option '${groupOption.long ?? groupOption.flags}'`,
-      {
-        hint: `see ${helpCommand(path)}`,
-      },
-    );
-  }
-}
-
-/** Global options are consumed anywhere on the line. A command with an option of the same name gets the value too. */
-function shareOptions(root: CommandUnknownOpts, parser: CommandUnknownOpts): void {
-  for (const name of parser.options.map((own) => own.attributeName())) {
-    const texts: unknown = root.getOptionValue(name);
-    if (texts !== undefined) parser.setOptionValue(name, texts);
-  }
-}
-
-function addArguments(parser: CommandUnknownOpts, specs: ArgumentSpecs): void {
-  for (const [name, { arity }] of Object.entries(specs)) {
-    const title = kebabCase(name);
-    parser.addArgument(
-      new Argument(arity === "required" ? `<${title}>` : arity === "optional" ? `[${title}]` : `[${title}...]`),
-    );
-  }
-}
-
-/** Every option collects the texts it was given, in order; a flag collects an empty text each time. */
-function addOptions(parser: CommandUnknownOpts, specs: OptionSpecs): void {
-  for (const [name, spec] of Object.entries(specs)) {
-    const collect = (text: string, before: readonly string[] | undefined): readonly string[] => [
-      ...(before ?? []),
-      text,
-    ];
-    const option = new Option(optionFlags(name, spec)).preset("").argParser(collect);
-    option.negate = false; // --no-ui is a flag like others, not the opposite of one
-    parser.addOption(option);
-  }
-}
-
 /** `-q, --quiet` or `--if-rev <revision>`: how an option is written, for commander and in help. */
 export function optionFlags(name: string, spec: OptionOutline): string {
   const short = spec.short === null ? "" : `-${spec.short}, `;
@@ -246,42 +193,65 @@ export function optionFlags(name: string, spec: OptionOutline): string {
   return `${short}--${kebabCase(name)}${value}`;
 }
 
-/** `translate` translates the words and options of another program into a proa command line. */
+/** `accepts` tests whether a command line is valid, so that a hint only suggests one that works. */
 function invocationOfExit(
-  { path, parser, reason }: ParserExit,
-  translate: {
-    words(typed: readonly string[]): string | null;
-    options(): string | null;
-    typo(typed: string, meant: string): string | null;
-  },
+  exit: ParserExit,
+  argv: readonly string[],
+  accepts: (argv: readonly string[]) => boolean,
 ): Invocation {
-  if (reason.code === "commander.helpDisplayed") return { kind: "help", path };
-  if (reason.code === "commander.help") return { kind: "missingVerb", path };
-  const [message = "", suggestion] = reason.message.replace(/^error: /, "").split("\n");
-  const errorText = reason.code === "commander.excessArguments" ? excessArgumentError(parser) : message;
-  const typed = [...path, ...parser.args.filter((word) => !word.startsWith("-"))];
-  const isOption = reason.code === "commander.unknownOption";
-  const isCommand = errorText.startsWith("unknown command");
-  const unknown = /'(.*)'$/.exec(errorText)?.[1] ?? "";
-  const guess = /^\(Did you mean (.+)\?\)$/.exec(suggestion ?? "")?.[1];
-  const similar = correctionOf(unknown, guess, isCommand && path.length === 0);
-  const advice = isCommand ? adviceFor(typed) : null;
-  if (advice !== null) throw new ProaError("USAGE", `Cannot read the command line: ${errorText}`, { hint: advice });
-  const command = parser.commands.length > 0 ? translate.words(typed) : null;
-  const line = command ?? (isOption ? translate.options() : null);
-  const corrected = similar === undefined ? null : translate.typo(unknown, similar);
+  const { code, path, parser } = exit;
+  if (code === "commander.helpDisplayed") return { kind: "help", path };
+  if (code === "commander.help") return { kind: "missingVerb", path };
+  const { kind, text, word = "", similar = [] } = mistakeOf(exit, argv);
+  const typed = [...path, ...parser.args.filter((argument) => !argument.startsWith("-"))];
+  const advice = kind === "command" ? adviceFor(typed) : null;
+  if (advice !== null) throw syntaxError(text, advice);
+  const command = parser.commands.length > 0 ? equivalentCommand(argv, typed, accepts) : null;
+  const equivalent = command ?? (kind === "option" ? translateOptions(argv, accepts) : null);
+  if (equivalent !== null) throw syntaxError(text, equivalent);
+  const corrections = correctionsOf(word, similar, kind === "command" && path.length === 0);
+  const [meant] = corrections;
+  if (meant === undefined) throw syntaxError(text, `see ${helpCommand(path)}`);
+  const isUnique = corrections.length === 1;
+  const corrected = isUnique ? correctedCommand(argv, { typed: word, meant }, accepts) : null;
   const next = corrected === null ? `See ${helpCommand(path)}` : `Then run: ${corrected}`;
-  const helpHint = similar === undefined ? `see ${helpCommand(path)}` : `did you mean ${similar}? ${next}`;
-  throw new ProaError("USAGE", `Cannot read the command line: ${errorText}`, {
-    hint: line === null ? helpHint : `${line.startsWith("proa help ") ? "see" : "the equivalent command is:"} ${line}`,
-  });
+  throw syntaxError(text, `did you mean ${isUnique ? "" : "one of "}${corrections.join(", ")}? ${next}`);
 }
 
-/** The error for surplus words. If the command has subcommands, the first word is an unknown subcommand. */
-function excessArgumentError(parser: CommandUnknownOpts): string {
-  const { args, commands, registeredArguments } = parser;
-  const excess = args[registeredArguments.length] ?? "";
-  return commands.length > 0 ? `unknown command '${excess}'` : `unexpected argument '${excess}'`;
+interface Mistake {
+  readonly kind: "command" | "option" | "other";
+  readonly text: string;
+  /** The unknown word, and the known words that resemble it. */
+  readonly word?: string;
+  readonly similar?: readonly string[];
+}
+
+/** Describes what commander rejected, from its code and from the words that the rejecting parser received. */
+function mistakeOf({ code, parser }: ParserExit, argv: readonly string[]): Mistake {
+  const { args, commands, registeredArguments: expected, options, parent } = parser;
+  if (code === "commander.missingArgument")
+    return { kind: "other", text: `missing required argument '${expected[args.length]?.name()}'` };
+  if (code === "commander.optionMissingArgument") {
+    const last = (parent?.args ?? argv).at(-1) ?? "";
+    const name = last.startsWith("--") ? last : `-${last.at(-1)}`; // the last letter of a group such as -qe
+    const flags = options.find(({ long, short }) => long === name || short === name)?.flags;
+    return { kind: "other", text: `option '${flags}' argument missing` };
+  }
+  if (code === "commander.unknownOption") {
+    const [word = ""] = parser.parseOptions(args).unknown;
+    const known = [parser, parent, parent?.parent].flatMap((each) => each?.options ?? []);
+    const names = word.startsWith("--") ? ["help", ...known.map((option) => option.name())] : [];
+    const similar = similarWords(word.slice(2), names).map((name) => `--${name}`);
+    return { kind: "option", text: `unknown option '${word}'`, word, similar };
+  }
+  const word = args[expected.length] ?? "";
+  if (commands.length === 0) return { kind: "other", text: `unexpected argument '${word}'` };
+  const names = code === "commander.unknownCommand" ? commands.map((command) => command.name()) : [];
+  return { kind: "command", text: `unknown command '${word}'`, word, similar: similarWords(word, names) };
+}
+
+function syntaxError(text: string, hint: string): ProaError {
+  return new ProaError("USAGE", `Cannot read the command line: ${text}`, { hint });
 }
 
 /** The command that explains `path`. */
@@ -289,14 +259,20 @@ export function helpCommand(path: readonly string[]): string {
   return ["proa help", ...path].join(" ");
 }
 
-function readInput(command: Command, parser: CommandUnknownOpts): Input<ArgumentSpecs, OptionSpecs> {
+function invocationOf(command: Command, parser: CommandUnknownOpts, root: CommandUnknownOpts): Invocation {
   const { path, options } = command;
+  // A parent command, such as `demo` for `demo up`, consumes its own options anywhere on the line. None may be ignored.
+  const [stray] = Object.keys(parser.parent === root ? {} : (parser.parent?.opts() ?? {})).filter(
+    (name) => !(name in options),
+  );
+  if (stray !== undefined) throw syntaxError(`unknown option '--${kebabCase(stray)}'`, `see ${helpCommand(path)}`);
   const args: Record<string, unknown> = {};
   Object.entries(command.args).forEach(([name, spec], at) => {
     const typed = parser.args.slice(at, spec.arity === "rest" ? undefined : at + 1);
     args[name] = readValue({ path, label: `<${kebabCase(name)}>`, typed }, (texts) => spec.read(texts));
   });
-  return { args, options: readOptions({ path, specs: options }, parser) };
+  const input = { args, options: readOptions({ path, specs: options }, parser) };
+  return { kind: "run", command, input, globals: readGlobals(root), warnings: checkRepeats(command, parser, input) };
 }
 
 /** Applies each option's `onRepeat` rule, and returns the warnings. Global options override each other silently. */
@@ -314,8 +290,9 @@ function checkRepeats(
   });
 }
 
+/** Includes the texts that the group or the root consumed for an option of the same name. */
 function textsOf(parser: CommandUnknownOpts, name: string): readonly string[] {
-  const collected: unknown = parser.getOptionValue(name);
+  const collected: unknown = parser.optsWithGlobals()[name];
   return Array.isArray(collected) ? collected.map(String) : [];
 }
 

@@ -76,17 +76,16 @@ export function adviceFor(typed: readonly string[]): string | null {
 }
 
 /**
- * The correction for an unknown command or option; undefined if there is none. `similar` is the parser's own guess, which
- * knows neither the synonyms nor what a word means.
+ * The likely corrections of an unknown command or option. `similar` are the names with a similar spelling, which may
+ * be synonyms or have another meaning.
  */
-export function correctionOf(typed: string, similar: string | undefined, isFirstWord: boolean): string | undefined {
+export function correctionsOf(typed: string, similar: readonly string[], isFirstWord: boolean): readonly string[] {
   const [name = ""] = typed.split("=", 1);
-  if (Object.hasOwn(optionSynonyms(), name) || name === "--since" || typed === `un${similar}`) return undefined;
+  if (Object.hasOwn(optionSynonyms(), name) || name === "--since" || typed === `un${similar.join()}`) return [];
   if (!isFirstWord) return similar;
   const commands = oneWordSynonyms();
-  const guesses = similar?.replace(/^one of /, "").split(", ") ?? [];
-  const word = nearest(typed, [...guesses, ...commands.keys()], typed.length > 4 ? 2 : 1);
-  return commands.get(word ?? "") ?? similar;
+  const command = commands.get(nearest(typed, [...similar, ...commands.keys()], typed.length > 4 ? 2 : 1) ?? "");
+  return command === undefined ? similar : [command];
 }
 
 /** Options of those programs and their proa equivalents; empty if proa does the same by default. */
@@ -101,7 +100,7 @@ const optionSynonyms = (): Readonly<Record<string, string>> => ({
   ...mapWords("--print-value-only", ""),
 });
 
-/** Replaces the options of other programs with proa's. Returns null if the result is not a valid command line. */
+/** A hint with the options of other programs replaced by proa's; null if the result is not a valid command line. */
 export function translateOptions(
   argv: readonly string[],
   accepts: (argv: readonly string[]) => boolean,
@@ -116,11 +115,11 @@ export function translateOptions(
     return replacement === "" ? [] : [replacement + text.slice(name.length)];
   });
   const isChanged = line.length !== argv.length || line.some((text, at) => text !== argv[at]);
-  return isChanged && accepts(line) ? `proa ${quoteLine(line)}` : null;
+  return isChanged && accepts(line) ? equivalent(line) : null;
 }
 
 /**
- * The proa command line that is equivalent to `argv`, ready to paste; null if none is known. `typed` are the command's
+ * A hint with the proa command line that is equivalent to `argv`; null if none is known. `typed` are the command's
  * words in `argv`, and `accepts` tests whether a command line is valid.
  */
 export function equivalentCommand(
@@ -131,7 +130,7 @@ export function equivalentCommand(
   const known = synonyms();
   if (typed[0] === "backup" && /[./]/.test(typed[1] ?? "")) {
     const line = replaceWords(argv, ["backup"], ["backup", "save"]);
-    if (accepts(line)) return `proa ${quoteLine(line)}`;
+    if (accepts(line)) return equivalent(line);
   }
   for (const count of [2, 1]) {
     const words = typed.slice(0, count);
@@ -140,16 +139,20 @@ export function equivalentCommand(
     if (replacement === undefined) continue;
     const [command = [], options = []] = replacement.split(" … ").map((part) => part.split(" "));
     const line = [...replaceWords(withPrefixForPattern(argv, typed[count], replacement), words, command), ...options];
-    if (accepts(line)) return `proa ${quoteLine(line)}`;
-    if (accepts([...command, "--help"])) return `proa help ${command.join(" ")}`;
+    if (accepts(line)) return equivalent(line);
+    if (accepts([...command, "--help"])) return `see proa help ${command.join(" ")}`;
   }
   for (const count of [1, 2]) {
     const words = typed.slice(0, count);
     const lower = words.map((word) => word.toLowerCase());
     const line = replaceWords(argv, words, lower);
-    if (lower.join() !== words.join() && accepts(line)) return `proa ${quoteLine(line)}`;
+    if (lower.join() !== words.join() && accepts(line)) return equivalent(line);
   }
   return null;
+}
+
+function equivalent(line: readonly string[]): string {
+  return `the equivalent command is: proa ${quoteLine(line)}`;
 }
 
 /** Turns a pattern such as `app/*` into the prefix for `command`. Never widens a command that changes keys. */
@@ -170,7 +173,6 @@ export function correctedCommand(
   { typed, meant }: { readonly typed: string; readonly meant: string },
   accepts: (argv: readonly string[]) => boolean,
 ): string | null {
-  if (meant.startsWith("one of ")) return null;
   const words = meant.startsWith("-") ? [meant + (/=.*/s.exec(typed)?.[0] ?? "")] : meant.split(" ");
   const line = replaceWords(argv, [typed], words);
   return argv.includes(typed) && accepts(line) ? `proa ${quoteLine(line)}` : null;

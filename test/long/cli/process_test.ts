@@ -52,6 +52,14 @@ describe("usage", () => {
     expect(stderr.endsWith("proa: error: Cannot run proa kv: a verb is missing\nhint: see proa help kv\n")).toBe(true);
   });
 
+  test("a value that contains an output option does not change the format of an error", async () => {
+    for (const args of [["a --json b"], ["a -o json"], ["a", "--user", "--json"]]) {
+      const { stderr } = await proa(["kv", "gte", ...args]);
+      expect([args, stderr.split(":", 2)]).toEqual([args, ["proa", " error"]]);
+    }
+    expect(jsonError((await proa(["kv", "gte", "a -o table", "-qo", "json"])).stderr)["code"]).toBe("USAGE");
+  });
+
   test("a usage error prints one line and a hint, or one JSON object", async () => {
     const { status, stdout, stderr } = await proa(["kv", "gte", "a"]);
     expect([status, stdout]).toEqual([2, ""]);
