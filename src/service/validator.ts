@@ -4,7 +4,6 @@ import type { GroupId } from "../raft/mod.ts";
 import {
   type CommandLimits,
   supportedLevel,
-  featureLevels,
   validationFailure,
   type ValidationFailure,
   validateCommands,
@@ -66,15 +65,13 @@ export class Validator {
   private commandLimits(group: GroupId, sizes: Sizes, level = this.node.view(groupZero).level): CommandLimits {
     let known = this.byLevel[sizes][level];
     if (known === undefined) {
-      const spaces = {
+      const cluster = {
         ...(sizes === "ceilings" ? commandHardLimits : { valueBytesMax: this.limits.valueBytesMax }),
         ...(sizes === "largeValues" && { valueBytesMax: commandHardLimits.valueBytesMax }),
-        comparesRanges: level >= featureLevels.ranges,
-        etcdCommands: level >= featureLevels.etcd,
-        origins: level >= featureLevels.origins,
-        historyAge: level >= featureLevels.time,
+        level,
+        checkRules,
       };
-      this.byLevel[sizes][level] = known = { spaces, cluster: { ...spaces, level, checkRules } };
+      this.byLevel[sizes][level] = known = { cluster, spaces: { ...cluster, isOtherSpace: true } };
     }
     return group === groupZero ? known.cluster : known.spaces;
   }

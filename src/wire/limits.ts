@@ -21,21 +21,20 @@ export interface CommandLimits {
   readonly valueBytesMax: number;
   /** The feature level that the cluster has agreed on; default 0. */
   readonly level?: number;
-  /** Whether transactions may compare ranges, which members of older builds cannot read: see `featureLevels` in level.ts. */
-  readonly comparesRanges?: boolean;
-  /** Whether requests with an id may carry an origin. */
-  readonly origins?: boolean;
+  /** Set in every space but `default`. Such a space rejects the commands that change the whole cluster. */
+  readonly isOtherSpace?: boolean;
   /** Checks the body of a command that changes users and roles. */
   readonly checkRules?: (body: Uint8Array) => ValidationFailure | null;
-  /** Whether commands of the feature level `etcd` are accepted. */
-  readonly etcdCommands?: boolean;
-  /** Whether the setting `history_age` is accepted. */
-  readonly historyAge?: boolean;
   /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
   readonly txnOperationsMax?: number;
 }
 
 export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 };
+
+/** Whether the cluster has agreed on `level` or a higher one. */
+export function hasLevel(limits: CommandLimits, level: number): boolean {
+  return (limits.level ?? 0) >= level;
+}
 
 /**
  * The upper bounds for commands from the etcd API, which checks requests against its own settings first. A log entry

@@ -8,6 +8,7 @@ import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
 import {
   type BatchCheck,
   type CommandLimits,
+  hasLevel,
   type ValidationFailure,
   validateBoundLength,
   validateKeyLength,
@@ -97,29 +98,34 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
       return validateTxnBody(cursor.body(), limits);
     case "once": {
       const { origin, commands } = decodeOnce(cursor.body());
-      return origin !== undefined && limits.origins !== true ? upgradeNeeded : validateOnceBatch(commands, limits);
+      return origin !== undefined && !hasLevel(limits, featureLevels.origins)
+        ? upgradeNeeded
+        : validateOnceBatch(commands, limits);
     }
     case "lease": {
       const command = decodeLease(cursor.body());
-      const needsLevel = command.kind === "grant" && command.etcd !== undefined && limits.etcdCommands !== true;
+      const needsLevel =
+        command.kind === "grant" && command.etcd !== undefined && !hasLevel(limits, featureLevels.etcd);
       return needsLevel ? upgradeNeeded : validateClientLeaseCommand(command);
     }
     case "compact":
       return validationFailure("INVALID_REQUEST", "Cannot compact: only the leader may issue this command");
     case "rules":
-      if ((limits.level ?? 0) >= featureLevels.users) return limits.checkRules?.(cursor.body()) ?? null;
+      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.users))
+        return limits.checkRules?.(cursor.body()) ?? null;
       return validationFailure(
         "INVALID_REQUEST",
         "Cannot change users and roles: raise the feature level first with POST /v1/level",
       );
     case "space":
-      if ((limits.level ?? 0) >= featureLevels.spaces) return validateSpaceChange(cursor.body());
+      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.spaces))
+        return validateSpaceChange(cursor.body());
       return validationFailure(
         "INVALID_REQUEST",
         "Cannot change spaces: raise the default space's feature level first with POST /v1/level",
       );
     case "records":
-      if ((limits.level ?? 0) >= featureLevels.records) return null;
+      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.records)) return null;
       return validationFailure(
         "INVALID_REQUEST",
         "Cannot change cluster records: the cluster has not agreed on feature level 4",
@@ -166,7 +172,7 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
 function validateSet(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
   const settings = decodeSettings(body);
   const failure = validateSettings(settings);
-  if (failure !== null || settings.history_age === undefined || limits.historyAge === true) return failure;
+  if (failure !== null || settings.history_age === undefined || hasLevel(limits, featureLevels.time)) return failure;
   return validationFailure("UPGRADE_NEEDED", "Cannot set history_age: the cluster has not agreed on feature level 6");
 }
 
@@ -178,13 +184,13 @@ function validateSpaceChange(body: Uint8Array): ValidationFailure | null {
 
 function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
   const txn = decodeTxn(body);
-  if (limits.comparesRanges !== true && comparesRanges(txn))
+  if (!hasLevel(limits, featureLevels.ranges) && comparesRanges(txn))
     return validationFailure(
       "UPGRADE_NEEDED",
       "Cannot compare ranges: the cluster has not agreed on the required feature level",
     );
   const failure = validateTxn(txn, (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
-  if (failure !== null || limits.etcdCommands === true || limits.txnOperationsMax === undefined) return failure;
+  if (failure !== null || hasLevel(limits, featureLevels.etcd) || limits.txnOperationsMax === undefined) return failure;
   return validateTxn(txn, () => null) === null ? null : upgradeNeeded; // Older builds know only the default limit.
 }
 
