@@ -72,7 +72,16 @@ with 3 or 4; a waiting or long-running command exits with 124. \`PROA_TIMEOUT\` 
 At a terminal, a command that cannot be undone asks for confirmation, and exits with 2 unless the answer is yes.
 \`--yes\` skips the question. Without a terminal, or with JSON output, only \`space rm\` and \`node recover\` need \`--yes\`.
 
-Durations are written \`150ms\`, \`2s\`, \`1.5s\`, \`5m\`, \`1h\`.`;
+Every flag, variable, configuration key and cluster setting reads durations and sizes in the same way:
+
+| Quantity | Examples | Units |
+|---|---|---|
+| Duration | \`150ms\`, \`1.5s\`, \`1h30m\`, \`'2 weeks'\` | \`ns\`, \`us\`, \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, \`w\`, and words from \`seconds\` to \`weeks\` |
+| Size | \`4096\`, \`512MB\`, \`1.5GiB\`, \`2Gi\` | \`kB\` to \`TB\` are powers of 1000; \`KiB\` to \`TiB\` and \`Ki\` to \`Ti\` are powers of 1024 |
+
+Units ignore case, but two spellings are ambiguous. \`6M\` means six minutes, not months, and \`512Mb\` means megabytes,
+not megabits. Both print a warning on stderr, which is a line \`{"warning":"…"}\` with JSON output. Times such as \`--at\`,
+the \`history_\` and \`request_\` settings and the flags of \`proa etcd\` reject them. The size \`512M\` is always rejected.`;
 }
 
 const exitCodes = `## Exit status

@@ -3,6 +3,7 @@ import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
+import { warn } from "../output/output.ts";
 
 export interface Pair {
   /** The line on which it begins, from 1; 0 if the format has no line for it. */
@@ -55,7 +56,7 @@ export function pairOf(fields: Fields, line: number): Pair {
 
 function commandOf(put: Fields, line: number): PutCommand {
   try {
-    return putCommandOf(put);
+    return putCommandOf(put, warn);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     throw badLine(

@@ -35,6 +35,15 @@ export function err(text: string): void {
   writeFully(stderr, bytesOf(text));
 }
 
+/** The warnings that were printed, and their format. Values are parsed before a command has its {@link Output}. */
+export const warnings = { printed: new Set<string>(), asJson: false };
+
+/** Warns once about a value that may not mean what the user intended, even with `--quiet`. */
+export function warn(warning: string): void {
+  if (!warnings.printed.has(warning)) err(warnings.asJson ? jsonLine({ warning }) : `proa: warning: ${warning}\n`);
+  warnings.printed.add(warning);
+}
+
 /**
  * Whether stdout is a terminal: a character device other than /dev/null. Avoids `node:tty`, which loads much of the
  * network code.

@@ -7,8 +7,10 @@ import {
   readEndpoint,
   splitEndpoints,
 } from "../../src/api/endpoints.ts";
-import { durationMs } from "../../src/lib/duration.ts";
+import { durationMs, ambiguityOf, durationText } from "../../src/lib/duration.ts";
 import { isSpaceName, spaceNameError } from "../../src/lib/space_name.ts";
+import { sizeBytes, sizeText } from "../../src/lib/size.ts";
+import { warn } from "../output/output.ts";
 
 /** Any text. */
 export const text: Parse<string> = (value) => value;
@@ -19,33 +21,41 @@ export const spaceName: Parse<string> = (value) => {
   throw new InvalidValueError(spaceNameError(value));
 };
 
-const durationMsMax = 24 * 3_600_000;
+/** Milliseconds of a duration such as `150ms`, `1.5s` or `1h30m`, from `minMs` to `maxMs`. */
+export function durationBetween(minMs: number, maxMs: number): Parse<number> {
+  return (value) => {
+    const millis = durationMs(value, warn);
+    if (millis !== null && millis >= minMs && millis <= maxMs) return millis;
+    if (millis !== null)
+      throw new InvalidValueError(`expected a duration from ${durationText(minMs)} to ${durationText(maxMs)}`);
+    if (/^\d+(\.\d+)?$/.test(value))
+      throw new InvalidValueError(`expected a duration with a unit, such as ${value}s or ${value}ms`);
+    throw new InvalidValueError(ambiguityOf(value) ?? "expected a duration such as 150ms, 30s, 1h30m or 7d");
+  };
+}
 
-/** Milliseconds of a duration such as `150ms`, `2s`, `1.5s`, `5m`: above zero, at most a day. */
-export const duration: Parse<number> = (value) => {
-  const millis = durationMs(value);
-  if (millis === null) throw new InvalidValueError("expected a duration such as 150ms, 2s or 5m");
-  if (millis < 1 || millis > durationMsMax) throw new InvalidValueError("expected a duration from 1ms to 24h");
-  return millis;
-};
+/** A duration that a timer waits for. */
+export const duration = durationBetween(1, 86_400_000);
 
 /** Whole milliseconds of a time to live, whose bounds are the server's. */
 export const timeToLive: Parse<number> = (value) => {
-  const millis = durationMs(value);
-  if (millis !== null && Number.isSafeInteger(millis)) return millis;
-  throw new InvalidValueError("expected a duration such as 30s, 5m, 12h or 7d");
+  const millis = durationBetween(0, Infinity)(value);
+  if (Number.isSafeInteger(millis)) return millis;
+  throw new InvalidValueError("expected a duration in whole milliseconds, such as 30s, 5m, 12h or 7d");
 };
 
-/** Parses a positive size such as `4096`, `512MB`, `1.5GiB` or `2Gi` into bytes. */
-export const byteSize: Parse<number> = (value) => {
-  const [, amount, prefix, suffix] =
-    /^(\d{1,15}(?:\.\d{1,6})?) ?(?:b?|([kmgt])(b|ib?))$/.exec(value.toLowerCase()) ?? [];
-  const power = prefix === undefined ? 0 : 1 + "kmgt".indexOf(prefix);
-  const bytes = Math.round(Number(amount) * (suffix === "b" ? 1000 : 1024) ** power);
-  if (!Number.isSafeInteger(bytes) || bytes < 1)
-    throw new InvalidValueError("expected a size such as 4096, 512KiB or 64MiB");
-  return bytes;
-};
+/** Bytes of a size such as `4096`, `512MB`, `1.5GiB` or `2Gi`, from `min` to `max`. */
+export function sizeBetween(min: number, max: number): Parse<number> {
+  return (value) => {
+    const bytes = sizeBytes(value, warn);
+    if (bytes !== null && bytes >= min && bytes <= max) return bytes;
+    const range = `from ${sizeText(min, "exact")} to ${sizeText(max, "exact")}`;
+    throw new InvalidValueError(`expected a size ${max === Infinity ? "such as 4096, 512KiB or 64MiB" : range}`);
+  };
+}
+
+/** A positive size. */
+export const byteSize = sizeBetween(1, Infinity);
 
 /** The same, or a word that means no limit. */
 export function sizeOr<const W extends string>(word: W): Parse<number | W> {

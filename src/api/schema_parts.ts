@@ -8,7 +8,7 @@ export const ids = z.array(z.int().positive());
 export const text = z.string();
 const base64 = z.string().meta({ contentEncoding: "base64" });
 
-export const duration = text.regex(/^\d+(\.\d+)?(ms|s|m|h|d)$/);
+export const duration = text.describe("a duration such as 1500ms, 30s, 1h30m or 7d");
 
 /** The two JSON fields for bytes: the first for valid UTF-8, and the second otherwise. */
 export function bytes<Name extends string>(name: Name): BytesFields<Name> {
@@ -22,7 +22,7 @@ export const backupSettings = z
     backup_to: z.string().trim().max(1024).describe("an absolute directory, s3://BUCKET/PREFIX, or none"),
     backup_interval: z
       .string()
-      .refine((text) => text.length < 12 && (durationMs(text) ?? 0) >= 1000)
+      .refine((text) => (durationMs(text, () => undefined) ?? 0) >= 1000)
       .describe("a duration of at least 1s, such as 30m, 6h or 1d"),
     backup_keep: z.int().min(1).max(100_000).describe("a number of backups from 1 to 100000"),
     backup_keep_daily: z.int().min(0).max(100_000).describe("a number of days from 0 to 100000"),

@@ -28,7 +28,9 @@ export function optionsFromEnvironment(
     ...(options.credentials ?? givenCredentials(variable("USER"), env)),
   };
   const { endpoints, ca, cert, key, user, password, token, space } = withContext(given, { env, name: context });
-  const timeoutMs = options.timeoutMs ?? (timeout === undefined ? undefined : durationMs(timeout));
+  const timeoutMs =
+    options.timeoutMs ??
+    (timeout === undefined ? undefined : durationMs(timeout, (warning) => console.warn(`PROA_TIMEOUT: ${warning}`)));
   if (timeoutMs === null) throw invalidCall("Invalid PROA_TIMEOUT: expected a duration such as 150ms or 2s");
   if (user !== undefined && password === undefined)
     throw invalidCall(`Cannot connect as ${user}: PROA_PASSWORD is not set`);

@@ -1,6 +1,7 @@
 /** The events about nodes and the cluster that they form: starts, members, silent peers, faults. */
 import { flag, integer, integers, kind, millis, string } from "./facts.ts";
-import { durationText, listText, logEndText, nodesText } from "./phrases.ts";
+import { listText, logEndText, nodesText } from "./phrases.ts";
+import { durationText } from "../lib/duration.ts";
 
 const peer = integer("the other node");
 
@@ -36,12 +37,12 @@ export const peerKinds = {
   "peer-lost": kind({
     description: "a leader has heard nothing from a node for an election timeout",
     facts: { peer, silentMs: millis("for how long it has been silent") },
-    text: ({ peer, silentMs }) => `has heard nothing from node ${peer} for ${durationText(silentMs)}`,
+    text: ({ peer, silentMs }) => `has heard nothing from node ${peer} for ${durationText(silentMs, "rounded")}`,
   }),
   "peer-back": kind({
     description: "an unreachable node responds to the leader again",
     facts: { peer, silentMs: millis("for how long it was silent") },
-    text: ({ peer, silentMs }) => `hears from node ${peer} again, after ${durationText(silentMs)}`,
+    text: ({ peer, silentMs }) => `hears from node ${peer} again, after ${durationText(silentMs, "rounded")}`,
   }),
 } as const;
 

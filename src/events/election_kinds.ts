@@ -1,6 +1,7 @@
 /** The events of elections and of leadership (§5.2, §5.4.1; pre-vote and transfer: thesis §9.6 and §3.10). */
 import { choice, integer, integerOrNull, integers, kind, millis } from "./facts.ts";
-import { durationText, logEndText, nodesText } from "./phrases.ts";
+import { logEndText, nodesText } from "./phrases.ts";
+import { durationText } from "../lib/duration.ts";
 
 const lastIndex = integer("the index of the last entry in its log; 0 for an empty log");
 const lastTerm = integer("the term of that entry");
@@ -65,14 +66,15 @@ export const electionKinds = {
     facts: { leader: integerOrNull("the leader that it followed"), silentMs },
     text: ({ leader, silentMs }) =>
       leader === null
-        ? `election timeout: no leader for ${durationText(silentMs)}`
-        : `election timeout: no heartbeat from leader ${leader} for ${durationText(silentMs)}`,
+        ? `election timeout: no leader for ${durationText(silentMs, "rounded")}`
+        : `election timeout: no heartbeat from leader ${leader} for ${durationText(silentMs, "rounded")}`,
   }),
   "pre-votes-asked": kind({
     description: "a node checks whether it could win an election, before it starts a term",
     facts: { forTerm, silentMs, lastIndex, lastTerm },
     text: ({ forTerm, silentMs, ...log }) =>
-      `no heartbeat for ${durationText(silentMs)}: asks for pre-votes for term ${forTerm} ` + `(${logEndText(log)})`,
+      `no heartbeat for ${durationText(silentMs, "rounded")}: asks for pre-votes for term ${forTerm} ` +
+      `(${logEndText(log)})`,
   }),
   "pre-vote-granted": kind({
     description: "a node grants a pre-vote, which is not binding",
@@ -97,7 +99,7 @@ export const electionKinds = {
     text: ({ silentMs, transferFrom, ...log }, { term }) => {
       const reasonText =
         transferFrom === null
-          ? `no heartbeat for ${durationText(silentMs)}`
+          ? `no heartbeat for ${durationText(silentMs, "rounded")}`
           : `leader ${transferFrom} transfers leadership to it`;
       return `${reasonText}: asks for votes in term ${term} (${logEndText(log)})`;
     },

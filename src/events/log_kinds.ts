@@ -1,6 +1,7 @@
 /** The events of log replication (§5.3) and snapshots (§7). */
 import { integer, integerOrNull, integers, kind } from "./facts.ts";
-import { bytesText, entriesText, listText } from "./phrases.ts";
+import { entriesText, listText } from "./phrases.ts";
+import { sizeText } from "../lib/size.ts";
 
 const first = integer("the index of the first entry");
 const last = integer("the index of the last entry");
@@ -93,7 +94,7 @@ export const logKinds = {
       firstIndex: integer("the first index of the log after compaction"),
     },
     text: ({ index, bytes, firstIndex }) =>
-      `takes a snapshot up to entry ${index} (${bytesText(bytes)}): its log begins at ${firstIndex}`,
+      `takes a snapshot up to entry ${index} (${sizeText(bytes)}): its log begins at ${firstIndex}`,
   }),
   "snapshot-sent": kind({
     description: "a leader starts sending a snapshot because the entries that a node needs are compacted",
@@ -103,7 +104,7 @@ export const logKinds = {
       bytes: integer("its size"),
     },
     text: ({ to, index, bytes }) =>
-      `sends node ${to} a snapshot up to entry ${index} (${bytesText(bytes)}): the missing entries ` + "are compacted",
+      `sends node ${to} a snapshot up to entry ${index} (${sizeText(bytes)}): the missing entries ` + "are compacted",
   }),
   "snapshot-installed": kind({
     description: "a follower replaces its log with the leader's snapshot",
@@ -113,6 +114,6 @@ export const logKinds = {
       bytes: integer("its size"),
     },
     text: ({ index, bytes }) =>
-      `installs the leader's snapshot up to entry ${index} (${bytesText(bytes)}) in place of its own log`,
+      `installs the leader's snapshot up to entry ${index} (${sizeText(bytes)}) in place of its own log`,
   }),
 } as const;

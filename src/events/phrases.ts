@@ -20,14 +20,3 @@ export function entriesText({ first, last }: { readonly first: number; readonly 
 export function logEndText({ lastIndex, lastTerm }: { readonly lastIndex: number; readonly lastTerm: number }): string {
   return lastIndex === 0 ? "its log is empty" : `its log ends at ${lastIndex}, term ${lastTerm}`;
 }
-
-/** `612 ms` or `2.4 s`. */
-export function durationText(ms: number): string {
-  return ms < 1000 ? `${Math.round(ms)} ms` : `${(ms / 1000).toFixed(1)} s`;
-}
-
-/** `812 bytes`, `1.2 MB`. */
-export function bytesText(bytes: number): string {
-  if (bytes < 1000) return `${bytes} bytes`;
-  return bytes < 1e6 ? `${(bytes / 1000).toFixed(1)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
-}

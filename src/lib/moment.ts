@@ -1,5 +1,6 @@
 /** Parses and formats points in time as people type them. The caller supplies the current time. */
 import type { TimeZone } from "./time_zone.ts";
+import { durationMs, relativeTimeText } from "./duration.ts";
 
 /** A time in milliseconds since 1970, or a duration before the time at which it is evaluated. */
 export type Moment =
@@ -25,15 +26,6 @@ export const momentForms = "a duration such as 10m, or a timestamp such as 2026-
 const timeMsMax = 253_402_300_799_000;
 const dayMs = 86_400_000;
 
-const units: readonly (readonly [RegExp, number])[] = [
-  [/^ms$/, 1],
-  [/^(s|secs?|seconds?)$/, 1000],
-  [/^(m|mins?|minutes?)$/, 60_000],
-  [/^(h|hrs?|hours?)$/, 3_600_000],
-  [/^(d|days?)$/, 86_400_000],
-  [/^(w|weeks?)$/, 604_800_000],
-];
-
 const timestamp =
   /^(?:(\d{4})-(\d\d?)-(\d\d?)(?:$|t| +))?(?:(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: *(z|utc|gmt|[+-]\d\d(?::?\d\d)?))?)?$/;
 
@@ -44,26 +36,10 @@ const timestamp =
 export function parseMoment(text: string, options: MomentOptions): Moment | InvalidMoment | null {
   const plain = text.trim().toLowerCase();
   if (plain === "" || plain.length > 64) return null;
-  const agoMs = plain === "now" ? 0 : spanMs(text.trim().replace(/^-| +ago$/i, ""));
-  if (agoMs !== null) return { kind: "ago", agoMs };
+  const agoMs = plain === "now" ? 0 : durationMs(text.trim().replace(/^-| +ago$/i, ""));
+  // A number without a unit, even 0, is more likely a revision.
+  if (agoMs !== null && agoMs < 1e15 && Number.isNaN(Number(plain))) return { kind: "ago", agoMs: Math.round(agoMs) };
   return parseTimestamp(plain, options);
-}
-
-/** The milliseconds of a duration with one or more units, such as `7d` or `1 hour 30 min`; null for anything else. */
-export function spanMs(text: string): number | null {
-  if (!/^(?:\d{1,15}(?:\.\d+)? *[a-z]+ *)+$/i.test(text) || ambiguityOf(text) !== null) return null;
-  let total = 0;
-  for (const [, number, name = ""] of text.toLowerCase().matchAll(/([\d.]+) *([a-z]+)/g)) {
-    const unit = units.find(([pattern]) => pattern.test(name));
-    if (unit === undefined) return null;
-    total += Number(number) * unit[1];
-  }
-  return total < 1e15 ? Math.round(total) : null;
-}
-
-/** Why a duration is rejected although its form is valid, or null. Other tools read `1M` as a month. */
-export function ambiguityOf(text: string): string | null {
-  return /\d *M(?![A-Za-z])/.test(text) ? "the unit M is ambiguous: write m for minutes, or 30d for a month" : null;
 }
 
 function parseTimestamp(text: string, options: MomentOptions): Moment | InvalidMoment | null {
@@ -130,4 +106,10 @@ export function zonedTimeText(timeMs: number, zone: TimeZone): string {
   if (offsetMs === 0) return timeText(timeMs);
   const offset = `${offsetMs < 0 ? "-" : "+"}${timeText(Math.abs(offsetMs)).slice(11, 16)}`;
   return timeText(timeMs + offsetMs).replace("Z", offset);
+}
+
+/** Such as `on 2026-12-18 at 05:00 UTC, 3 days ago`, or `…, in 2 hours`. */
+export function formatInstant(at: Date, now = Date.now()): string {
+  const [date = "", time = ""] = at.toISOString().split("T");
+  return `on ${date} at ${time.slice(0, 5)} UTC, ${relativeTimeText(at.getTime() - now)}`;
 }

@@ -75,9 +75,9 @@ test("builds the child process options and one table row per transport and loss 
   const report = benchJson(planOf(request), { tally: new Tally(), elapsedMs: 1000 });
   const row = { transport: "udp", loss_percent: 0.5, elections: 2, ...report, ops_per_s: 12_345, p50_us: 80 } as const;
   expect(rowsText("put", [row, { ...row, transport: "tcp", loss_percent: null, p99_us: 9999 }])).toBe(
-    "TRANSPORT   LOSS  PUTS/S    P50       P99  ELECTIONS\n" +
-      "udp        0.5 %  12,345  80 µs      0 µs          2\n" +
-      "tcp            –  12,345  80 µs  10.00 ms          2\n",
+    "TRANSPORT   LOSS  PUTS/S     P50   P99  ELECTIONS\n" +
+      "udp        0.5 %  12,345  0.08ms   0ms          2\n" +
+      "tcp            –  12,345  0.08ms  10ms          2\n",
   );
 });
 
@@ -164,10 +164,10 @@ test("the report has exactly the documented JSON fields and a human-readable for
   const text = benchText(plan, measured, { operations: 9, keys: 2, undecided: 0, violations: [] });
   for (const part of [/^count +1,500$/m, /^total ms +2,000$/m, /^puts\/s +500$/m, /^linearizable gets\/s +250$/m])
     expect(text).toMatch(part);
-  expect(text).toMatch(/≤ 200 µs +100\.0 % +#{40}/);
+  expect(text).toMatch(/≤ 0\.2ms +100\.0 % +#{40}/);
   expect(text).toContain("linearizable: 9 requests on 2 keys");
   expect(progressText(plan, tally, { second: 1, seconds: 2, spanMs: 1000 })).toBe(
-    "[##########..........] 1/2 s   1,000 puts/s   500 gets/s   p50 150 µs   p99 150 µs",
+    "[##########..........] 1/2 s   1,000 puts/s   500 gets/s   p50 0.15ms   p99 0.15ms",
   );
 });
 

@@ -16,10 +16,8 @@ function clockMessages(...clocks: readonly (readonly [aheadMs: number, errorMs: 
 test("a clock offset within the measurement error is not reported", () => {
   expect(clockMessages([3000, 3000], [3000, 3000], [3000, 3000])).toEqual([]);
   expect(clockMessages([-3000, 3000])).toEqual([]);
-  expect(clockMessages([3000, 5], [3000, 5], [3000, 5])).toEqual([
-    "the clock of this machine is 3 s behind the others",
-  ]);
-  expect(clockMessages([0, 3000], [0, 3000], [9000, 3000])).toEqual(["the clock of node 3 is 9 s ahead of the others"]);
+  expect(clockMessages([3000, 5], [3000, 5], [3000, 5])).toEqual(["the clock of this machine is 3s behind the others"]);
+  expect(clockMessages([0, 3000], [0, 3000], [9000, 3000])).toEqual(["the clock of node 3 is 9s ahead of the others"]);
 });
 
 function growCommand(replicate: string): string | undefined {

@@ -59,8 +59,9 @@ test("parses percentages and fractions", () => {
 test("parses delays", () => {
   expect(readings(parseDelay, "50ms", "0.5s", "0", "0ms")).toEqual([50, 500, 0, 0]);
   expect(readings(parseDelay, "50", "1.5")).toEqual([
-    "it has no unit: type 50ms or 50s",
-    "it has no unit: type 1.5ms or 1.5s",
+    "expected a duration with a unit, such as 50s or 50ms",
+    "expected a duration with a unit, such as 1.5s or 1.5ms",
   ]);
-  for (const wrong of readings(parseDelay, "-5ms", "5 min", "2m", "")) expect(wrong).toContain("50ms");
+  for (const wrong of readings(parseDelay, "-5ms", "")) expect(wrong).toContain("such as 150ms");
+  for (const long of readings(parseDelay, "5 min", "2m")) expect(long).toBe("expected a duration from 0ms to 1m");
 });

@@ -9,6 +9,9 @@ describe("duration parsing", () => {
     ["2s", 2000],
     ["1.5s", 1500],
     ["5m", 300_000],
+    ["1 s", 1000],
+    [".5s", 500],
+    ["1h30m", 5_400_000],
     ["24h", 86_400_000],
   ] as const) {
     test(`parses ${typed} as ${millis} ms`, () => {
@@ -16,9 +19,9 @@ describe("duration parsing", () => {
     });
   }
 
-  for (const typed of ["", "5", "5x", "-1s", "0s", "0.5ms", "1 s", "s", "25h", "1e3s", ".5s", "１s"]) {
+  for (const typed of ["", "5", "5x", "-1s", "0s", "0.5ms", "s", "25h", "1e3s", "1h30M", "１s"]) {
     test(`rejects "${typed}"`, () => {
-      expect(() => duration(typed)).toThrow("expected a duration");
+      expect(() => duration(typed)).toThrow(typed.endsWith("M") ? "ambiguous" : "expected a duration");
     });
   }
 });

@@ -192,7 +192,7 @@ test("an invalid fault command is rejected with the cause and the correct syntax
       ["demo partition 1 2,3", 2, '"1 2,3": expected groups with / between them'],
       ["demo partition", 2, "proa demo partition leader"],
       ["demo delay 1-1 50ms", 2, "node 1"],
-      ["demo delay 1-2 50", 2, "50ms"],
+      ["demo delay 1-2 50", 2, "with a unit, such as 50s or 50ms"],
       ["demo delay 1-2 50ms --jitter 60ms", 2, "--jitter"],
       ["demo drop 1-3 1", 2, "1% or 100%"],
       ["demo drop 1,3 20%", 2, "1-2"],

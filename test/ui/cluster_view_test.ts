@@ -19,7 +19,7 @@ describe("cluster health", () => {
   test("is degraded when a node does not respond, and shows for how long", () => {
     const seen = sample([status(1), leader([peer(1), peer(3, { active: false })]), null]);
     expect(said(seen, () => seen.at - 134_000)).toBe(
-      "warn | Degraded | Node 2 is the leader. Node 3 has not responded for 2 min 14 s. Writes stop if an active voter fails.",
+      "warn | Degraded | Node 2 is the leader. Node 3 has not responded for 2m14s. Writes stop if an active voter fails.",
     );
   });
 

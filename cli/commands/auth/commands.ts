@@ -1,6 +1,6 @@
 /** `proa auth`: authentication and access tokens. */
 import { command, option, yesFlag } from "../../parser/command.ts";
-import { text } from "../../parser/values.ts";
+import { timeToLive } from "../../parser/values.ts";
 
 const enable = command({
   path: ["auth", "enable"],
@@ -44,7 +44,9 @@ const token = command({
     "Pass the token in PROA_TOKEN, or over HTTP as Authorization: Bearer. Changing the password invalidates the " +
     "token.",
   args: {},
-  options: { ttl: option("duration", text, "how long the token is valid, from 1s to 24h", { defaultText: "1h" }) },
+  options: {
+    ttl: option("duration", timeToLive, "how long the token is valid, from 1s to 24h", { defaultText: "1h" }),
+  },
   examples: [
     {
       command: "export PROA_TOKEN=$(proa auth token --user ada)",

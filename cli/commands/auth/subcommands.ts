@@ -3,6 +3,7 @@ import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 export async function enable(context: Context): Promise<void> {
   context.output.confirmation(await adminOf(context).setAuth(true), "ok every request needs a user");
@@ -27,7 +28,7 @@ export async function status(context: Context): Promise<void> {
   });
 }
 
-export async function token({ ttl }: { readonly ttl: string | undefined }, context: Context): Promise<void> {
+export async function token({ ttl }: { readonly ttl: number | undefined }, context: Context): Promise<void> {
   const { user: userArgument, tls } = context.globals;
   if (userArgument === null && typeof tls?.cert === "string")
     throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {
@@ -36,7 +37,7 @@ export async function token({ ttl }: { readonly ttl: string | undefined }, conte
   if (userArgument === null)
     throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
   const [user, password] = await credentials(userArgument, context);
-  const body = { user, password, ...(ttl !== undefined && { ttl }) };
+  const body = { user, password, ...(ttl !== undefined && { ttl: durationText(ttl) }) };
   const response = await adminOf(context).signIn(body);
   context.output.result(response, () => `${response.token}\n`);
 }

@@ -1,6 +1,5 @@
 /** Scheduled backups on the command line: their status, their listing, and reading one from its address. */
 import type { Context } from "../../context.ts";
-import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { fieldLines, table } from "../../output/table.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
@@ -15,6 +14,7 @@ import { listBackups } from "../../../src/service/backup/listing.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 import { readText } from "../../input/text_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { sizeText } from "../../../src/lib/size.ts";
 
 export async function showStatus(context: Context): Promise<void> {
   const status = await adminOf(context).backupStatus();
@@ -30,7 +30,7 @@ export async function showStatus(context: Context): Promise<void> {
     schedule: intervalMs === null ? null : `every ${durationText(intervalMs)}, keeping ${kept.join(", ")}`,
     encrypted: recipients.length === 0 ? null : `to ${recipients.join(", ")}`,
     run: run && `${run.at}: ${steps.join(", ")}`,
-    last: last && `${last.at}, ${bytesText(last.bytes)}, by node ${last.node}`,
+    last: last && `${last.at}, ${sizeText(last.bytes)}, by node ${last.node}`,
     file: last?.address ?? null,
     error,
     warning,
@@ -65,7 +65,7 @@ export async function listAt({ address }: { readonly address: string | undefined
   context.output.result({ backups }, () =>
     table(
       ["NAME", { title: "SIZE", align: "right" }],
-      backups.map(({ name, bytes }) => [name, bytesText(bytes)]),
+      backups.map(({ name, bytes }) => [name, sizeText(bytes)]),
     ),
   );
 }

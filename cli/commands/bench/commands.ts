@@ -1,6 +1,6 @@
 /** `proa bench`: puts a cluster under load, and measures throughput and latency. */
 import { command, flag, option, optionOr } from "../../parser/command.ts";
-import { duration, choice, integer, splitList, percent } from "../../parser/values.ts";
+import { duration, choice, integer, splitList, percent, sizeBetween } from "../../parser/values.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
 
 /** Higher loss rates leave nothing to measure. */
@@ -33,7 +33,7 @@ const bench = command({
     connections: optionOr("number", integer(1, 10_000), "1", "the number of connections"),
     callers: option("number", integer(1, 1_000_000), "the number of callers, each with one request in flight"),
     rate: option("number", integer(1, 100_000_000), "start this many requests per second"),
-    valueSize: optionOr("bytes", integer(0, 1024 * 1024), "256", "the size of a value"),
+    valueSize: optionOr("bytes", sizeBetween(0, 1024 * 1024), "256", "the size of a value"),
     keyCount: optionOr("number", integer(1, 100_000_000), "10000", "how many keys are used, in random order"),
     duration: optionOr("duration", duration, "10s", "the duration of the measurement"),
     warmup: optionOr("duration", duration, "1s", "the warm-up time before the measurement"),

@@ -5,6 +5,7 @@ import type { Histogram } from "../../../src/lib/histogram.ts";
 import type { CheckSummary } from "./history.ts";
 import type { BenchPlan } from "./plan.ts";
 import type { Tally } from "./tally.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 /** The stable output of `--json`. Latencies cover only successful requests. */
 export interface BenchJson {
@@ -122,13 +123,7 @@ function checkText(check: CheckSummary | null): string {
 
 /** A duration of microseconds in the unit that fits. */
 export function timeText(micros: number): string {
-  if (micros < 1000) return `${Math.round(micros)} µs`;
-  if (micros < 1_000_000) return `${formatDecimal(micros / 1000)} ms`;
-  return `${formatDecimal(micros / 1_000_000)} s`;
-}
-
-function formatDecimal(value: number): string {
-  return value < 10 ? value.toFixed(2) : value < 100 ? value.toFixed(1) : value.toFixed(0);
+  return durationText(micros / 1000, "rounded");
 }
 
 function percent(share: number): string {

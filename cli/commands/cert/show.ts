@@ -12,8 +12,8 @@ import { checkMaterial } from "../../../src/net/tls/checks.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateDetails, parseCertificate, type CertificateDetails } from "../../../src/net/tls/inspect.ts";
-import { formatInstant } from "../../../src/net/tls/instant.ts";
 import { readPemFile, tlsError } from "../../../src/net/tls/pem.ts";
+import { formatInstant } from "../../../src/lib/moment.ts";
 
 interface ShowOptions {
   readonly dir: string;

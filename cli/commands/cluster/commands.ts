@@ -1,6 +1,6 @@
 /** The definitions of the `proa cluster` commands. */
 import { command, flag, option, optional, optionWithBare, required, rest, yesFlag } from "../../parser/command.ts";
-import { duration, list, text, memberList, member, integer } from "../../parser/values.ts";
+import { duration, list, text, memberList, member, integer, durationBetween } from "../../parser/values.ts";
 
 const status = command({
   path: ["cluster", "status"],
@@ -41,7 +41,7 @@ const events = command({
     kinds: option("kinds", list(",", text), "only these topics or kinds, comma-separated"),
     nodes: option("nodes", memberList, "only events of these nodes, such as 1,3"),
     last: option("number", integer(0), "at most this many past events"),
-    since: option("duration", duration, "only events newer than this, such as 5m"),
+    since: option("duration", durationBetween(1, 3650 * 86_400_000), "only events newer than this, such as 5m"),
   },
   examples: [
     { command: "proa cluster events", description: "all retained events" },
@@ -153,7 +153,7 @@ const set = command({
     "them (1h). backup_keep: how many to keep (24). backup_keep_daily, backup_keep_weekly: for how many days and weeks " +
     "to keep one more (0). backup_recipients: the public keys of age that all backups are encrypted to, or none.",
   args: {
-    settings: rest(text, "NAME=VALUE pairs; sizes accept KiB, MiB and GiB"),
+    settings: rest(text, "NAME=VALUE pairs"),
   },
   options: { yes: yesFlag },
   examples: [

@@ -1,10 +1,12 @@
 /** Parses and validates the NAME=VALUE arguments of `proa cluster set`. */
 import { ByteWriter } from "../../../src/lib/byte_writer.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { ambiguityOf, spanMs } from "../../../src/lib/moment.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { settingBounds, settingNames, writeSet } from "../../../src/wire/mod.ts";
+import { ambiguityOf, durationMs, durationText } from "../../../src/lib/duration.ts";
+import { sizeBytes } from "../../../src/lib/size.ts";
+import { warn } from "../../output/output.ts";
 
 /** The values that apply while the node omits these settings. */
 export const unsetBackupSettings = {
@@ -17,8 +19,6 @@ export const unsetBackupSettings = {
 } as const;
 
 const names: readonly string[] = [...settingNames, ...Object.keys(unsetBackupSettings)];
-const bytesOfUnit: Readonly<Record<string, number>> = { "": 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
-
 /** Throws USAGE. An unknown name with a number is left to the node, which may be newer, unless it looks mistyped. */
 export function parseAssignment(text: string): readonly [string, number | string] {
   const [, name = "", value] = /^([^=]*)(?:=(.*))?$/s.exec(text) ?? [];
@@ -31,15 +31,17 @@ export function parseAssignment(text: string): readonly [string, number | string
     throw invalid(unknown, `proa cluster set ${quoteWord(`${intended}=${value}`)}`);
   if (name === "history_age" && !isAge(value.trim()))
     throw invalid(ambiguityOf(value) ?? "expected a duration of up to 3650d, such as 7d, or none");
+  const intervalMs = name === "backup_interval" ? durationMs(value, warn) : null;
+  if (intervalMs !== null) return [name, durationText(intervalMs)];
   if (/^(history_age|backup_to|backup_interval|backup_recipients)$/.test(name)) return [name, value];
-  const [, digits, unit = ""] = /^(\d{1,15})(|KiB|MiB|GiB)$/.exec(value) ?? [];
-  if (digits !== undefined && /^[a-z_]+$/.test(name)) return [name, Number(digits) * (bytesOfUnit[unit] ?? 1)];
+  const number = sizeBytes(value);
+  if (number !== null && /^[a-z_]+$/.test(name)) return [name, number];
   if (intended === null) throw invalid(unknown);
   throw invalid(name.endsWith("_bytes") ? "expected a size such as 64MiB" : "expected a number");
 }
 
 function isAge(text: string): boolean {
-  return /^(none|off|0)$/i.test(text) || (spanMs(text) ?? Infinity) <= 1000 * settingBounds.history_age.max;
+  return /^(none|off|0)$/i.test(text) || (durationMs(text) ?? Infinity) <= 1000 * settingBounds.history_age.max;
 }
 
 /** Makes the node's checks of names and values, so that no question precedes a rejection. */

@@ -1,5 +1,6 @@
 /** Describes cluster settings at a terminal: their values, and the changes that discard data. */
-import { spanMs } from "../../../src/lib/moment.ts";
+import { durationMs } from "../../../src/lib/duration.ts";
+import { sizeText } from "../../../src/lib/size.ts";
 
 type Settings = Readonly<Record<string, unknown>>;
 
@@ -15,9 +16,7 @@ const retainedData: Readonly<Record<string, string>> = {
 
 /** A value as `proa cluster set` accepts it, with a size in the largest unit that is exact. */
 export function settingText(name: string, value: unknown): string {
-  if (!name.endsWith("_bytes") || typeof value !== "number" || value === 0) return String(value);
-  const power = [3, 2, 1].find((each) => value % 1024 ** each === 0) ?? 0;
-  return `${value / 1024 ** power}${["", "KiB", "MiB", "GiB"][power] ?? ""}`;
+  return name.endsWith("_bytes") && typeof value === "number" ? sizeText(value, "exact") : String(value);
 }
 
 /** The question to ask before `changes` are applied; null if they lower no retention. */
@@ -35,6 +34,6 @@ export function retentionQuestion(current: Settings, changes: Settings): string 
 
 /** A setting that is absent retains nothing. */
 function limitOf(name: string, value: unknown): number {
-  if (name === "history_age") return spanMs(String(value).toLowerCase()) ?? 0;
+  if (name === "history_age") return durationMs(String(value).toLowerCase()) ?? 0;
   return typeof value === "number" ? value : 0;
 }

@@ -13,6 +13,7 @@ import type { PartialLine } from "./partial_line.ts";
 import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
 import { configureTls } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 /** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
 const responseTimeoutMs = 150;
@@ -67,7 +68,7 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
     const { leases } = await listLeases(client, { after: 0, limit: fetchedMax });
     const words = leases.map(({ id, remaining_ms }) => ({
       text: String(id),
-      description: `ends in ${Math.ceil(remaining_ms / 1000)} s`,
+      description: `ends in ${durationText(remaining_ms, "rounded")}`,
     }));
     return { ...noCompletions, words };
   },

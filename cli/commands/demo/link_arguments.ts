@@ -1,8 +1,7 @@
 /** Parses nodes, groups, links and loss rates. Whether the nodes exist is checked later. */
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
-import { durationMs } from "../../../src/lib/duration.ts";
 import { localNodesMax } from "../../../src/api/server_list.ts";
-import { integer } from "../../parser/values.ts";
+import { integer, durationBetween } from "../../parser/values.ts";
 
 /** A node id, or the word `leader`. */
 export type NodeName = number | "leader";
@@ -54,14 +53,7 @@ export const parseLossRate: Parse<number> = (value) => {
 };
 
 /** Milliseconds of a duration, which may be zero. */
-export const parseDelay: Parse<number> = (value) => {
-  const millis = value === "0" ? 0 : durationMs(value);
-  if (millis !== null && millis <= delayMsMax) return millis;
-  if (/^\d+(\.\d+)?$/.test(value)) throw new InvalidValueError(`it has no unit: type ${value}ms or ${value}s`);
-  throw new InvalidValueError("expected a duration up to 1m, such as 50ms or 2s");
-};
-
-const delayMsMax = 60_000;
+export const parseDelay = durationBetween(0, 60_000);
 
 function nodesOf(text: string, expectedFormat: string): readonly NodeName[] {
   return text.split(",").map((name) => {

@@ -1,7 +1,7 @@
 /** Translates `--auth-token`. */
 import { type KeyObject, createPrivateKey, createPublicKey, createSecretKey } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { type EtcdFlags, etcdUsageError, goDuration } from "./flags.ts";
+import { type EtcdFlags, etcdUsageError, etcdDuration } from "./flags.ts";
 import type { JwtTokens, JwtOptions } from "../../../src/auth/jwt.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { errorCode } from "../../../src/lib/system_errors.ts";
@@ -39,7 +39,7 @@ function parseJwtOptions(text: string, notes: string[]): JwtOptions | null {
     ? signingKey
     : (readKey(given.get("pub-key"), createPublicKey) ?? (signingKey && createPublicKey(signingKey)));
   if (verifyingKey === null) throw new InvalidValueError(`expected a priv-key${isSymmetric ? "" : " or a pub-key"}`);
-  const ttlMs = goDuration(given.get("ttl") ?? "0");
+  const ttlMs = etcdDuration()(given.get("ttl") ?? "0");
   return { method, signingKey, verifyingKey, ttlMs: ttlMs > 0 ? ttlMs : ttlMsDefault };
 }
 

@@ -3,6 +3,7 @@ import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { InvalidValueError, type Parse } from "../../parser/command.ts";
 import { flagNames } from "./flag_names.ts";
+import { ambiguityOf, durationMs } from "../../../src/lib/duration.ts";
 
 /** A setting as it was given. `source` is the flag, the variable or the key in the file. */
 export interface RawSetting {
@@ -58,13 +59,13 @@ export function etcdUsageError(message: string, hint = "see docs/guides/migratin
   return new ProaError("USAGE", message, { hint });
 }
 
-const unitMs: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3, ms: 1, s: 1e3, m: 6e4, h: 36e5 };
-
-/** The milliseconds of a duration in Go's notation, such as `1h30m`. */
-export function goDuration(text: string): number {
-  const part = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h)/g;
-  if (text !== "0" && text.replace(part, "") !== "") throw new InvalidValueError("expected a duration such as 1h30m");
-  return [...text.matchAll(part)].reduce((sum, [, count, unit = ""]) => sum + Number(count) * (unitMs[unit] ?? 0), 0);
+/** Parses a duration into milliseconds. `bareUnit` is the unit that etcd assumes for a number. */
+export function etcdDuration(bareUnit = ""): Parse<number> {
+  return (text) => {
+    const ms = durationMs(/^\d+$/.test(text) ? text + bareUnit : text);
+    if (ms === null) throw new InvalidValueError(ambiguityOf(text) ?? "expected a duration such as 1h30m");
+    return ms;
+  };
 }
 
 function goBoolean(text: string): boolean {

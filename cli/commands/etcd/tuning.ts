@@ -6,33 +6,39 @@ import { commandHardLimits } from "../../../src/wire/limits.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { err, out } from "../../output/output.ts";
 import { choice, integer, signedInteger } from "../../parser/values.ts";
-import { type EtcdFlags, goDuration, etcdUsageError } from "./flags.ts";
+import { type EtcdFlags, etcdDuration, etcdUsageError } from "./flags.ts";
+import { sizeBytes } from "../../../src/lib/size.ts";
 
 /** Keeps one request well below the memory budget for all incoming requests. */
 const receivedBytesMax = 64 * 1024 * 1024;
 
 export function tuningOf(flags: EtcdFlags): Partial<NodeSettingValues> {
-  const atMost = (name: string, max: number): number | undefined => {
-    const value = flags.get(name, integer(0)) ?? 0;
+  const atMost = (name: string, max: number, parse = integer(0)): number | undefined => {
+    const value = flags.get(name, parse) ?? 0;
     if (value > max) flags.notes.push(`--${name} is lowered from ${value} to the maximum of ${max}`);
     return value === 0 ? undefined : Math.min(value, max);
   };
-  const progressMs = flags.get("watch-progress-notify-interval", goDuration);
+  const progressMs = flags.get("watch-progress-notify-interval", etcdDuration());
   const level = flags.get("log-level", choice("debug", "info", "warn", "error", "panic", "fatal"));
 
   return {
-    heartbeat: flags.get("heartbeat-interval", integer(1, 50_000)) ?? 100,
-    electionTimeout: flags.get("election-timeout", integer(1, 50_000)) ?? 1000,
+    heartbeat: flags.get("heartbeat-interval", timerMs) ?? 100,
+    electionTimeout: flags.get("election-timeout", timerMs) ?? 1000,
     snapshotEntries: atMost("snapshot-count", 1e9),
     etcdMaxRequestBytes: requestBytesOf(flags),
     etcdMaxTxnOps: atMost("max-txn-ops", 32_767),
     etcdMaxLearners: flags.get("max-learners", integer(0)) ?? 1,
     etcdProgressInterval: progressMs === 0 ? undefined : progressMs,
-    etcdTokenTtl: 1000 * (atMost("auth-token-ttl", 365 * 86_400) ?? 300),
+    etcdTokenTtl:
+      1000 * (atMost("auth-token-ttl", 365 * 86_400, (text) => Math.ceil(etcdDuration("s")(text) / 1000)) ?? 300),
     noAutoCompaction: true,
     logLevel: flags.isOn("debug") ? "debug" : level === "panic" || level === "fatal" ? "error" : level,
     logFormat: logFormatOf(flags),
   };
+}
+
+function timerMs(text: string): number {
+  return integer(1, 50_000)(String(etcdDuration("ms")(text)));
 }
 
 /** Undefined if no flag selects one. */
@@ -44,12 +50,12 @@ export function logFormatOf(flags: EtcdFlags): "json" | "text" | undefined {
 
 /** 0 for no quota. */
 export function backendQuotaOf(flags: EtcdFlags): number {
-  return Math.max(0, Number(flags.get("quota-backend-bytes", signedInteger) ?? 0));
+  return Math.max(0, flags.get("quota-backend-bytes", (text) => sizeBytes(text) ?? Number(signedInteger(text))) ?? 0);
 }
 
 /** The node also receives requests that are too large for a log entry, so that it can refuse them with etcd's error. */
 function requestBytesOf(flags: EtcdFlags): number | undefined {
-  const bytes = flags.get("max-request-bytes", integer(0)) ?? 0;
+  const bytes = flags.get("max-request-bytes", (text) => sizeBytes(text) ?? integer(0)(text)) ?? 0;
   const { valueBytesMax } = commandHardLimits;
   if (bytes > valueBytesMax)
     flags.notes.push(`--max-request-bytes is lowered from ${bytes} to the maximum of ${valueBytesMax} for writes`);
@@ -62,7 +68,7 @@ export function retentionOf(flags: EtcdFlags): Retention | null {
     const revisions = flags.get("auto-compaction-retention", integer(0)) ?? 0;
     return revisions === 0 ? null : { revisions };
   }
-  const ms = flags.get("auto-compaction-retention", (text) => goDuration(/^\d+$/.test(text) ? `${text}h` : text)) ?? 0;
+  const ms = flags.get("auto-compaction-retention", etcdDuration("h")) ?? 0;
   return ms === 0 ? null : { ms };
 }
 

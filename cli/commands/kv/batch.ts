@@ -7,7 +7,7 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { libraryClient } from "../../client/library.ts";
 import { lineWords } from "../../input/line_words.ts";
 import { readLines, type Line } from "../../input/line_reader.ts";
-import { jsonLine, out } from "../../output/output.ts";
+import { jsonLine, out, warn } from "../../output/output.ts";
 import { batchOperation, resultJson, type BatchResult } from "../../../src/client/keys/batch_operations.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
@@ -90,7 +90,7 @@ function parseLine({ number, bytes }: Line): Item | Outcome | null {
   const first = bytes.find((byte) => byte !== 0x20 && byte !== 0x09);
   if (first === undefined || first === 0x23) return null;
   try {
-    return { line: number, operation: batchOperation(isJson(bytes) ? jsonOf(bytes) : fieldsOf(bytes)) };
+    return { line: number, operation: batchOperation(isJson(bytes) ? jsonOf(bytes) : fieldsOf(bytes), warn) };
   } catch (error) {
     return {
       line: number,

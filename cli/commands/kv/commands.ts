@@ -3,8 +3,7 @@ import { command, flag, option, optional, optionOr, required } from "../../parse
 import { pathText } from "../../parser/home_path.ts";
 import { keyEncoding } from "../../input/key_encoding.ts";
 import { keyOrPrefix, prefixOption } from "../../parser/key_prefix.ts";
-import { choice, integer, requestIdText, signedInteger, text } from "../../parser/values.ts";
-import { ttlWithUnit } from "../lease/ttl_value.ts";
+import { choice, integer, requestIdText, signedInteger, text, timeToLive } from "../../parser/values.ts";
 import { kvEditCommands } from "./edit_commands.ts";
 import { atOption, revisionNumber } from "./time_options.ts";
 
@@ -39,7 +38,7 @@ const put = command({
   options: {
     ifAbsent: flag("only if the key does not exist, else exit 6"),
     ifRev: option("revision", integer(1), "only if the key was last changed at this revision, else exit 6"),
-    ttl: option("duration", ttlWithUnit, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
+    ttl: option("duration", timeToLive, "delete the key after this time, such as 30s, 12h or 7d: from 1s to 3650d"),
     lease: option("id", integer(1), "attach the key to this lease; exit 5 if it does not exist"),
     requestId,
     keyEncoding,

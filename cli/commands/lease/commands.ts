@@ -1,7 +1,6 @@
 /** `proa lease`: times to live that keys are attached to. */
 import { command, flag, option, required, yesFlag } from "../../parser/command.ts";
-import { integer, requestIdText } from "../../parser/values.ts";
-import { ttlWithUnit } from "./ttl_value.ts";
+import { integer, requestIdText, timeToLive } from "../../parser/values.ts";
 
 const id = required(integer(1), "the id of the lease");
 const requestId = option(
@@ -19,7 +18,7 @@ const grant = command({
     "is revoked. proa lease keepalive resets the time to live (TTL). The leader measures the TTL with its " +
     "monotonic clock, and the countdown continues across leader changes. Expiry can be delayed by any time during " +
     "which no node ran and, after a restart, by half the TTL or 5 minutes, whichever is less.",
-  args: { ttl: required(ttlWithUnit, "the time to live, such as 30s, 12h or 7d: from 1s to 3650d") },
+  args: { ttl: required(timeToLive, "the time to live, such as 30s, 12h or 7d: from 1s to 3650d") },
   options: {
     id: option("id", integer(1), "use this lease id; exit 6 if it is in use", {
       defaultText: "a new id chosen by the cluster",

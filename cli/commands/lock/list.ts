@@ -7,6 +7,7 @@ import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import type { LockEntry, LockState } from "../../../src/client/leases/lock_entries.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 export async function listLocks(name: string | undefined, context: Context): Promise<void> {
   const { output } = context;
@@ -58,16 +59,9 @@ function locksText(locks: readonly LockState[]): string {
 
 function rowOf(name: string, state: string, entry: LockEntry): readonly string[] {
   const { host, user, pid, command, since, lease, value } = entry;
-  const age = since === null ? null : ageText(Date.now() - since);
+  // The clock of another host may be ahead.
+  const age = since === null ? null : durationText(Math.max(0, Date.now() - since), "rounded");
   const short = value !== null && value.length > valueLengthMax ? `${value.slice(0, valueLengthMax)}…` : value;
   const cells = [name, state, host, user, pid, command, age, lease, short];
   return cells.map((cell) => (cell === null ? "–" : escapeText(String(cell))));
-}
-
-/** The clock of another host may be ahead, so the age may be negative. */
-function ageText(ageMs: number): string {
-  const seconds = Math.max(0, Math.floor(ageMs / 1000));
-  if (seconds < 120) return `${seconds}s`;
-  if (seconds < 2 * 3600) return `${Math.floor(seconds / 60)}m`;
-  return seconds < 2 * 86_400 ? `${Math.floor(seconds / 3600)}h` : `${Math.floor(seconds / 86_400)}d`;
 }

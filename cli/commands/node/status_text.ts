@@ -1,6 +1,7 @@
 /** The two text forms of `proa node status`: a summary for a terminal, and every field for a pipe. */
 import type { NodeReport } from "../../../src/api/node_status.ts";
 import { fieldLines, table } from "../../output/table.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 /** One line for each fact that an operator looks for, and on a leader one for each peer. */
 export function statusSummary(status: NodeReport): string {
@@ -15,7 +16,7 @@ export function statusSummary(status: NodeReport): string {
     ["role", `${role} in term ${status.term}${leaderText}`],
     ["ports", self === undefined ? null : `client ${self.service}, peer ${self.replicate}`],
     ["etcd API", status.etcd ?? null],
-    ["process", `pid ${status.pid}, up ${uptimeText(status.uptime_ms)}`],
+    ["process", `pid ${status.pid}, up ${durationText(status.uptime_ms, "rounded")}`],
     ["version", `${status.version}${level === undefined ? "" : `, feature level ${level.agreed} of ${level.known}`}`],
     [
       "data",
@@ -45,14 +46,6 @@ export function statusFields(status: Readonly<Record<string, unknown>>): string 
 }
 
 function peerText({ active, state, lag, rtt_ms: roundTripMs }: NodeReport["peers"][number]): string {
-  const roundTrip = roundTripMs === null ? "" : `, round trip ${roundTripMs.toFixed(1)}ms`;
+  const roundTrip = roundTripMs === null ? "" : `, round trip ${durationText(roundTripMs, "rounded")}`;
   return active ? `${state}, ${lag} entries behind${roundTrip}` : `silent, ${lag} entries behind`;
-}
-
-function uptimeText(millis: number): string {
-  const minutes = Math.floor(millis / 60_000);
-  if (minutes === 0) return `${Math.floor(millis / 1000)}s`;
-  const hours = Math.floor(minutes / 60);
-  if (hours === 0) return `${minutes}m`;
-  return hours < 24 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }

@@ -1,7 +1,6 @@
 /** The implementation of `proa space`. */
 import type { Context } from "../../context.ts";
 import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts";
-import { bytesText } from "../../../src/lib/bytes_text.ts";
 import { fieldLines, table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -9,6 +8,7 @@ import type { MemberReference, Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
 import { adminOf } from "../../client/client.ts";
+import { sizeText } from "../../../src/lib/size.ts";
 
 interface SpaceOptions {
   readonly name: string;
@@ -54,7 +54,7 @@ export async function ls(context: Context): Promise<void> {
         numberOrDash(space.leader),
         votersText(space),
         numberOrDash(space.keys),
-        space.bytes === null ? "–" : bytesText(space.bytes),
+        space.bytes === null ? "–" : sizeText(space.bytes),
         quotaText(space),
       ]),
     ),
@@ -71,7 +71,7 @@ export async function show({ name }: { readonly name: string }, context: Context
       ["voters", `${votersText(space)}${inheritedText}`],
       ["revision", numberOrDash(space.revision)],
       ["keys", numberOrDash(space.keys)],
-      ["size", space.bytes === null ? "–" : bytesText(space.bytes)],
+      ["size", space.bytes === null ? "–" : sizeText(space.bytes)],
       ["quota", quotaText(space)],
     ]);
   });
@@ -114,7 +114,7 @@ function votersText({ voters, wanted_voters: wanted }: Space): string {
 }
 
 function quotaText({ quota_bytes: quota }: Space): string {
-  return quota === null ? "none" : bytesText(quota);
+  return quota === null ? "none" : sizeText(quota);
 }
 
 function numberOrDash(value: number | null): string {

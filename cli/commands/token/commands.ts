@@ -1,8 +1,7 @@
 /** `proa token`: the tokens with which new hosts join a cluster. */
 import { command, option, optionOr, required, yesFlag } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { text } from "../../parser/values.ts";
-import { ttlWithUnit } from "../lease/ttl_value.ts";
+import { text, timeToLive } from "../../parser/values.ts";
 
 const create = command({
   path: ["token", "create"],
@@ -12,12 +11,7 @@ const create = command({
     "Requires a cluster that was created with proa node start --init. For the access tokens of users, see proa auth token.",
   args: {},
   options: {
-    ttl: optionOr(
-      "duration",
-      (value) => (value === "0" ? 0 : ttlWithUnit(value)),
-      "24h",
-      "how long the token is valid; 0 means no expiry",
-    ),
+    ttl: optionOr("duration", timeToLive, "24h", "how long the token is valid; 0 means no expiry"),
     fromFile: option("file", pathText, "register the pre-shared token in this file; - is stdin"),
   },
   examples: [

@@ -2,8 +2,9 @@
 import { addressOfUrl } from "../../../src/lib/member_url.ts";
 import { commandHardLimits } from "../../../src/wire/limits.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
-import { byteSize, duration, integer, list, text } from "../../parser/values.ts";
-import { durationText, optionalSetting, switchOption } from "./setting.ts";
+import { byteSize, duration, integer, list, text, sizeBetween } from "../../parser/values.ts";
+import { optionalSetting, switchOption } from "./setting.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 export const etcdApiSettings = {
   etcdName: optionalSetting({
@@ -41,7 +42,7 @@ export const etcdApiSettings = {
     sample: "1536KiB",
     option: option(
       "size",
-      requestSize,
+      sizeBetween(1, commandHardLimits.valueBytesMax),
       "the size limit of an etcd request that writes, up to 7680KiB (default: 1536KiB)",
     ),
     toml: (bytes) => String(bytes),
@@ -80,14 +81,14 @@ export const etcdApiSettings = {
     shape: { kind: "text" },
     sample: "10m",
     option: option("duration", duration, "how often idle etcd watches receive progress notifications (default: 10m)"),
-    toml: durationText,
+    toml: (ms) => durationText(ms),
   }),
   etcdTokenTtl: optionalSetting({
     key: "etcd_token_ttl",
     shape: { kind: "text" },
     sample: "1h",
     option: option("duration", duration, "how long an etcd token stays valid after its last use (default: 1h)"),
-    toml: durationText,
+    toml: (ms) => durationText(ms),
   }),
   noAutoCompaction: optionalSetting({
     key: "no_auto_compaction",
@@ -101,10 +102,4 @@ export const etcdApiSettings = {
 function memberUrl(value: string): string {
   if (addressOfUrl(value) === null) throw new InvalidValueError("expected a URL such as https://10.0.0.1:2379");
   return value;
-}
-
-function requestSize(value: string): number {
-  const bytes = byteSize(value);
-  if (bytes > commandHardLimits.valueBytesMax) throw new InvalidValueError("expected at most 7680KiB");
-  return bytes;
 }

@@ -1,7 +1,7 @@
 /** Node settings: the peer transport and TLS. */
 import { option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { choice, integer } from "../../parser/values.ts";
+import { choice, sizeBetween } from "../../parser/values.ts";
 import { setting, optionalSetting } from "./setting.ts";
 
 const transportKinds = ["tcp", "udp"] as const;
@@ -28,7 +28,7 @@ export const networkSettings = {
     sample: 1200,
     option: option(
       "bytes",
-      integer(mtuMin, mtuMax),
+      sizeBetween(mtuMin, mtuMax),
       "the largest datagram that --transport udp sends; 16384 to a peer on the same machine and 1200 to others unless given",
     ),
     toml: (value) => value,

@@ -2,10 +2,11 @@
 import { defaultPeerPort, formatHostPort, parseServers, withDefaultPort } from "../../../src/api/server_list.ts";
 import { InvalidValueError, option } from "../../parser/command.ts";
 import { pathText } from "../../parser/home_path.ts";
-import { endpoint, list, timeToLive } from "../../parser/values.ts";
-import { durationText, optionalSetting, switchOption } from "./setting.ts";
+import { endpoint, list, durationBetween } from "../../parser/values.ts";
+import { optionalSetting, switchOption } from "./setting.ts";
 import type { Addresses } from "../../../src/server/settings.ts";
 import { isWildcard } from "../../../src/lib/hosts.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 export const provisioningSettings = {
   init: optionalSetting({
@@ -57,10 +58,10 @@ export const provisioningSettings = {
     sample: "365d",
     option: option(
       "duration",
-      lifetime,
+      durationBetween(5000, 3650 * 86_400_000),
       "the lifetime of that certificate, 365d unless given; it is renewed after half of this time",
     ),
-    toml: durationText,
+    toml: (ms) => durationText(ms),
   }),
   insecure: optionalSetting({
     key: "insecure",
@@ -89,10 +90,4 @@ function hostName(value: string): string {
     .replace(/^\[|\]$/g, "");
   if (/^(\*\.)?[\w.-]{1,253}$/.test(name) || URL.canParse(`http://[${name}]`)) return name;
   throw new InvalidValueError("expected host names or IP addresses without ports");
-}
-
-function lifetime(value: string): number {
-  const millis = timeToLive(value);
-  if (millis >= 5000 && millis <= 3650 * 86_400_000) return millis;
-  throw new InvalidValueError("expected a duration from 5s to 3650d");
 }

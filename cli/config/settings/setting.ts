@@ -45,7 +45,3 @@ export function switchOption(description: string): OptionSpec<boolean | undefine
   };
   return { ...flag(description), read };
 }
-
-export function durationText(millis: number): string {
-  return `${millis}ms`;
-}

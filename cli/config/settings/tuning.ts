@@ -1,7 +1,8 @@
 /** Node settings: timeouts, snapshots and memory. */
 import { option } from "../../parser/command.ts";
 import { byteSize, choice, duration, integer } from "../../parser/values.ts";
-import { optionalSetting, setting, durationText } from "./setting.ts";
+import { optionalSetting, setting } from "./setting.ts";
+import { durationText } from "../../../src/lib/duration.ts";
 
 const memoryModes = ["normal", "small"] as const;
 
@@ -13,14 +14,14 @@ export const tuningSettings = {
     option: option("duration", duration, "how long a follower waits for its leader before it starts an election", {
       defaultText: "1s",
     }),
-    toml: durationText,
+    toml: (ms) => durationText(ms),
   }),
   heartbeat: setting({
     key: "timing.heartbeat",
     shape: { kind: "text" },
     sample: "80ms",
     option: option("duration", duration, "how often a leader sends heartbeats", { defaultText: "80ms" }),
-    toml: durationText,
+    toml: (ms) => durationText(ms),
   }),
   snapshotEntries: setting({
     key: "snapshots.entries",

@@ -1,5 +1,5 @@
 /** The operations of `kv batch` and `POST /v1/batch`: one JSON object each, and one for the result of each. */
-import { durationMs } from "../../lib/duration.ts";
+import { durationMs, type Warn } from "../../lib/duration.ts";
 import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
@@ -28,14 +28,14 @@ export function resultJson(result: BatchResult): Readonly<Record<string, unknown
 const latest = { consistency: "linearizable", revision: null } as const;
 
 /** Parses one operation. Throws INVALID_REQUEST or TOO_LARGE if every node would reject it. */
-export function batchOperation(value: unknown): Operation<BatchResult> {
+export function batchOperation(value: unknown, warn?: Warn): Operation<BatchResult> {
   if (!isRecord(value)) throw invalid("an operation must be an object");
   const { op } = value;
   const known = typeof op === "string" && Object.hasOwn(fieldsOfBatchOp, op) ? fieldsOfBatchOp[op] : undefined;
   if (known === undefined) throw invalid(`op is ${JSON.stringify(op)}, not put, get or del`);
   const unknown = Object.keys(value).find((name) => name !== "op" && !known.includes(name));
   if (unknown !== undefined) throw invalid(`${String(op)} has no field ${JSON.stringify(unknown)}`);
-  if (op === "put") return putOf(value);
+  if (op === "put") return putOf(value, warn);
   if (op === "get") return mapResult(getOperation(requiredBytes(value, "key"), latest), foundResult);
   return deletionOf(value);
 }
@@ -43,12 +43,12 @@ export function batchOperation(value: unknown): Operation<BatchResult> {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The put that `fields` describe, without `op`. Throws INVALID_REQUEST. */
-export function putCommandOf(fields: Fields): PutCommand {
+export function putCommandOf(fields: Fields, warn?: Warn): PutCommand {
   const { if_absent: ifAbsent } = fields;
   if (ifAbsent !== undefined && typeof ifAbsent !== "boolean") throw invalid("if_absent is neither true nor false");
   const revision = revisionField(fields);
   if (ifAbsent === true && revision !== null) throw invalid("if_absent and if_rev are mutually exclusive");
-  const [lease, ttlMs] = [leaseField(fields), ttlField(fields)];
+  const [lease, ttlMs] = [leaseField(fields), ttlField(fields, warn)];
   if (lease !== null && ttlMs !== null) throw invalid("lease and ttl are mutually exclusive");
   return {
     key: requiredBytes(fields, "key"),
@@ -59,8 +59,8 @@ export function putCommandOf(fields: Fields): PutCommand {
   };
 }
 
-function putOf(fields: Fields): Operation<BatchResult> {
-  const command = putCommandOf(fields);
+function putOf(fields: Fields, warn?: Warn): Operation<BatchResult> {
+  const command = putCommandOf(fields, warn);
   return mapResult(
     putOperation(command),
     conditionalResult("put", (result) => {
@@ -77,9 +77,9 @@ export function leaseField({ lease }: Fields): number | null {
   throw invalid(`lease is ${JSON.stringify(lease)}, not the id of a lease`);
 }
 
-function ttlField({ ttl }: Fields): number | null {
+function ttlField({ ttl }: Fields, warn?: Warn): number | null {
   if (ttl === undefined) return null;
-  const ttlMs = typeof ttl === "string" ? durationMs(ttl) : null;
+  const ttlMs = typeof ttl === "string" ? durationMs(ttl, warn) : null;
   if (ttlMs !== null) return ttlMs;
   throw invalid(`ttl is ${JSON.stringify(ttl)}, not a duration such as 30s or 5m`);
 }

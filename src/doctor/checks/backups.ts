@@ -2,13 +2,14 @@
 import type { Examination } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
+import { durationText } from "../../lib/duration.ts";
 
 export function backupFindings({ backup, isManaged }: Examination): readonly Finding[] {
   if (!backup) return [];
   const { state, last, error, to } = backup;
   const { recipients = [], warning = null } = backup as Partial<typeof backup>; // older nodes omit them
-  const minutes = Math.floor((backup.age_ms ?? 0) / 60_000);
-  const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${minutes} minutes old`;
+  const span = durationText(backup.age_ms ?? 0, "words");
+  const age = last === null ? "no verified backup is recorded" : `the last verified backup is ${span} old`;
   const setAgain = `proa cluster set ${quoteWord(`backup_to=${to ?? ""}`)}`;
   const findings: Finding[] = [];
   const add = (message: string, command = "proa backup status"): void => {

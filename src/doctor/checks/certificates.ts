@@ -2,7 +2,7 @@
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding, type Severity } from "../finding.ts";
 import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
-import { formatInstant } from "../../net/tls/instant.ts";
+import { formatInstant } from "../../lib/moment.ts";
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */

@@ -1,6 +1,7 @@
 /** Clock skew. It does not affect consensus, but logs, certificates and tokens depend on the time of day. */
 import type { Examination } from "../examination.ts";
 import { nodesText, type Finding } from "../finding.ts";
+import { durationText } from "../../lib/duration.ts";
 
 /** Far more than the skew between synchronised clocks. Milliseconds. */
 const skewMsMin = 1000;
@@ -27,8 +28,7 @@ export function clockFindings({ machines, here }: Examination): readonly Finding
     const nodes = group.flatMap(({ id }) => id ?? []);
     const skewMs = (group[0]?.aheadMs ?? 0) - medianMs;
     const subject = nodes.length === 0 ? "this machine" : nodesText(nodes);
-    const seconds = Math.round(Math.abs(skewMs) / 100) / 10;
-    const message = `the clock of ${subject} is ${seconds} s ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates, tokens and reads by time may be rejected`;
+    const message = `the clock of ${subject} is ${durationText(Math.abs(skewMs), "rounded")} ${skewMs > 0 ? "ahead of" : "behind"} the others: log timestamps are wrong, and certificates, tokens and reads by time may be rejected`;
     const isLocal = nodes.length === 0 || group.every(({ machine }) => machine !== null && machine === here);
     return { severity: "warning", check: "clocks", nodes, here: isLocal, message, command: "timedatectl set-ntp true" };
   });

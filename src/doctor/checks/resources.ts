@@ -1,9 +1,9 @@
 /** Slow disks, low disk space, and too few file descriptors. */
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
-import { bytesText } from "../../lib/bytes_text.ts";
 import { nodesText, type Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
+import { sizeText } from "../../lib/size.ts";
 
 /** A node needs twice its data plus this much, for a second snapshot and for log growth meanwhile. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;
@@ -73,7 +73,7 @@ function isFull([, { disk }]: NodeMachine): boolean {
 
 function fullDiskFinding(_examination: Examination, { nodes, here, machine, text }: MachineGroup): Finding {
   const { available_bytes: availableBytes = 0, size_bytes: sizeBytes = 0 } = machine.disk ?? {};
-  const message = `the disk of ${text} has ${bytesText(availableBytes)} of ${bytesText(sizeBytes)} free: writes are rejected when it is nearly full`;
+  const message = `the disk of ${text} has ${sizeText(availableBytes)} of ${sizeText(sizeBytes)} free: writes are rejected when it is nearly full`;
   const directory = quoteLine([machine.start?.directory ?? "DIRECTORY"]);
   const command = `du -xh --max-depth=3 "$(stat -c %m ${directory})" | sort -h | tail`;
   return { severity: "warning", check: "space", nodes, here, message, command };

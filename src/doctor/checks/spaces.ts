@@ -1,8 +1,8 @@
 /** Spaces that have no leader or are close to their quota. */
-import { bytesText } from "../../lib/bytes_text.ts";
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
 import { unavailableText } from "../../api/cluster_health.ts";
+import { sizeText } from "../../lib/size.ts";
 
 const common = { nodes: [], here: false } as const;
 
@@ -33,7 +33,7 @@ function unavailableFinding(names: readonly string[]): readonly Finding[] {
 function quotaFinding({ name, bytes, quota_bytes: quota }: SpaceReport): Finding {
   const [size, limit] = [bytes ?? 0, quota ?? 0];
   const share = Math.floor((100 * size) / limit);
-  const message = `the space ${name} uses ${share}% of its quota of ${bytesText(limit)}: puts are rejected when it is full`;
+  const message = `the space ${name} uses ${share}% of its quota of ${sizeText(limit)}: puts are rejected when it is full`;
   return {
     ...common,
     check: "quota",

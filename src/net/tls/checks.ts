@@ -4,7 +4,7 @@ import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { certificateDetails, parseCertificate, parseKey, type Usage } from "./inspect.ts";
 import { splitPem, tlsError } from "./pem.ts";
-import { formatInstant } from "./instant.ts";
+import { formatInstant } from "../../lib/moment.ts";
 
 /** Throws TLS_FAILED for the first problem that prevents using the files at `paths` for `usages`. */
 export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages: readonly Usage[]): void {

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
-import { formatInstant } from "./instant.ts";
 import { namesIn } from "./names.ts";
+import { formatInstant } from "../../lib/moment.ts";
 
 /** Bounds the signatures that are checked for one connection. Certificates. */
 const chainLengthMax = 10;

@@ -7,9 +7,9 @@ import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
 import { certificateDetails, parseCertificate } from "./inspect.ts";
 import { isMemberName } from "./member_certificate.ts";
-import { formatInstant } from "./instant.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
+import { formatInstant } from "../../lib/moment.ts";
 
 /** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(

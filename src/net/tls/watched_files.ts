@@ -6,7 +6,7 @@ import { checkMaterial } from "./checks.ts";
 import type { ClientMaterial, TlsCredentials, TlsPaths } from "./credentials.ts";
 import { readMaterial, fingerprintFiles } from "./files.ts";
 import { certificateDetails, parseCertificate, type Usage } from "./inspect.ts";
-import { formatInstant } from "./instant.ts";
+import { formatInstant } from "../../lib/moment.ts";
 
 /** The minimum time between checks for changed files, because connections can arrive by the thousand. Milliseconds. */
 const checkIntervalMs = 500;

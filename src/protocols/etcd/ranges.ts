@@ -18,6 +18,7 @@ import { type KeyValue, type RangeRequest, type RangeResponse, sortOrders, sortT
 import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
+import { sizeText } from "../../lib/size.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 export const keyOverheadBytes = 32;
@@ -264,6 +265,6 @@ export class ResponseBudget {
 }
 
 export function tooLarge(bytesMax: number): EtcdError {
-  const reason = `the response would exceed ${Math.round(bytesMax / 1024 / 1024)} MiB: set a limit and read the range in pages`;
+  const reason = `the response would exceed ${sizeText(bytesMax)}: set a limit and read the range in pages`;
   return new EtcdError(grpcCodes.resourceExhausted, `etcdserver: ${reason}`);
 }

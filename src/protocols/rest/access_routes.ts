@@ -20,6 +20,7 @@ import { authorize, awaitApplied, afterChange } from "../../service/call.ts";
 import { rootRole } from "../../auth/policy_state.ts";
 import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
+import { warnAbout } from "./request/responses.ts";
 
 export const accessHandlers = jsonHandlers({
   /** Any client learns whether authentication is enabled. Users also get their own details. */
@@ -33,7 +34,7 @@ export const accessHandlers = jsonHandlers({
     return { enabled };
   },
   async "POST /v1/auth/token"(exchange, { body: { user: name, password, ttl } }) {
-    const ttlMs = ttl === undefined ? tokenTtlMs.usual : (durationMs(ttl) ?? 0);
+    const ttlMs = ttl === undefined ? tokenTtlMs.usual : (durationMs(ttl, warnAbout(exchange)) ?? 0);
     if (!(ttlMs >= tokenTtlMs.min && ttlMs <= tokenTtlMs.max))
       throw invalidRequest(
         "sign in",

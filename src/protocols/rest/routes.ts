@@ -28,7 +28,7 @@ import {
   type RouteMethod,
   timeoutOf,
 } from "./request/exchange.ts";
-import { emptyResponse, errorResponse, jsonResponse, viewHeaders } from "./request/responses.ts";
+import { emptyResponse, errorResponse, jsonResponse, viewHeaders, withWarning } from "./request/responses.ts";
 import { parseQuery } from "./request/target.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
@@ -131,7 +131,7 @@ export async function serveRoute(exchange: Exchange, route: Route | undefined): 
     const isRemote = routeMethod.needsReplica === true && !context.node.hosts(context.group);
     return isRemote
       ? relayToHost(exchange)
-      : routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs));
+      : withWarning(request, await routeMethod.handler(needs === "keys" ? exchange : withRequirement(exchange, needs)));
   }
   return errorResponse(context, methodNotAllowed(route, request.method, allow), { status: 405, headers: { allow } });
 }

@@ -16,6 +16,7 @@ import { parseCertificate } from "../../net/tls/inspect.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../net/tls/member_certificate.ts";
 import { fetchOnce } from "../../runtime/fetch_once.ts";
 import type { Json } from "../../api/types.ts";
+import { durationText } from "../../lib/duration.ts";
 
 export type Discovery =
   /** A member of a cluster whose CA the token confirms. */
@@ -84,7 +85,7 @@ function verify(endpoint: string, offer: Json<"joinOffer">, token: JoinToken): D
     return rejected(`${endpoint} does not know this join token: it is wrong, revoked or for another cluster`, hint);
   const skewMs = Date.now() - offer.time_ms;
   if (Math.abs(skewMs) > clockSkewMsMax) {
-    const difference = `${Math.round(Math.abs(skewMs) / 60_000)} minutes ${skewMs > 0 ? "ahead of" : "behind"}`;
+    const difference = `${durationText(Math.abs(skewMs), "words")} ${skewMs > 0 ? "ahead of" : "behind"}`;
     return { kind: "unavailable", reason: `the clock of this host is ${difference} the cluster's clock` };
   }
   return { kind: "cluster", offer: { ...offer, ca } };

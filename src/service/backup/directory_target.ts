@@ -6,6 +6,7 @@ import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
 import { hasCode, isError } from "../../lib/system_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { fileSystemSize } from "../../lib/file_system_size.ts";
+import { sizeText } from "../../lib/size.ts";
 
 const temporarySuffix = ".tmp";
 /** The free space is measured again after this much was written. */
@@ -84,7 +85,7 @@ export class DirectoryTarget implements BackupTarget {
         const reserveBytes = dataDisk.reserveBytes();
         allowedBytes = Math.max(chunk.length, measureBytes);
         if (available - allowedBytes < reserveBytes) {
-          const reason = `it is on the disk of the data, where the node needs ${Math.ceil(reserveBytes / 2 ** 20)} MiB free`;
+          const reason = `it is on the disk of the data, where the node needs ${sizeText(reserveBytes)} free`;
           throw new ProaError(
             "DISK_FAILED",
             `No room in ${this.directory}: ${reason}. Keep fewer backups, or use another disk`,

@@ -117,7 +117,7 @@ function scheduleAfter(
   return {
     ...base,
     keepsUpTo: others.backup_keep === undefined ? keepsUpTo : null,
-    intervalMs: durationMs(others.backup_interval ?? "") ?? base.intervalMs,
+    intervalMs: durationMs(others.backup_interval ?? "", () => undefined) ?? base.intervalMs,
     keep: others.backup_keep ?? base.keep,
     keepDaily: others.backup_keep_daily ?? base.keepDaily,
     keepWeekly: others.backup_keep_weekly ?? base.keepWeekly,

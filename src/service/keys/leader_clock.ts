@@ -5,6 +5,7 @@ import type { Consistency } from "../../store/groups/mod.ts";
 import { clockSkewSecondsMax } from "../../wire/mod.ts";
 import { type Call, newestRevision, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
+import { durationText } from "../../lib/duration.ts";
 
 /** A wall clock, as its distance from the monotonic clock of this node. */
 interface Reading {
@@ -45,10 +46,10 @@ export async function leaderClockAheadMs(call: Call, consistency: Consistency): 
   });
   const [skew] = (await Promise.race([agreement.promise, Promise.all(comparisons)])).flat();
   if (skew === undefined) return aheadMs;
-  const seconds = Math.round(Math.abs(skew) / 1000);
+  const difference = durationText(1000 * Math.round(Math.abs(skew) / 1000), "rounded");
   throw new ProaError(
     "TIME_UNKNOWN",
-    `Cannot read by time: the clocks of the leader, node ${leader}, and of the other reachable nodes differ by ${seconds} s`,
+    `Cannot read by time: the clocks of the leader, node ${leader}, and of the other reachable nodes differ by ${difference}`,
     { hint: "select a revision instead, and correct the clock that proa doctor names" },
   );
 }

@@ -61,7 +61,7 @@ export function Charts(): JSX.Element {
         unit={load === null ? "no data" : slow === null ? "no puts" : `p99 ${duration(slow)}`}
         series={[({ median }) => median, ({ slow: worst }) => worst]}
         topMin={1}
-        format={(ms) => duration(ms).replace(".0", "")}
+        format={duration}
       />
     </div>
   );

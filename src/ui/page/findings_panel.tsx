@@ -2,11 +2,12 @@
 import type { JSX } from "preact";
 import type { Json } from "../../api/types.ts";
 import type { Severity } from "../../doctor/finding.ts";
-import { formatRelativeTime } from "../../net/tls/instant.ts";
 import { CommandLine } from "./command_line.tsx";
 import { type Diagnosis, diagnosis } from "./diagnosis.ts";
 import { disconnectedSince } from "./state.ts";
 import * as texts from "./texts.ts";
+import { relativeTimeText } from "../../lib/duration.ts";
+import { sizeText } from "../../lib/size.ts";
 
 const classes: Readonly<Record<Severity, string>> = { critical: "error", warning: "warning", advice: "dim" };
 
@@ -75,7 +76,7 @@ function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
 
 function LastBackup({ backup: { state, last, age_ms, to } }: { readonly backup: Json<"backupStatus"> }): JSX.Element {
   const isTroubled = state === "failing" || state === "overdue" || state === "paused";
-  const age = last && formatRelativeTime(-Math.max(1, age_ms ?? Date.now() - Date.parse(last.at)));
+  const age = last && relativeTimeText(-Math.max(1, age_ms ?? Date.now() - Date.parse(last.at)));
   return (
     <div>
       <dt>Last backup</dt>
@@ -88,7 +89,7 @@ function LastBackup({ backup: { state, last, age_ms, to } }: { readonly backup: 
         {state === "off" ? (
           <CommandLine text="proa cluster set backup_to=DIRECTORY" />
         ) : (
-          `${last === null ? "" : `${texts.bytes(last.bytes)} in `}${to ?? ""}`
+          `${last === null ? "" : `${sizeText(last.bytes)} in `}${to ?? ""}`
         )}
       </dd>
     </div>
@@ -100,7 +101,7 @@ function Expiry({ title, until }: { readonly title: string; readonly until: numb
     <div>
       <dt>{title}</dt>
       <dd>
-        {until < Date.now() ? "expired" : "expires"} {formatRelativeTime(until - Date.now())}
+        {until < Date.now() ? "expired" : "expires"} {relativeTimeText(until - Date.now())}
       </dd>
       <dd class="small dim">{texts.dateTime(until)}</dd>
     </div>

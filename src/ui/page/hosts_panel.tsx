@@ -2,13 +2,14 @@
 import type { JSX } from "preact";
 import type { MachineReport } from "../../doctor/examination.ts";
 import { isAddress, isLoopbackName, parseHost } from "../../lib/hosts.ts";
-import { formatRelativeTime } from "../../net/tls/instant.ts";
 import { type ClusterView, type NodeView, viewOf } from "./cluster_view.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { defaultSpace } from "./location.ts";
 import { AddButton, MemberActions, MemberChange } from "./member_changes.tsx";
 import { Badge } from "./node_table.tsx";
 import * as texts from "./texts.ts";
+import { relativeTimeText } from "../../lib/duration.ts";
+import { sizeText } from "../../lib/size.ts";
 
 /** The last name that each node's host has reported, so that a node keeps its name while it is down. */
 const reportedHosts = new Map<number, string>();
@@ -119,7 +120,7 @@ function Resources({ id, machine }: { readonly id: number; readonly machine: Mac
           missing("not reported")
         ) : (
           <Gauge
-            text={`${texts.bytes(disk.available_bytes)} free`}
+            text={`${sizeText(disk.available_bytes)} free`}
             total={disk.size_bytes}
             used={disk.size_bytes - disk.available_bytes}
           />
@@ -129,7 +130,7 @@ function Resources({ id, machine }: { readonly id: number; readonly machine: Mac
         {memory === null ? (
           missing("not reported")
         ) : (
-          <Gauge text={texts.bytes(memory.resident_bytes)} total={memory.limit_bytes} used={memory.resident_bytes} />
+          <Gauge text={sizeText(memory.resident_bytes)} total={memory.limit_bytes} used={memory.resident_bytes} />
         )}
       </td>
       <td data-label="certificate" class={classOf("certificates")}>
@@ -144,7 +145,7 @@ function Gauge(props: { readonly text: string; readonly used: number; readonly t
   if (total === null) return <>{text}</>;
   return (
     <>
-      {text} <span class="dim">of {texts.bytes(total)}</span>
+      {text} <span class="dim">of {sizeText(total)}</span>
       <span class="gauge" aria-hidden="true">
         <i style={{ width: `${Math.min(100, (100 * used) / total)}%` }} />
       </span>
@@ -155,7 +156,7 @@ function Gauge(props: { readonly text: string; readonly used: number; readonly t
 function Expiry({ until }: { readonly until: number }): JSX.Element {
   return (
     <span title={texts.dateTime(until)}>
-      {until < Date.now() ? "expired" : "expires"} {formatRelativeTime(until - Date.now())}
+      {until < Date.now() ? "expired" : "expires"} {relativeTimeText(until - Date.now())}
     </span>
   );
 }

@@ -10,7 +10,8 @@ import { history, isConditional, loadHistory, mode, readError, writeError } from
 import { leaseExpiries, refresh, rows } from "./key_state.ts";
 import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
-import { bytes as sizeText, duration, integer, moment } from "./texts.ts";
+import { duration, integer, moment } from "./texts.ts";
+import { sizeText } from "../../lib/size.ts";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
@@ -205,7 +206,7 @@ function leaseText(lease: number): string {
   if (lease === 0) return "none";
   const end = leaseExpiries.value.get(lease);
   if (end === undefined || end <= Date.now()) return `lease ${lease}`;
-  return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000)).replace(".0", "")} unless renewed`;
+  return `expires in ${duration(Math.max(0, Math.ceil((end - Date.now()) / 1000) * 1000))} unless renewed`;
 }
 
 function History({ name }: { readonly name: Bytes }): JSX.Element | null {

@@ -7,7 +7,7 @@ import { limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
 import { pastTime, space } from "./location.ts";
 import { isBusy, latest } from "./state.ts";
-import { bytes as sizeText } from "./texts.ts";
+import { sizeText } from "../../lib/size.ts";
 
 export type Row =
   | { readonly kind: "key"; readonly depth: number; readonly key: Bytes; readonly item: KeyItem }

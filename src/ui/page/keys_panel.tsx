@@ -231,7 +231,9 @@ function RowLine({
       </span>
       <span class="mono dim">{preview?.revision === row.item.mod_revision ? preview.text : "…"}</span>
       <span class="num revision">{integer(row.item.mod_revision)}</span>
-      <span class="lease small">{isNew ? <b>{Math.floor(ago / 1000)} s ago</b> : leaseText(row.item.lease, now)}</span>
+      <span class="lease small">
+        {isNew ? <b>{duration(1000 * Math.floor(ago / 1000))} ago</b> : leaseText(row.item.lease, now)}
+      </span>
     </div>
   );
 }
@@ -247,5 +249,5 @@ function leaseText(lease: number | undefined, now: number): string {
   const end = keys.leaseExpiries.value.get(lease);
   return end === undefined || end - now < 1000
     ? "leased"
-    : `${duration(Math.max(0, Math.round((end - now) / 1000) * 1000)).replace(".0", "")} left`;
+    : `${duration(Math.max(0, Math.round((end - now) / 1000) * 1000))} left`;
 }

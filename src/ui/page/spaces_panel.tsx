@@ -6,7 +6,8 @@ import { CommandLine } from "./command_line.tsx";
 import { defaultSpace, enterSpace, space } from "./location.ts";
 import { spaces, withoutStatus } from "./spaces.ts";
 import { disconnectedSince, spaceError } from "./state.ts";
-import { bytes, integer, plural } from "./texts.ts";
+import { integer, plural } from "./texts.ts";
+import { sizeText } from "../../lib/size.ts";
 
 /** The maximum number of rows in the table. */
 const shownMax = 100;
@@ -100,10 +101,10 @@ function Row({ entry }: { readonly entry: Space }): JSX.Element {
       </td>
       <Cell label="leader" value={leader === null ? "–" : `Node ${leader}`} />
       <Cell label="keys" value={integer(keys)} />
-      <Cell label="size" value={size === null ? "–" : bytes(size)} />
+      <Cell label="size" value={size === null ? "–" : sizeText(size)} />
       <Cell
         label="quota"
-        value={quota === null ? "none" : `${bytes(quota)}, ${Math.floor(usage * 100)} % used`}
+        value={quota === null ? "none" : `${sizeText(quota)}, ${Math.floor(usage * 100)} % used`}
         isWarning={usage >= quotaWarningRatio}
       />
     </tr>

@@ -1,6 +1,7 @@
 /** Formats numbers, times and lists for the dashboard. */
 import { occurrencesOf, timeText, zonedTimeText } from "../../lib/moment.ts";
 import { runtimeZone } from "../../lib/time_zone.ts";
+import { durationText } from "../../lib/duration.ts";
 
 const integerFormat = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const compactFormat = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
@@ -15,15 +16,9 @@ export function compact(value: number): string {
   return compactFormat.format(value);
 }
 
-/** `0.6 ms`, `38 ms`, `2.4 s`, `2 min 14 s`, `3 h 5 min`. */
+/** A measured duration. */
 export function duration(ms: number): string {
-  if (ms < 10) return `${ms.toFixed(1)} ms`;
-  if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${(ms / 1000).toFixed(1)} s`;
-  const seconds = Math.floor(ms / 1000);
-  if (seconds < 3600) return `${Math.floor(seconds / 60)} min ${seconds % 60} s`;
-  if (seconds < 86_400) return `${Math.floor(seconds / 3600)} h ${Math.floor(seconds / 60) % 60} min`;
-  return `${Math.floor(seconds / 86_400)} d ${Math.floor(seconds / 3600) % 24} h`;
+  return durationText(ms, "rounded");
 }
 
 /** `14:03:04.219`, by the clock of the browser. */
@@ -61,14 +56,6 @@ export function plural(value: number, word: string): string {
 /** ` --space NAME` for a command; empty for the space `default`. */
 export function spaceFlag(name: string): string {
   return name === "default" ? "" : ` --space ${name}`;
-}
-
-/** `812 bytes`, `1.2 KiB`, `10 MiB`. */
-export function bytes(size: number): string {
-  if (size < 1024) return plural(size, "byte");
-  const power = Math.min(4, Math.floor(Math.log2(size) / 10));
-  const [value, unit] = [size / 1024 ** power, ["KiB", "MiB", "GiB", "TiB"][power - 1] ?? ""];
-  return `${value.toFixed(value < 10 ? 1 : 0)} ${unit}`;
 }
 
 /** `2026-12-27 14:03:04`, in the time zone of the browser. A time that occurs twice in that zone has its offset. */

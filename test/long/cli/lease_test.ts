@@ -15,6 +15,28 @@ function withNode(use: (run: Proa) => Promise<void>): Promise<void> {
   });
 }
 
+test("6M means six minutes at every entry point that accepted it, with a warning", () =>
+  withSingleNode(async ({ endpoint }) => {
+    const warning = "6M is read as minutes, not months: write 6m, or 30d for a month";
+    const env = { PROA_ENDPOINTS: endpoint };
+    const batch = '{"op":"put","key":"a","value":"1","ttl":"6M"}';
+    const runs = await Promise.all([
+      proa(["put", "a", "1", "--ttl", "6M", "--quiet"], { env }),
+      proa(["lease", "grant", "6M"], { env }),
+      proa(["lease", "ls"], { env: { ...env, PROA_TIMEOUT: "6M" } }),
+      proa(["kv", "batch"], { env, stdin: `${batch}\n${batch}\n` }),
+    ]);
+    for (const run of runs) expect(run).toMatchObject({ status: 0, stderr: `proa: warning: ${warning}\n` });
+    const responses = await Promise.all([
+      fetch(`http://${endpoint}/v1/kv/b?ttl=6M`, { method: "PUT", body: "1" }),
+      fetch(`http://${endpoint}/v1/leases`, { method: "POST", body: '{"ttl":"6M"}' }),
+      fetch(`http://${endpoint}/v1/batch`, { method: "POST", body: `{"ops":[${batch}]}` }),
+    ]);
+    for (const { headers } of responses) expect(headers.get("warning")).toBe(`299 proa "${warning}"`);
+    const { leases } = JSON.parse((await proa(["lease", "ls", "--json"], { env })).stdout);
+    expect(leases.map((lease: { ttl_ms: number }) => lease.ttl_ms)).toEqual(Array(4).fill(360_000));
+  }));
+
 test(
   "a lease is granted, renewed, shown, listed and revoked",
   () =>
@@ -52,7 +74,7 @@ test(
       for (const [args, status, text] of [
         [["lease", "grant", "1m", "--id", "7"], 6, "a lease with this id exists"],
         [["lease", "grant", "10ms"], 2, "not a whole number from 1 second to 10 years"],
-        [["lease", "grant", "long"], 2, "expected a duration such as 30s, 5m, 12h or 7d"],
+        [["lease", "grant", "long"], 2, "expected a duration such as 150ms, 30s, 1h30m or 7d"],
         [["lease", "revoke", "9"], 5, "there is no lease 9"],
         [["lease", "keepalive", "9"], 5, "there is no lease 9"],
         [["kv", "put", "a", "v", "--lease", "9"], 5, "there is no lease 9"],

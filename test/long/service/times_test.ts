@@ -210,6 +210,6 @@ test("a follower with a wrong clock uses the leader's, and a leader with a wrong
     const at = await writeBoth();
     for (const host of world.hosts)
       expect(await failure(get(host, `at=${at}`))).toMatch(
-        `node ${leader.id}, and of the other reachable nodes differ by 20 s`,
+        `node ${leader.id}, and of the other reachable nodes differ by 20s`,
       );
   }));

@@ -1,6 +1,5 @@
 /** `GET` and `PATCH /v1/settings`: the cluster-wide settings (docs/reference/http.md). */
 import { ByteWriter } from "../../../lib/byte_writer.ts";
-import { spanMs } from "../../../lib/moment.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import {
@@ -16,6 +15,7 @@ import type { Handler } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 import { afterChange } from "../../../service/call.ts";
+import { durationMs } from "../../../lib/duration.ts";
 
 const invalid = invalidRequestTo(
   "change settings",
@@ -61,7 +61,7 @@ function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> 
 
 function ageSecondsOf(value: unknown): number {
   const text = String(value).trim().toLowerCase();
-  const ageMs = ["none", "off", "0"].includes(text) ? 0 : typeof value === "string" ? spanMs(value.trim()) : null;
+  const ageMs = ["none", "off", "0"].includes(text) ? 0 : typeof value === "string" ? durationMs(value.trim()) : null;
   if (ageMs !== null && ageMs <= 1000 * settingBounds.history_age.max) return Math.ceil(ageMs / 1000);
   throw invalidRequest(
     "change settings",

@@ -9,7 +9,7 @@ import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
 import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/slices.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { viewHeaders } from "../request/responses.ts";
+import { viewHeaders, warnAbout } from "../request/responses.ts";
 import { parseQuery } from "../request/target.ts";
 import { receiveOperations, largeJsonResponse } from "./large_json.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
@@ -24,7 +24,7 @@ const invalid = invalidRequestTo(
 export const postBatch: Handler = async (exchange) => {
   const { limits } = exchange.context;
   parseQuery(exchange.target.query, []);
-  const operations = await operationsOf(await receiveOperations(exchange, "run the batch"), limits.queriesMax);
+  const operations = await operationsOf(await receiveOperations(exchange, "run the batch"), exchange);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
   const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);
@@ -44,7 +44,8 @@ interface Item {
 }
 
 /** Parses all operations before any runs, so that an invalid request has no effect. */
-async function operationsOf(value: unknown, operationsMax: number): Promise<readonly Item[]> {
+async function operationsOf(value: unknown, exchange: Exchange): Promise<readonly Item[]> {
+  const [operationsMax, warn] = [exchange.context.limits.queriesMax, warnAbout(exchange)];
   const operations = isRecord(value) ? value["ops"] : undefined;
   if (!isRecord(value) || !Array.isArray(operations) || Object.keys(value).length !== 1) {
     throw invalid('the body is not {"ops":[…]}');
@@ -56,7 +57,7 @@ async function operationsOf(value: unknown, operationsMax: number): Promise<read
   }
   return mapInSlices([...(operations as unknown[]).entries()], ([at, operation]) => {
     try {
-      return { operation: batchOperation(operation) };
+      return { operation: batchOperation(operation, warn) };
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
       const detail = error.hint === undefined ? {} : { hint: error.hint };

@@ -15,7 +15,7 @@ import {
   validateTtl,
 } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { bytesResponse, emptyResponse, jsonResponse } from "../request/responses.ts";
+import { bytesResponse, emptyResponse, jsonResponse, warnAbout } from "../request/responses.ts";
 import {
   bytesParameter,
   choiceParameter,
@@ -111,7 +111,7 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
 
 async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
   const { context, request, deadline } = exchange;
-  const leaseOptions = leaseOptionsOf(query);
+  const leaseOptions = leaseOptionsOf(exchange, query);
   const condition = conditionOf(exchange, "put");
   const hasLargeValue = choiceParameter(query, "large", booleans) === "true";
   const bytesMax = (hasLargeValue ? commandHardLimits : context.limits).valueBytesMax;
@@ -130,13 +130,13 @@ async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
 }
 
 /** The lease that the key is attached to. */
-function leaseOptionsOf(query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
+function leaseOptionsOf(exchange: Exchange, query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
   const lease = integerParameter(query, "lease", Number.MAX_SAFE_INTEGER);
   const ttl = query.get("ttl");
   if (ttl === undefined) return lease === null ? {} : { lease };
   if (lease !== null)
     throw invalidRequest("put", "lease and ttl are mutually exclusive", "ttl grants a lease of its own");
-  const ttlMs = ttlOfText("put", ttl);
+  const ttlMs = ttlOfText("put", ttl, warnAbout(exchange));
   const ttlError = validateTtl("put", ttlMs);
   if (ttlError !== null) throw new ProaError(ttlError.code, ttlError.message);
   return { ttlMs };

@@ -1,6 +1,6 @@
 /** The routes under /v1/leases (docs/reference/http.md). A lease is a time after which the keys that are attached to it are deleted. */
 import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
-import { durationMs } from "../../../lib/duration.ts";
+import { durationMs, type Warn } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
@@ -18,7 +18,7 @@ import {
   readGrantedLease,
 } from "../../../wire/mod.ts";
 import type { Exchange, Handler } from "../request/exchange.ts";
-import { jsonResponse } from "../request/responses.ts";
+import { jsonResponse, warnAbout } from "../request/responses.ts";
 import { bytesParameter, integerParameter, parseQuery } from "../request/target.ts";
 import { idempotent } from "./idempotency.ts";
 
@@ -35,7 +35,10 @@ export const postLeases: Handler = async (exchange) => {
   const { context, request, target, deadline } = exchange;
   parseQuery(target.query, []);
   const bodyRequest = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const command = grantOf(jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest));
+  const command = grantOf(
+    jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest),
+    warnAbout(exchange),
+  );
   const result = await changeLease(idempotent(exchange), "grant a lease", command);
   return grantResponse(exchange, result);
 };
@@ -76,13 +79,13 @@ export const getLease: Handler = async (exchange) => {
 };
 
 /** Parses a TTL. Throws INVALID_REQUEST if it is not a duration. The command checks its bounds. */
-export function ttlOfText(action: string, text: string): number {
-  const ttlMs = durationMs(text);
+export function ttlOfText(action: string, text: string, warn: Warn): number {
+  const ttlMs = durationMs(text, warn);
   if (ttlMs !== null && Number.isSafeInteger(ttlMs)) return ttlMs;
   throw invalidRequest(action, `ttl is ${JSON.stringify(text)}, not a duration`, "for example 30s, 5m, 12h or 7d");
 }
 
-function grantOf(body: unknown): LeaseCommand {
+function grantOf(body: unknown, warn: Warn): LeaseCommand {
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
   const unknown = Object.keys(body).find((name) => name !== "ttl" && name !== "id");
   if (unknown !== undefined) throw invalid(`there is no field ${JSON.stringify(unknown)}`);
@@ -90,7 +93,7 @@ function grantOf(body: unknown): LeaseCommand {
   if (typeof ttl !== "string") throw invalid("ttl is not a string such as 30s");
   const isId = typeof id === "number" && Number.isSafeInteger(id) && (id > 0 || body["id"] === undefined);
   if (!isId) throw invalid(`id is ${JSON.stringify(id)}, not a positive integer`);
-  return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl) };
+  return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl, warn) };
 }
 
 function grantResponse({ context }: Exchange, result: CommandResult): ServerResponse {

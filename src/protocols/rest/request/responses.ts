@@ -1,6 +1,8 @@
 /** The common headers and the forms of responses. */
 import type { ProaError } from "../../../lib/errors.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
+import type { Warn } from "../../../lib/duration.ts";
+import type { ServerRequest } from "../../../net/http/types.ts";
 import type { ServedGroup } from "../../../service/group.ts";
 import type { Router } from "../../../service/routing/router.ts";
 import { clusterHeader } from "../../../client/cluster_choice.ts";
@@ -28,6 +30,21 @@ export function viewHeaders({ node, group, router }: Responder): ResponseHeaders
   };
   if (!node.hosts(group) || node.catchUpOf(group) === "current") headers["x-proa-revision"] = String(revision);
   return headers;
+}
+
+const warnings = new WeakMap<ServerRequest, string>();
+
+/** Records a warning about a value in `request`, for {@link withWarning}. */
+export function warnAbout({ request }: { readonly request: ServerRequest }): Warn {
+  return (warning) => void warnings.set(request, warning);
+}
+
+/** Adds the last warning about `request` as a `Warning` header (RFC 7234, section 5.5). */
+export function withWarning(request: ServerRequest, response: ServerResponse): ServerResponse {
+  const warning = warnings.get(request);
+  if (warning === undefined) return response;
+  const { body, status, headers } = response;
+  return new ServerResponse(body, { status, headers: { ...headers, warning: `299 proa "${warning}"` } });
 }
 
 export interface ResponseOptions {
