@@ -7,17 +7,19 @@
  *     put                   [u53 ifRevision] [u53 lease, or u53 ttlMs] u16 keyLength, key, value
  *     delete                [u53 ifRevision] u16 keyLength, key
  *     delete of a range     u16 startLength, start, u16 endLength, end
+ *     compact               u53 revision, [u8 1: retain the changes of that revision; feature level `etcd`]
  *
  * The bodies of the other kinds have their own codecs: settings_codec, txn_codec, once_codec, lease_codec,
  * level, rules_codec, as_codec, space_codec, records_codec, time_codec.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
-import type { ByteWriter } from "../lib/byte_writer.ts";
+import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
 import { keyText, keyTextAt } from "./key_text.ts";
 import { validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
+import { type Settings, validateSettings, writeSettings } from "./settings_codec.ts";
 
 export interface PutCommand {
   readonly key: Uint8Array;
@@ -142,6 +144,36 @@ export function writeDeleteRange(writer: ByteWriter, range: KeyRange): void {
   writer.bytes(start);
   writer.u16(endLength);
   if (end !== null) writer.bytes(end);
+}
+
+/** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */
+export function writeSet(writer: ByteWriter, settings: Partial<Settings>): void {
+  throwIfInvalid(validateSettings(settings));
+  const body = new ByteWriter();
+  writeSettings(body, settings);
+  writeBodyCommand(writer, "set", body.peek());
+}
+
+/** Appends the command that discards versions visible only below `revision`. */
+export function writeCompact(writer: ByteWriter, revision: number, { retain = false } = {}): void {
+  const body = new ByteWriter(8);
+  body.u53(revision);
+  if (retain) body.u8(1);
+  writeBodyCommand(writer, "compact", body.peek());
+}
+
+/** The revision in the body of a "compact". Throws {@link CorruptError}. */
+export function decodeCompact(body: Uint8Array): number {
+  const reader = new ByteReader(body);
+  const revision = reader.u53();
+  if (retainsChanges(body)) reader.skip(1);
+  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
+  return revision;
+}
+
+/** Whether a "compact" leaves the changes of its own revision available to watches. */
+export function retainsChanges(body: Uint8Array): boolean {
+  return body[8] === 1;
 }
 
 /** Appends a command of a kind whose body is written by its own codec. */

@@ -4,7 +4,7 @@ import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, WrongFormatError } from "../lib/errors.ts";
 import { decodeAsUser, decodeWithRights } from "./as_codec.ts";
-import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
+import { CommandCursor, areSingleKeyCommands, decodeCompact } from "./command_codec.ts";
 import {
   type BatchCheck,
   type CommandLimits,
@@ -20,7 +20,7 @@ import { decodeLevel, featureLevels } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
 import { checkRulesFormat, isStorableName } from "./rules_codec.ts";
-import { decodeCompact, decodeSettings, validateSettings } from "./settings_codec.ts";
+import { decodeSettings, validateSettings } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
 import { decodeTime } from "./time_codec.ts";
 import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";

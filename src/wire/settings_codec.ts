@@ -1,16 +1,14 @@
 /**
- * The encoding of cluster-wide settings, and of the compactions that they cause. Settings are stored in the log, so
- * that all nodes use the same values.
+ * The encoding of cluster-wide settings. Settings are stored in the log, so that all nodes use the same
+ * values.
  *
  *     body of "set"       settings: u8 number, u53 value
- *     body of "compact"   u53 revision, [u8 1: retain the changes of that revision; feature level `etcd`]
  */
 import { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { durationText } from "../lib/duration.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { writeBodyCommand } from "./command_codec.ts";
-import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
+import { type ValidationFailure, validationFailure } from "./limits.ts";
 
 /** All settings, under their user-facing names. */
 export interface Settings {
@@ -66,14 +64,6 @@ export function settingsJson(settings: Settings): Omit<Settings, "history_age"> 
   return history_age === 0 ? others : { ...others, history_age: durationText(1000 * history_age) };
 }
 
-/** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */
-export function writeSet(writer: ByteWriter, settings: Partial<Settings>): void {
-  throwIfInvalid(validateSettings(settings));
-  const body = new ByteWriter();
-  writeSettings(body, settings);
-  writeBodyCommand(writer, "set", body.peek());
-}
-
 /** Appends settings in the order of their numbers. */
 export function writeSettings(writer: ByteWriter, settings: Partial<Settings>): void {
   settingNames.forEach((name, position) => {
@@ -112,26 +102,4 @@ export function validateSettings(settings: Partial<Settings>): ValidationFailure
       );
   }
   return null;
-}
-
-/** Appends the command that discards versions visible only below `revision`. */
-export function writeCompact(writer: ByteWriter, revision: number, { retain = false } = {}): void {
-  const body = new ByteWriter(8);
-  body.u53(revision);
-  if (retain) body.u8(1);
-  writeBodyCommand(writer, "compact", body.peek());
-}
-
-/** The revision in the body of a "compact". Throws {@link CorruptError}. */
-export function decodeCompact(body: Uint8Array): number {
-  const reader = new ByteReader(body);
-  const revision = reader.u53();
-  if (retainsChanges(body)) reader.skip(1);
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  return revision;
-}
-
-/** Whether a "compact" leaves the changes of its own revision available to watches. */
-export function retainsChanges(body: Uint8Array): boolean {
-  return body[8] === 1;
 }
