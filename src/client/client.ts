@@ -48,7 +48,6 @@ import { EndpointRouter, type ClientClock } from "./rpc/router.ts";
 import { processSecurity, type Security } from "./security.ts";
 import { watchWithInitialState } from "./watch/initial_state.ts";
 import { watchRange, type WatchedRevision } from "./watch/watch.ts";
-import { Pacer, pageKeysMax } from "./pacer.ts";
 import { checkFields, isCondition, type IsRestriction, shapes, wrongType } from "./arguments.ts";
 import { Updater } from "./keys/update.ts";
 import { Election } from "./leases/election.ts";
@@ -62,6 +61,10 @@ import { keyHistory, revisionAt } from "./http/kv_requests.ts";
 import { type Platform, randomHex } from "../runtime/platform.ts";
 import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
+import { TimeBudget } from "../lib/time_budget.ts";
+
+/** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
+const pageKeysMax = 4000;
 
 const timeoutMsDefault = 5000;
 /** An empty range. */
@@ -225,9 +228,9 @@ export class Client {
         rest,
         pin.add({ timeoutMs, signal, consistency, keysOnly, limit, revision }),
       );
-      const pacer = new Pacer(this.clock);
+      const budget = new TimeBudget(this.clock);
       for (const item of page.items) {
-        if (pacer.isOver()) await pacer.nextTurn();
+        if (budget.isSpent()) await budget.pause(this.clock);
         yield item;
       }
 

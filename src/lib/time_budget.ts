@@ -1,17 +1,25 @@
-/** Limits how long a series of small steps holds the event loop of the program that hosts a library. */
+/**
+ * Limits how long a series of small steps holds the event loop. Connections, large responses, the client library and an
+ * application's state machine all use this budget. Only the store counts its work instead, to stay deterministic.
+ */
+import { eventLoop, nextTurn } from "./event_loop.ts";
 
-/** Two kinds of work may each use a budget in one iteration of the loop. Milliseconds. */
-const budgetMs = 4;
+/** Several kinds of work may each use a budget in one turn of the event loop. Milliseconds. */
+const defaultBudgetMs = 4;
 
+/** The budget of one loop, which renews the budget itself. */
 export class TimeBudget {
   private endsAt: number | null = null;
 
-  constructor(private readonly now: () => number) {}
+  constructor(
+    private readonly clock: { now(): number },
+    private readonly budgetMs = defaultBudgetMs,
+  ) {}
 
-  /** Whether another step must wait for the next iteration. The first call after {@link reset} starts the budget. */
-  isOver(): boolean {
-    if (this.endsAt !== null) return this.now() >= this.endsAt;
-    this.endsAt = this.now() + budgetMs;
+  /** Whether another step must wait for the next turn. The first call after {@link renew} starts the budget. */
+  isSpent(): boolean {
+    if (this.endsAt !== null) return this.clock.now() >= this.endsAt;
+    this.endsAt = this.clock.now() + this.budgetMs;
     return false;
   }
 
@@ -21,7 +29,34 @@ export class TimeBudget {
   }
 
   /** Call it when the event loop has run. */
-  reset(): void {
+  renew(): void {
     this.endsAt = null;
+  }
+
+  /** Lets timers and I/O run, which awaiting a resolved promise does not, and renews the budget. */
+  async pause(loop: Parameters<typeof nextTurn>[0]): Promise<void> {
+    await nextTurn(loop);
+    this.renew();
+  }
+}
+
+/** A budget that concurrent requests share. The next turn of the process renews it. */
+export class SharedBudget extends TimeBudget {
+  /** Resolves in the next turn; null until the budget starts. */
+  renewal: Promise<void> | null = null;
+
+  constructor(budgetMs?: number) {
+    super(eventLoop, budgetMs);
+  }
+
+  override isSpent(): boolean {
+    this.renewal ??= new Promise((resolve) => {
+      eventLoop.defer(() => {
+        this.renewal = null;
+        this.renew();
+        resolve();
+      });
+    });
+    return super.isSpent();
   }
 }

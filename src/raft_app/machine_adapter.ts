@@ -63,8 +63,8 @@ export class MachineAdapter implements ReplicatedMachine {
     private readonly options: AdapterOptions = {},
   ) {
     this.now = options.now ?? (() => 0);
-    this.applyTime = new TimeBudget(this.now);
-    this.queryTime = new TimeBudget(this.now);
+    this.applyTime = new TimeBudget({ now: this.now });
+    this.queryTime = new TimeBudget({ now: this.now });
   }
 
   /** Unlike in the store, reads see the first commands of such an entry. They are committed, so that is linearizable. */
@@ -78,8 +78,8 @@ export class MachineAdapter implements ReplicatedMachine {
   }
 
   onTurnStart(): void {
-    this.applyTime.reset();
-    this.queryTime.reset();
+    this.applyTime.renew();
+    this.queryTime.renew();
   }
 
   apply(entry: Entry): boolean {
@@ -87,7 +87,7 @@ export class MachineAdapter implements ReplicatedMachine {
     if (entry.kind === "commands") {
       const isResumed = this.rest !== null;
       do {
-        if (this.applyTime.isOver()) return false;
+        if (this.applyTime.isSpent()) return false;
       } while ((this.rest ??= this.applyCommands(entry)).next().done !== true);
       this.rest = null;
       // Snapshots start only between entries, so even under constant load some turns must end there.
@@ -98,7 +98,7 @@ export class MachineAdapter implements ReplicatedMachine {
   }
 
   /** The driver's reads are barriers, whose callbacks run the application's queries. */
-  readonly query = (): QueryResult => (this.queryTime.isOver() ? this.query : "answered");
+  readonly query = (): QueryResult => (this.queryTime.isSpent() ? this.query : "answered");
 
   encode(value: unknown): Uint8Array {
     return this.hasExactValues ? this.codec.encode(value) : encodePlain(this.codec, value);

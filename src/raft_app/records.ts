@@ -30,7 +30,7 @@ export class RecordSource implements ImageSource {
     private readonly options: SourceOptions = {},
   ) {
     this.buffer.u8(options.version ?? formatVersion);
-    this.time = new TimeBudget(options.now ?? (() => 0));
+    this.time = new TimeBudget({ now: options.now ?? (() => 0) });
   }
 
   next(bytesMax: number): Uint8Array | null {
@@ -41,8 +41,8 @@ export class RecordSource implements ImageSource {
       buffer.reset();
       this.offset = 0;
     }
-    time.reset();
-    while (this.state === "open" && this.offset === 0 && buffer.length < bytesMax && !time.isOver()) this.pull();
+    time.renew();
+    while (this.state === "open" && this.offset === 0 && buffer.length < bytesMax && !time.isSpent()) this.pull();
     const slice = buffer.peek().subarray(this.offset, this.offset + bytesMax);
     this.offset += slice.length;
     return slice.length === 0 && this.state === "ended" ? null : slice;

@@ -1,28 +1,22 @@
 /**
  * Processes long lists and large responses in slices, so that the event loop keeps serving peers and other clients.
- * Work is measured by weight: 1 for each object or list item, and 1 for each 512 bytes. All requests share one budget.
+ * Slices are sized by weight: 1 for each object or list item, and 1 for each 512 bytes. All requests share one budget.
  */
-import { eventLoop } from "../lib/event_loop.ts";
+import { SharedBudget } from "../lib/time_budget.ts";
 
-/** The weight that one event-loop turn processes, in about 5 ms. */
-const turnWeightMax = 4096;
 /** The weight of a slice, unless a single item is heavier. */
 const sliceWeightMax = 512;
 const bytesPerWeight = 512;
 const comparisonsPerWeight = 8;
 
-let turnWeight = 0;
-let nextTurn: Promise<void> | null = null;
+const budget = new SharedBudget();
+let untimedWeight = 0;
 
-/** Counts work. Resolves in the next turn if the budget of this turn is used up. */
+/** Counts work, and reads the clock about once for each slice. Resolves in the next turn if the budget is spent. */
 export async function spend(weight: number): Promise<void> {
-  nextTurn ??= new Promise((resolve) => {
-    eventLoop.defer(() => {
-      [turnWeight, nextTurn] = [0, null];
-      resolve();
-    });
-  });
-  if ((turnWeight += weight) > turnWeightMax) await nextTurn;
+  if ((untimedWeight += weight) < sliceWeightMax / 2) return;
+  untimedWeight = 0;
+  if (budget.isSpent()) await budget.renewal;
 }
 
 /** Whether `value` is too large for one slice. */

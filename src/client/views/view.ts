@@ -5,11 +5,11 @@ import type { DeleteOptions, KeyStore, PutOptions } from "../keys/key_store.ts";
 import { bytesOf, type KeyStamps, type KeyValue } from "../keys/key_value.ts";
 import type { Updater } from "../keys/update.ts";
 import { mirrorEvents } from "../watch/mirror.ts";
-import { Pacer } from "../pacer.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { VersionedMap } from "./versioned_map.ts";
 import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
 import { utf8Text } from "../keys/key_text.ts";
+import { TimeBudget } from "../../lib/time_budget.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */
 export interface Entry<T> extends KeyStamps {
@@ -116,9 +116,9 @@ export class View<Output, Input = Output> {
         errors.clear();
         continue;
       }
-      const pacer = new Pacer(clock);
+      const budget = new TimeBudget(clock);
       for (const event of step.events) {
-        if (pacer.isOver()) await pacer.nextTurn();
+        if (budget.isSpent()) await budget.pause(clock);
         const key = (event.now?.keyText ?? utf8Text(event.key) ?? "").slice(this.base.length);
         errors.delete(key);
         try {

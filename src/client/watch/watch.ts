@@ -12,12 +12,12 @@ import {
 import { futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
-import { Pacer } from "../pacer.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
 import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
+import { TimeBudget } from "../../lib/time_budget.ts";
 
 /** One key that was changed. */
 export type WatchEvent =
@@ -79,9 +79,9 @@ export async function* watchRange(
     const isShort = isFirst || position.skip > 0;
     const { changes, next, revision: reached } = await fetchChanges(request, { from: position, isShort }, dependencies);
     if (reached + 1 < position.revision) await rejectFutureRevision(request, position.revision);
-    const pacer = new Pacer(dependencies.clock);
+    const budget = new TimeBudget(dependencies.clock);
     for (const change of changes) {
-      if (pacer.isOver()) await pacer.nextTurn();
+      if (budget.isSpent()) await budget.pause(dependencies.clock);
       const revision = change.state.modRevision;
       if (pending !== null && pending.revision !== revision) {
         yield pending;
