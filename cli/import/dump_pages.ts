@@ -1,6 +1,6 @@
 /** Follows the responses of `etcdctl get` and `proa kv ls --json`, to find out whether a dump lacks keys. */
 import type { Gap } from "./pair.ts";
-import { bytesOfJson, percentDecode } from "../../src/client/keys/key_text.ts";
+import { bytesOfJson, percentDecode } from "../../src/lib/key_text.ts";
 
 /** A response that announced more keys. */
 interface OpenPage extends Gap {

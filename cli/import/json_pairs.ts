@@ -9,7 +9,7 @@ import type { JsonPiece } from "./json_splitter.ts";
 import { wrappedGap, wrappedRecords } from "./other_tools.ts";
 import { badLine, pairOf, type Gap, type Pair } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
-import { base64Decode, utf8Text } from "../../src/client/keys/key_text.ts";
+import { base64Decode, utf8Text } from "../../src/lib/key_text.ts";
 import type { JsonFormat } from "./formats.ts";
 
 type Fields = Readonly<Record<string, unknown>>;

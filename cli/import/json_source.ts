@@ -5,7 +5,7 @@ import { JsonSplitter, type JsonPiece } from "./json_splitter.ts";
 import { parseStrict, parseWithComments, type ParsedJson } from "./json_text.ts";
 import { badLine, type Gap, type Pair } from "./pair.ts";
 import { nullNotes } from "./tree.ts";
-import { utf8Text } from "../../src/client/keys/key_text.ts";
+import { utf8Text } from "../../src/lib/key_text.ts";
 import { isRecord } from "../../src/lib/json.ts";
 import { firstInvalidLine, notUtf8 } from "../../src/lib/text_encoding.ts";
 

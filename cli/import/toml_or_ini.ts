@@ -4,7 +4,7 @@ import { readIni, type IniDocument, type IniEntry } from "./ini_pairs.ts";
 import { shortList } from "./pair.ts";
 import { readToml } from "./toml_pairs.ts";
 import type { FlatDocument } from "./tree.ts";
-import { utf8Text } from "../../src/client/keys/key_text.ts";
+import { utf8Text } from "../../src/lib/key_text.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 /** An array of tables, a multi-line string or a multi-line array. */

@@ -1,5 +1,5 @@
 /** Formats bytes as one readable line: printable UTF-8 unchanged, other bytes as `\xNN`, a backslash as `\\`. */
-import { utf8Text } from "../../src/client/keys/key_text.ts";
+import { utf8Text } from "../../src/lib/key_text.ts";
 
 /** Escapes `bytes` reversibly; `printf '%b'` restores them. */
 export function escapeBytes(bytes: Uint8Array): string {

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { batchOperation } from "../../src/client/keys/batch_operations.ts";
 import { parseJson, readJson } from "../../src/lib/json.ts";
-import { base64Decode, bytesOfJson } from "../../src/client/keys/key_text.ts";
+import { base64Decode, bytesOfJson } from "../../src/lib/key_text.ts";
 
 const utf8 = new TextEncoder();
 

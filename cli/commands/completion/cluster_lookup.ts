@@ -6,7 +6,7 @@ import { globalOptions, resolveGlobals, type GlobalInput } from "../../parser/gl
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
 import { listLeases } from "../../../src/client/http/lease_requests.ts";
-import { bytesOfJson } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson } from "../../../src/lib/key_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
 import type { PartialLine } from "./partial_line.ts";

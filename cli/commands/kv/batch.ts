@@ -12,7 +12,7 @@ import { batchOperation, resultJson, type BatchResult } from "../../../src/clien
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
 import { readJson, findDuplicateKey } from "../../../src/lib/json.ts";
-import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
 import { ProaError, invalidRequest } from "../../../src/lib/errors.ts";
 import { notUtf8 } from "../../../src/lib/text_encoding.ts";

@@ -2,7 +2,7 @@
 import { structuredPatch } from "diff";
 import { escapeBytes, escapeText } from "../../output/escape.ts";
 import { jsonLine, out, type Output } from "../../output/output.ts";
-import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 
 /** `before` is null for an added key, `after` for a deleted key. */
 export interface Change {

@@ -11,7 +11,7 @@ import { kvCommand } from "./hints.ts";
 import { prefixWithKeys } from "./missing_key.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
-import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 export interface DelRequest {

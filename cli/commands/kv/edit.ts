@@ -13,7 +13,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { jsonLine } from "../../output/output.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { commandHardLimits, isLargeValue } from "../../../src/wire/limits.ts";
 
 export async function edit(

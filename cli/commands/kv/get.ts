@@ -6,7 +6,7 @@ import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
-import { jsonBytes, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

@@ -1,7 +1,7 @@
 /** Builds the commands that the hints of `proa kv` suggest, so that they can be pasted. */
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { escapeText } from "../../output/escape.ts";
-import { percentEncode, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { percentEncode, utf8Text } from "../../../src/lib/key_text.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
 /** A key or a range, as it was typed. */

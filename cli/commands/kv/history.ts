@@ -6,7 +6,7 @@ import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
-import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

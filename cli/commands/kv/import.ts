@@ -15,7 +15,7 @@ import { libraryClient } from "../../client/library.ts";
 import { readTextChunks } from "../../input/text_chunks.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { Operation } from "../../../src/client/operation.ts";
-import { jsonBytes, displayKey } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes, displayKey } from "../../../src/lib/key_text.ts";
 import { putOperation } from "../../../src/client/keys/operations.ts";
 import { UnknownOutcomeError } from "../../../src/client/outcomes.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";

@@ -9,7 +9,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/lib/key_text.ts";
 import { getKey, runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { counterValue } from "../../../src/client/keys/update.ts";

@@ -5,7 +5,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../src/lib/key_text.ts";
 import { listKeys, type KeyRange, type ListPage } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";

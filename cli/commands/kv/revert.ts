@@ -13,7 +13,7 @@ import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 import type { TypedMoment } from "./time_options.ts";
 import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";

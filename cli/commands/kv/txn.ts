@@ -6,7 +6,7 @@ import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
 import { isRecord, readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
-import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { runTxn } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";

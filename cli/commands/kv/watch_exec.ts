@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { wrapTemporaryFileErrors } from "../../../src/lib/system_errors.ts";
 import { HandlerProcesses, variableBytesMax } from "../../process/handler_processes.ts";
-import { displayKey, utf8Text } from "../../../src/client/keys/key_text.ts";
+import { displayKey, utf8Text } from "../../../src/lib/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";

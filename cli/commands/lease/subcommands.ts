@@ -5,7 +5,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
-import { bytesOfJson, percentEncode } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, percentEncode } from "../../../src/lib/key_text.ts";
 import { grantLease, listLeases, revokeLease, showLease } from "../../../src/client/http/lease_requests.ts";
 import type { LeaseInfo, LeasePage, LeasesPage } from "../../../src/client/http/lease_requests.ts";
 import { durationText } from "../../../src/lib/duration.ts";

@@ -1,6 +1,6 @@
 /** Describes the commands of a log as JSON and as text. Shows keys and leases, but never values. */
 import { escapeBytes } from "../../output/escape.ts";
-import { jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { timeText } from "../../../src/lib/moment.ts";
 import { commandsOfPayload } from "../../../src/raft_app/mod.ts";

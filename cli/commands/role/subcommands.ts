@@ -8,7 +8,7 @@ import { permissionCells } from "./permission_text.ts";
 import { showLease } from "../../../src/client/http/lease_requests.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { bytesOfJson, jsonBytes } from "../../../src/client/keys/key_text.ts";
+import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import type { Json } from "../../../src/api/types.ts";
 

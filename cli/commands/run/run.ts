@@ -12,7 +12,7 @@ import { shellLine, exitStatusOf, startedPid } from "../../process/process_group
 import { mirror } from "../../../src/client/watch/mirror.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { escapeBytes } from "../../output/escape.ts";
-import { utf8Text } from "../../../src/client/keys/key_text.ts";
+import { utf8Text } from "../../../src/lib/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 

@@ -3,7 +3,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { type Moment, momentText } from "../../lib/moment.ts";
 import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
-import { percentEncode, displayKey } from "../keys/key_text.ts";
+import { percentEncode, displayKey } from "../../lib/key_text.ts";
 import type { Consistency } from "../operation.ts";
 import { jsonBody, malformedResponse, numberField, numberHeader } from "./response_fields.ts";
 import { idempotencyOf, type ClientRequest, type HttpClient, type RequestIdChoice } from "./client.ts";

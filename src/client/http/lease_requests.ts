@@ -1,6 +1,6 @@
 /** The HTTP requests for leases, and the parsing of their responses (docs/reference/http.md). */
 import { isRecord } from "../../lib/json.ts";
-import { percentDecode } from "../keys/key_text.ts";
+import { percentDecode } from "../../lib/key_text.ts";
 import { jsonBody, malformedResponse, numberField } from "./response_fields.ts";
 import { idempotencyOf, type HttpClient, type RequestIdChoice } from "./client.ts";
 import type { HttpResponse } from "./exchange.ts";

@@ -5,7 +5,7 @@ import { isRecord } from "../../lib/json.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
 import { leaseError, readGrantedLease, type CommandResult, type KeyRange, type PutCommand } from "../../wire/mod.ts";
 import type { Operation } from "../operation.ts";
-import { bytesOfJson, hasLoneSurrogate, jsonBytes } from "./key_text.ts";
+import { bytesOfJson, hasLoneSurrogate, jsonBytes } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import { deleteOperation, deleteRangeOperation, getOperation, putOperation } from "./operations.ts";
 import { fieldsOfBatchOp } from "../../api/operation_fields.ts";

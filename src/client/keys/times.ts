@@ -5,7 +5,7 @@ import { typeName, wrongType } from "../arguments.ts";
 import type { HistoryPage as HistoryJson } from "../http/kv_requests.ts";
 import { invalidCall } from "../outcomes.ts";
 import { systemZone } from "../system_zone.ts";
-import { bytesOfJson } from "./key_text.ts";
+import { bytesOfJson } from "../../lib/key_text.ts";
 import { KeyValue } from "./key_value.ts";
 import type { HistoryPage, KeyVersion } from "./operations.ts";
 

@@ -6,7 +6,7 @@ import type { CallOptions } from "../calls.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import { conflictPauseMs, pause } from "../retry.ts";
 import type { KeyStore } from "./key_store.ts";
-import { percentEncode, displayKey, utf8Text } from "./key_text.ts";
+import { percentEncode, displayKey, utf8Text } from "../../lib/key_text.ts";
 import type { KeyValue } from "./key_value.ts";
 import type { Platform } from "../../runtime/platform.ts";
 import { HistoryPin, isOtherHistory } from "../history_pin.ts";

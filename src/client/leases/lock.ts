@@ -1,5 +1,5 @@
 /** Lease-based locks. See lock_queue.ts for the queue, and docs/guides/locks.md for the guarantees. */
-import { percentEncode } from "../keys/key_text.ts";
+import { percentEncode } from "../../lib/key_text.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import { lockPrefix, type LockState, ownerValue } from "./lock_entries.ts";

@@ -1,6 +1,6 @@
 /** Converts between stored bytes and typed values: text, or JSON that a schema validates. */
 import { typeName, wrongType } from "../arguments.ts";
-import { displayKey } from "../keys/key_text.ts";
+import { displayKey } from "../../lib/key_text.ts";
 import type { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError } from "../outcomes.ts";
 

@@ -8,7 +8,7 @@ import { mirrorEvents } from "../watch/mirror.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { VersionedMap } from "./versioned_map.ts";
 import { jsonCodec, ValidationError, type Codec, type Schema } from "./codec.ts";
-import { utf8Text } from "../keys/key_text.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 import { TimeBudget } from "../../lib/time_budget.ts";
 
 /** A key relative to the prefix of its view, with its decoded value. */

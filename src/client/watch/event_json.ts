@@ -1,5 +1,5 @@
 /** The JSON form of watch events, shared by server-sent events and the CLI. */
-import { jsonBytes } from "../keys/key_text.ts";
+import { jsonBytes } from "../../lib/key_text.ts";
 import type { KeyStamps } from "../keys/key_value.ts";
 
 type Version = KeyStamps & { readonly value: Uint8Array };

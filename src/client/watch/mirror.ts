@@ -1,7 +1,7 @@
 /** A local copy of the keys under a prefix, kept current by a watch. */
 import { ProaError } from "../../lib/errors.ts";
 import type { KeyStore } from "../keys/key_store.ts";
-import { percentEncode } from "../keys/key_text.ts";
+import { percentEncode } from "../../lib/key_text.ts";
 import type { Bytes, KeyValue } from "../keys/key_value.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
 import { mark } from "../../lib/simulation.ts";

@@ -1,6 +1,6 @@
 /** Writes the audit lines for changes and denials (docs/operating/users.md). */
 import type { AuditFields, AuditLog } from "../../auth/audit_log.ts";
-import { jsonBytes } from "../../client/keys/key_text.ts";
+import { jsonBytes } from "../../lib/key_text.ts";
 import { ByteReader } from "../../lib/byte_reader.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";

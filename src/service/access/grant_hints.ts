@@ -2,7 +2,7 @@
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import { rootRole, type Rules } from "../../auth/rules.ts";
-import { percentEncode, utf8Text } from "../../client/keys/key_text.ts";
+import { percentEncode, utf8Text } from "../../lib/key_text.ts";
 import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";

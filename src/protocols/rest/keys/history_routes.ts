@@ -1,5 +1,5 @@
 /** `GET /v1/history`: the versions of a key that can be read (docs/reference/http.md). */
-import { jsonBytes } from "../../../client/keys/key_text.ts";
+import { jsonBytes } from "../../../lib/key_text.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { timesOf } from "../../../service/keys/times.ts";

@@ -1,5 +1,5 @@
 /** Ranges as JSON: bytes that are UTF-8 as text, others in base64. */
-import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
+import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { successor } from "../../../lib/key_order.ts";
 import { mapInSlices } from "../../../service/slices.ts";
 import type { RangeResponse, RangeItem } from "../../../wire/mod.ts";

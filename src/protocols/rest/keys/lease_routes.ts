@@ -1,5 +1,5 @@
 /** The routes under /v1/leases (docs/reference/http.md). A lease is a time after which the keys that are attached to it are deleted. */
-import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
+import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { durationMs, type Warn } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";

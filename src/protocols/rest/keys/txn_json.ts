@@ -1,6 +1,6 @@
 /** Transaction requests and results as JSON (docs/reference/http.md). */
 import { leaseField, requiredBytes, optionalBytes, rangeOf } from "../../../client/keys/batch_operations.ts";
-import { jsonBytes } from "../../../client/keys/key_text.ts";
+import { jsonBytes } from "../../../lib/key_text.ts";
 import { assert } from "../../../lib/assert.ts";
 import { ByteReader } from "../../../lib/byte_reader.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";

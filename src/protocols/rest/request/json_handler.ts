@@ -10,7 +10,7 @@ import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { utf8Text } from "../../../client/keys/key_text.ts";
+import { utf8Text } from "../../../lib/key_text.ts";
 
 export interface HandlerInput<R extends RouteName> {
   /** The decoded placeholder of the path. */

@@ -2,7 +2,7 @@
  * Parses the path and query of a request as text. `URL` is avoided because it resolves dot segments, which would
  * silently change a key.
  */
-import { percentDecode } from "../../../client/keys/key_text.ts";
+import { percentDecode } from "../../../lib/key_text.ts";
 import { type ProaError, invalidRequest } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
 

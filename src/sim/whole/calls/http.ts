@@ -2,7 +2,7 @@
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes, spaceRoutes } from "../../../api/routes.ts";
 import type { HttpRequest, HttpResponse } from "../../../client/http/exchange.ts";
-import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
+import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { keyBytes } from "../../../wire/mod.ts";

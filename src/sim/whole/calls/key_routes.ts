@@ -1,6 +1,6 @@
 /** The calls for the rows of the route table that concern keys and leases. The watchers use the remaining row. */
 import type { keyRoutes } from "../../../api/key_routes.ts";
-import { jsonBytes, percentEncode } from "../../../client/keys/key_text.ts";
+import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
 import { errorFromJson } from "../../../lib/errors.ts";
 import { keyBytes } from "../../../wire/mod.ts";
 import type { Lease, ReferenceStore } from "../../model/reference_store.ts";
