@@ -6,7 +6,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { BenchCluster } from "./cluster.ts";
+import { TemporaryCluster } from "../../process/temporary_cluster.ts";
 import { FrameBuilder } from "./frames.ts";
 import { KeyHistory } from "./history.ts";
 import { Load } from "./load.ts";
@@ -33,12 +33,13 @@ export async function runBench(request: BenchRequest, outerContext: Context): Pr
     return runTransports(request, context);
   }
   const end = new StopCondition(context);
-  const cluster = request.local === undefined ? null : new BenchCluster(context);
+  const { local: nodes, transport: [transport = "tcp"] = [] } = request;
+  const cluster =
+    nodes === undefined ? null : await TemporaryCluster.plan(context.runtime, { command: "bench", nodes, transport });
   try {
-    if (cluster !== null && request.local !== undefined) {
-      context.output.note(`starting ${request.local} nodes for this run`);
-      const [transport = "tcp"] = request.transport ?? [];
-      await end.before(cluster.start({ nodes: request.local, transport, lossRate: null }));
+    if (cluster !== null) {
+      context.output.note(`starting ${nodes} nodes for this run`);
+      await end.before(cluster.startAll(null));
     }
     if (!end.isReached())
       await measure(plan, request, { context, end, endpoints: cluster?.endpoints ?? endpointsOf(context) });

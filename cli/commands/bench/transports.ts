@@ -12,7 +12,7 @@ import { parseServerError } from "../../../src/client/http/server_error.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { TransportKind } from "../../../src/demo/cluster_file.ts";
-import { BenchCluster } from "./cluster.ts";
+import { TemporaryCluster } from "../../process/temporary_cluster.ts";
 import { planOf, type BenchRequest } from "./plan.ts";
 import { groupDigits, timeText, type BenchJson } from "./report.ts";
 
@@ -65,13 +65,13 @@ async function runRow(
 ): Promise<RowResult> {
   const { local } = request;
   assert(local !== undefined, "transports to compare, and no local cluster");
-  const cluster = new BenchCluster(context);
+  const cluster = await TemporaryCluster.plan(context.runtime, { command: "bench", nodes: local, transport });
   try {
     context.output.note(
       `${transport}${lossPercent === null ? "" : `, ${lossPercent} % loss`}: starting ${local} nodes`,
     );
     const lossRate = lossPercent === null ? null : lossPercent / 100;
-    const failed = await end.before(cluster.start({ nodes: local, transport, lossRate }).catch(asProaError));
+    const failed = await end.before(cluster.startAll(lossRate).catch(asProaError));
     if (failed instanceof ProaError) return { row: null, failure: failed };
     if (end.isReached()) return { row: null, failure: null };
     const before = await highestTerm(cluster.endpoints);

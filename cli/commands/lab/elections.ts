@@ -10,7 +10,7 @@ const loneNode: Experiment = {
   question:
     "It needs 2 of 3 votes and has its own. Why must it not lead even if the others stay silent for a day? And why does its term stay the same?",
   eventKinds: electionEvents,
-  prepare: (lab) => lab.cluster.runOnly([]),
+  prepare: (lab) => lab.runOnly([]),
   run: async (lab) => {
     await lab.step("start node 1 alone: the cluster has three nodes", () => lab.cluster.start([1]));
     const preVoteRequests = await lab.until(() => {
@@ -27,7 +27,7 @@ const election: Experiment = {
   title: "A second node starts: two of three are a majority and elect a leader",
   question: "Why does a new leader append an empty entry before anything else? (§5.4.2, §8)",
   eventKinds: [...electionEvents, "entries-sent", "entries-stored", "committed"],
-  prepare: (lab) => lab.cluster.runOnly([1]),
+  prepare: (lab) => lab.runOnly([1]),
   run: async (lab) => {
     await lab.step("start node 2", () => lab.cluster.start([2]));
     const { node, term, facts } = await lab.event("elected", () => true, "no node was elected");
@@ -45,8 +45,8 @@ const join: Experiment = {
   question: "How does node 3 know whom to follow, and why does it not ask for votes itself?",
   eventKinds: [...electionEvents, "entries-sent", "entries-stored", "append-refused", "follower-behind"],
   prepare: async (lab) => {
-    await lab.cluster.runOnly([1, 2]);
-    await lab.cluster.leader([1, 2]);
+    await lab.runOnly([1, 2]);
+    await lab.leader([1, 2]);
   },
   run: async (lab) => {
     lab.expectOneLeader();
@@ -63,7 +63,7 @@ const leaderDies: Experiment = {
   eventKinds: [...electionEvents, "peer-lost"],
   prepare: startThreeNodes,
   run: async (lab) => {
-    const dead = await lab.cluster.leader();
+    const dead = await lab.leader();
     const before = Date.now();
     await lab.step(`kill node ${dead}, the leader`, () => lab.cluster.kill([dead]));
     const killedAt = Date.now();
@@ -85,9 +85,9 @@ const oldLeader: Experiment = {
   eventKinds: [...electionEvents, "entries-sent", "entries-stored", "peer-back"],
   prepare: async (lab) => {
     await startThreeNodes(lab);
-    const dead = await lab.cluster.leader();
+    const dead = await lab.leader();
     await lab.cluster.kill([dead]);
-    await lab.cluster.leader(lab.cluster.ids.filter((id) => id !== dead));
+    await lab.leader(lab.cluster.ids.filter((id) => id !== dead));
   },
   run: async (lab) => {
     const [old = 0] = lab.cluster.stopped();
@@ -109,15 +109,15 @@ const cutOffFollower: Experiment = {
   eventKinds: [...electionEvents, "faults-set", "peer-lost", "peer-back", "entries-sent"],
   prepare: startThreeNodes,
   run: async (lab) => {
-    const leader = await lab.cluster.leader();
+    const leader = await lab.leader();
     const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
     const name = `node ${follower}`;
     lab.expectOneLeader();
     await lab.step(`cut ${name} off from the others for ${cutOffMs / 1000} s, 15 election timeouts`, () =>
-      lab.cluster.isolate(follower),
+      lab.isolate(follower),
     );
     await sleep(cutOffMs);
-    await lab.step("heal the links", () => lab.cluster.heal());
+    await lab.step("heal the links", () => lab.heal());
     await lab.event("peer-back", ({ facts }) => facts.peer === follower, `the leader did not hear from ${name} again`);
     await lab.event("leader-followed", ({ node }) => node === follower, `${name} followed no leader`);
     const voteRequests = lab.all("votes-asked", ({ node }) => node === follower);
@@ -148,13 +148,13 @@ const transfer: Experiment = {
   ],
   prepare: startThreeNodes,
   run: async (lab) => {
-    const leader = await lab.cluster.leader();
+    const leader = await lab.leader();
     const next = lab.cluster.ids.find((id) => id !== leader) ?? 0;
-    const load = new Load(lab.cluster.client);
+    const load = new Load(lab.client);
     try {
       await load.waitForWrites(100);
       await lab.step(`transfer leadership from node ${leader} to node ${next}, while 16 clients write`, () =>
-        lab.cluster.transfer(next),
+        lab.transfer(next),
       );
       await lab.event("elected", ({ node }) => node === next, `node ${next} did not take over`);
       await load.waitForWrites(100);

@@ -44,6 +44,6 @@ export const replicationEvents = [
 
 /** Three nodes with a leader, from which most experiments begin. */
 export async function startThreeNodes(lab: Lab): Promise<void> {
-  await lab.cluster.runOnly(lab.cluster.ids);
-  await lab.cluster.leader();
+  await lab.runOnly(lab.cluster.ids);
+  await lab.leader();
 }

@@ -3,13 +3,26 @@ import { ClusterEvents } from "../../client/cluster_events.ts";
 import type { Context } from "../../context.ts";
 import type { EventKind, FactsOf, NodeEvent, ReceivedEvent } from "../../../src/events/mod.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import type { LabCluster } from "./lab_cluster.ts";
+import { clusterTimeoutMs, type TemporaryCluster } from "../../process/temporary_cluster.ts";
+import { clientOf } from "../../client/client.ts";
+import { changeFaults } from "../demo/fault_updates.ts";
+import type { HttpClient } from "../../../src/client/http/client.ts";
+import { Client } from "../../../src/client/client.ts";
+import { getKey, putKey } from "../../../src/client/http/kv_requests.ts";
+import { leaderOf } from "../../../src/demo/cluster.ts";
+import { nodeIsReady } from "../../../src/demo/node_view.ts";
+import { withImpairment } from "../../../src/faults/link_faults.ts";
+import { waitFor } from "../../../src/host/wait.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { systemPlatform } from "../../../src/runtime/platform.ts";
 
 /** How many milliseconds an event may take on a busy machine. */
 const eventTimeoutMs = 20_000;
 const pollIntervalMs = 30;
 /** Exceeds the node's batching delay plus the timeline's reordering delay. Milliseconds. */
 const settleMs = 450;
+/** How long a client waits for a leader that cannot commit. Milliseconds. */
+const putTimeoutMs = 5000;
 
 /** A check of an experiment failed. The message is a sentence without a full stop. */
 export class CheckFailedError extends Error {}
@@ -27,6 +40,8 @@ export interface LabObserver {
 type EventOf<K extends EventKind> = NodeEvent & { readonly kind: K; readonly facts: FactsOf<K> };
 
 export class Lab {
+  /** A client of the whole cluster, which finds the leader. */
+  readonly client: Client;
   private readonly events: ClusterEvents;
   private isWatching = true;
   /** What happened since the experiment began. */
@@ -35,15 +50,16 @@ export class Lab {
   private expectsStableLeader = false;
 
   constructor(
-    readonly cluster: LabCluster,
-    context: Context,
+    readonly cluster: TemporaryCluster,
+    private readonly context: Context,
   ) {
+    this.client = new Client({ endpoints: cluster.endpoints, timeoutMs: clusterTimeoutMs }, systemPlatform);
     this.events = new ClusterEvents(context, () => undefined);
   }
 
   /** Listens to all nodes, whether they run or not. */
   async listen(): Promise<void> {
-    await this.events.read(this.cluster.servers);
+    await this.events.read(this.cluster.endpoints.map((service, at) => ({ id: at + 1, service })));
     this.events.follow();
     void this.forwardEvents();
   }
@@ -51,6 +67,7 @@ export class Lab {
   close(): void {
     this.isWatching = false;
     this.events.stop();
+    this.client.close();
   }
 
   /** Starts an experiment, whose events go to `observer`. */
@@ -116,20 +133,93 @@ export class Lab {
 
   /** Polls `poll` until it returns a value. */
   async until<T>(poll: () => T | null, failureMessage: string): Promise<T> {
-    const deadline = performance.now() + eventTimeoutMs;
-    for (;;) {
+    const found = await waitFor(performance.now() + eventTimeoutMs, () => {
       this.checkStableLeader();
-      const found = poll();
-      if (found !== null) return found;
-      if (performance.now() > deadline)
-        throw new CheckFailedError(`${failureMessage} within ${eventTimeoutMs / 1000} s`);
-      await sleep(pollIntervalMs);
-    }
+      return poll();
+    });
+    if (found === null) throw new CheckFailedError(`${failureMessage} within ${eventTimeoutMs / 1000} s`);
+    return found;
   }
 
   check(condition: boolean, failureMessage: string): void {
     this.checkStableLeader();
     if (!condition) throw new CheckFailedError(failureMessage);
+  }
+
+  /** Heals all links, and starts or stops nodes so that exactly these run. */
+  async runOnly(ids: readonly number[]): Promise<void> {
+    await this.heal();
+    await this.cluster.kill(this.cluster.ids.filter((id) => !ids.includes(id)));
+    await this.cluster.start(ids);
+  }
+
+  /** Cuts a node off from all others. */
+  async isolate(id: number): Promise<void> {
+    const others = this.cluster.ids.filter((other) => other !== id);
+    const directions = others.flatMap((other) => [
+      { from: id, to: other },
+      { from: other, to: id },
+    ]);
+    await this.changeLinkFaults(() => withImpairment([], directions, { cut: true }));
+  }
+
+  async heal(): Promise<void> {
+    await this.changeLinkFaults(() => []);
+  }
+
+  private async changeLinkFaults(change: Parameters<typeof changeFaults>[1]): Promise<void> {
+    const { local: cluster, file } = this.cluster;
+    await changeFaults({ cluster, file }, change, { ...this.context, deadline: performance.now() + clusterTimeoutMs });
+  }
+
+  /** The leader, once each of `ids` is ready. */
+  async leader(ids: readonly number[] = this.cluster.ids): Promise<number> {
+    const found = await waitFor(performance.now() + clusterTimeoutMs, async () => {
+      const ready = await Promise.all(this.endpointsOf(ids).map((endpoint) => nodeIsReady(endpoint)));
+      return ready.every(Boolean) ? leaderOf(await this.cluster.local.states()) : null;
+    });
+    if (found !== null) return found;
+    throw new ProaError(
+      "NO_LEADER",
+      `Cannot start the lab: no leader was elected within ${clusterTimeoutMs / 1000} s`,
+      {
+        hint: "the machine may be too busy: try again",
+      },
+    );
+  }
+
+  /** Transfers leadership to node `to`. */
+  async transfer(to: number): Promise<void> {
+    const request = { method: "POST", path: "/v1/leader/transfer", body: JSON.stringify({ to }) } as const;
+    await this.http(this.cluster.ids).write({ ...request, operationName: `transfer leadership to node ${to}` });
+  }
+
+  /** Reads from node `id` alone. */
+  async get(id: number, key: string): Promise<string> {
+    const { value } = await getKey(this.http([id]), {
+      key: Buffer.from(key),
+      consistency: "linearizable",
+      revision: null,
+    });
+    return new TextDecoder().decode(value);
+  }
+
+  /** Sends a write to node `id` alone, and only once. */
+  async put(id: number, key: string, value: string): Promise<void> {
+    await putKey(this.http([id], putTimeoutMs), {
+      key: Buffer.from(key),
+      value: Buffer.from(value),
+      condition: null,
+      requestId: null,
+    });
+  }
+
+  private http(ids: readonly number[], timeoutMs = clusterTimeoutMs): HttpClient {
+    return clientOf(this.context, { endpoints: this.endpointsOf(ids), deadline: performance.now() + timeoutMs });
+  }
+
+  private endpointsOf(ids: readonly number[]): readonly string[] {
+    return ids.flatMap((id) => this.cluster.endpoints[id - 1] ?? []);
   }
 }
 

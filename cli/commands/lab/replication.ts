@@ -10,7 +10,7 @@ const replicate: Experiment = {
   eventKinds: replicationEvents,
   prepare: startThreeNodes,
   run: async (lab) => {
-    const { client } = lab.cluster;
+    const { client } = lab;
     await lab.step("put colour blue", () => client.put("colour", "blue"));
     const commit = await lab.event("committed", ({ facts }) => facts.storedBy.length > 0, "no entry was committed");
     const { last, storedBy } = commit.facts;
@@ -30,9 +30,9 @@ const sameAnswer: Experiment = {
   prepare: startThreeNodes,
   run: async (lab) => {
     const value = `at ${new Date().toISOString()}`;
-    await lab.step(`put time "${value}"`, () => lab.cluster.client.put("time", value));
+    await lab.step(`put time "${value}"`, () => lab.client.put("time", value));
     const values = await lab.step("get time from each node", () =>
-      Promise.all(lab.cluster.ids.map((id) => lab.cluster.get(id, "time"))),
+      Promise.all(lab.cluster.ids.map((id) => lab.get(id, "time"))),
     );
     const mismatch = values.findIndex((result) => result !== value);
     lab.check(mismatch === -1, `node ${mismatch + 1} answered "${values[mismatch] ?? ""}"`);
@@ -49,12 +49,12 @@ const catchUp: Experiment = {
   eventKinds: ["started", "leader-followed", "peer-back", ...replicationEvents],
   prepare: startThreeNodes,
   run: async (lab) => {
-    const leader = await lab.cluster.leader();
+    const leader = await lab.leader();
     const follower = lab.cluster.ids.find((id) => id !== leader) ?? 0;
     const name = `node ${follower}`;
     lab.expectOneLeader();
     await lab.step(`kill ${name}, a follower`, () => lab.cluster.kill([follower]));
-    const { client } = lab.cluster;
+    const { client } = lab;
     await lab.step(`put ${missedPuts} keys, one after another`, async () => {
       for (let at = 1; at <= missedPuts; at++) await client.put(`missed/${at}`, "1");
     });
@@ -83,18 +83,18 @@ const cutOffLeader: Experiment = {
   eventKinds: [...electionEvents, "faults-set", "peer-lost", ...replicationEvents],
   prepare: startThreeNodes,
   run: async (lab) => {
-    const old = await lab.cluster.leader();
+    const old = await lab.leader();
     const name = `node ${old}`;
-    await lab.step(`cut ${name}, the leader, off from the others`, () => lab.cluster.isolate(old));
-    const result = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.cluster.put(old, "lonely", "yes")));
+    await lab.step(`cut ${name}, the leader, off from the others`, () => lab.isolate(old));
+    const result = await lab.step(`put lonely yes, at ${name}`, () => outcomeOf(lab.put(old, "lonely", "yes")));
     if (result === "refused") throw new InconclusiveError(`${name} noticed the partition before the put arrived`);
     lab.check(result === "unknown", `${name} acknowledged a write that no majority has stored`);
     const next = await lab.event("elected", ({ node }) => node !== old, "the others elected no leader");
-    await lab.step(`put shared yes, at node ${next.node}`, () => lab.cluster.put(next.node, "shared", "yes"));
-    await lab.step("heal the links", () => lab.cluster.heal());
+    await lab.step(`put shared yes, at node ${next.node}`, () => lab.put(next.node, "shared", "yes"));
+    await lab.step("heal the links", () => lab.heal());
     const cut = await lab.event("tail-cut", ({ node }) => node === old, `${name} did not drop its entry`);
     checkLeaders(lab);
-    const lost = await lab.cluster.client.get("lonely");
+    const lost = await lab.client.get("lonely");
     lab.check(lost === null, "the entry of the old leader took effect after all");
     return `the client was told "outcome unknown", node ${next.node} leads term ${next.term}, and entry ${cut.facts.first} of the old leader was replaced`;
   },
@@ -127,13 +127,13 @@ const restartAll: Experiment = {
   eventKinds: electionEvents,
   prepare: startThreeNodes,
   run: async (lab) => {
-    const { client } = lab.cluster;
+    const { client } = lab;
     const keys = Array.from({ length: restartKeyCount }, (_, at) => `kept/${at}`);
     await lab.step(`put ${restartKeyCount} keys`, () => Promise.all(keys.map((key) => client.put(key, key))));
     await lab.step("kill all nodes at once", () => lab.cluster.kill(lab.cluster.ids));
     await lab.step("start all nodes", () => lab.cluster.start(lab.cluster.ids));
     await lab.event("elected", () => true, "no node was elected");
-    const found = await lab.step("get all keys", () => Promise.all(keys.map((key) => lab.cluster.client.get(key))));
+    const found = await lab.step("get all keys", () => Promise.all(keys.map((key) => lab.client.get(key))));
     const missing = found.filter((result) => result === null).length;
     lab.check(missing === 0, `${missing} acknowledged keys are lost`);
     return `all ${restartKeyCount} keys are present`;

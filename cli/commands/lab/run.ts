@@ -10,7 +10,7 @@ import { exitOfCode, ProaError } from "../../../src/lib/errors.ts";
 import { experiments, experimentsNamed } from "./experiments.ts";
 import type { Experiment } from "./experiment.ts";
 import { type LabObserver, InconclusiveError, CheckFailedError, Lab } from "./lab.ts";
-import { LabCluster } from "./lab_cluster.ts";
+import { TemporaryCluster } from "../../process/temporary_cluster.ts";
 
 export interface LabRequest {
   readonly names: readonly string[];
@@ -35,7 +35,13 @@ interface Report {
 export async function runLab(request: LabRequest, context: Context): Promise<void> {
   const chosen = experimentsNamed(request.names);
   const end = new StopCondition(context);
-  const cluster = await LabCluster.plan(context, { isKept: request.keep });
+  const cluster = await TemporaryCluster.plan(context.runtime, {
+    command: "lab",
+    nodes: 3,
+    transport: "tcp",
+    isKept: request.keep,
+  });
+  const { directory } = cluster.local.layout;
   const lab = new Lab(cluster, context);
   let isKept = false;
   try {
@@ -48,7 +54,7 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
     if (context.output.mode === "json")
       out(
         jsonLine({
-          ...(isKept && { directory: cluster.directory }),
+          ...(isKept && { directory }),
           passed: reports.every(({ passed }) => passed),
           experiments: reports,
         }),
@@ -66,8 +72,7 @@ export async function runLab(request: LabRequest, context: Context): Promise<voi
   } finally {
     lab.close();
     if (isKept) {
-      cluster.disconnect();
-      const dir = `--dir ${quoteWord(cluster.directory)}`;
+      const dir = `--dir ${quoteWord(directory)}`;
       context.output.note(
         `the cluster is still running: proa demo status ${dir}\nstop it with: proa demo down --wipe ${dir}`,
       );
