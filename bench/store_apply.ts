@@ -72,7 +72,7 @@ const payloads = Array.from({ length: keyCount / commandsPerEntry }, (_, i) =>
 
 /** What a leader would propose. */
 function maybeCompact(): void {
-  const revision = store.compactionDue;
+  const revision = store.compactionDue();
   if (revision === null) return;
   const writer = new ByteWriter();
   writer.u8(payloadVersion);

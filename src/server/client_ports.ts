@@ -13,8 +13,6 @@ import { machineOf } from "../runtime/host_statistics.ts";
 import { serviceLimitsFor } from "../service/limits.ts";
 import { snapshotsDirectory } from "../storage/mod.ts";
 import { etcdAddressOf } from "./addresses.ts";
-import { compactionTask } from "./auto_compaction.ts";
-import { startTask } from "./background_task.ts";
 import type { FaultInjection } from "./fault_injection.ts";
 import { withFailureBoundary } from "./node_boundary.ts";
 import type { NodeSecurity } from "./secure_node.ts";
@@ -90,8 +88,6 @@ export async function openClientPorts(
     node,
     new PeerApi({ platform: systemServicePlatform, links: null, security, access: service.context.access }),
   );
-  const retention = settings.etcdMember?.retention;
-  if (retention) running.defer(startTask(compactionTask(retention), service.context, logger));
   const [listener, ...others] = await etcdListenersOf(settings, { hostname, secure }, logger);
   if (listener !== undefined) {
     const { startEtcdServer } = await import("../protocols/etcd/mod.ts"); // loaded only if configured

@@ -33,7 +33,7 @@ export function monitorHealth(
     shrinkLog: (copyBytesMax) => storage.shrink(copyBytesMax),
     readMemoryLimit: () => (settings.isMemoryLimitDetected === true ? memoryLimit() : settings.memoryLimitBytes),
     collectGarbage: () => runtime.collectGarbage(),
-    autoCompaction: settings.limits.autoCompaction ?? true,
+    retention: settings.etcdMember?.retention,
     residentBytes: () => process.memoryUsage.rss(),
     quarantine: readQuarantine(data, node.id),
     saveQuarantine: (quarantine) => writeQuarantine(data, quarantine),

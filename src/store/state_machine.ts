@@ -46,6 +46,8 @@ export interface KeyValueStore {
   readonly appliedIndex: Index;
   /** 1 when empty; increases by one with each command that changes a key. */
   readonly revision: number;
+  /** The oldest revision that can be read. */
+  readonly compactedRevision: number;
   readonly keyCount: number;
   /**
    * The cluster's agreed feature level. Data up to this level may be written even if older builds cannot read it
@@ -81,16 +83,12 @@ export interface KeyValueStore {
   scanCost(commands: Uint8Array, backlogBytes: number): Steps<number>;
   /** Whether valid `commands` would make the store grow, counting its history and leases. */
   addsData(commands: Uint8Array): boolean;
-  /** The revision up to which the leader should propose to compact; null: nothing to do. */
-  readonly compactionDue: number | null;
   /**
-   * Like {@link compactionDue}, while clients are reading at `heldRevision` and later revisions. Those revisions are retained
-   * until the history reaches four times its configured memory limit. Revisions after `expiredRevision` are retained
-   * until it reaches that limit.
+   * The revision up to which the leader should propose to compact; null: nothing to do. `bytesMax` overrides everything
+   * else. Clients are reading at `heldRevision` and later revisions, which are retained until the history reaches four
+   * times its configured memory limit. Revisions after `expiredRevision` are retained until it reaches that limit.
    */
-  compactionDueBefore(heldRevision: number, age?: { readonly expiredRevision: number }): number | null;
-  /** The revision to compact to if the history is larger than `bytesMax`; otherwise null. */
-  compactionToFit(bytesMax: number): number | null;
+  compactionDue(limits?: Partial<Record<"bytesMax" | "heldRevision" | "expiredRevision", number>>): number | null;
   /** Every lease, with its remaining time according to the log. Leases must not change during the iteration. */
   leases(): Iterable<LeaseTime>;
   /** The keys of the leases. Includes the effects of an entry that is partly applied. */

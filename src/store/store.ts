@@ -208,38 +208,24 @@ export class Store implements KeyValueStore {
     return scanCost(this.state, commands, backlogBytes);
   }
 
-  /** The revision to compact to, or null. The history must exceed a limit by a margin, so compactions are rare. */
-  get compactionDue(): number | null {
-    return this.compactionDueUpTo(Infinity);
+  get compactedRevision(): number {
+    return this.state.keys.history.compactedRevision;
   }
 
-  /** The limit on the number of revisions compacts no further than `expiredRevision`. The limit on bytes does. */
-  private compactionDueUpTo(expiredRevision: number): number | null {
+  /** The history must exceed a limit by a margin, so compactions are rare. */
+  compactionDue({ bytesMax = Infinity, heldRevision = Infinity, expiredRevision = Infinity } = {}): number | null {
     if (this.isApplying) return null;
     const { keys, settings } = this.state;
     const { compactedRevision, bytes } = keys.history;
-    const retained = settings.history_revisions;
+    if (bytes > bytesMax) return keys.history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax));
+    const { history_revisions: retained, history_bytes: retainedBytes } = settings;
+    const upTo = bytes <= heldBytesFactor * retainedBytes ? heldRevision : Infinity;
+    if (upTo <= compactedRevision) return null; // skips the costly computation of the due revision
     const isLong = revisionBefore(keys, Math.floor(withSlack(retained, slackRevisionsMax))) > compactedRevision;
     const byCount = isLong ? revisionBefore(keys, retained) : 0;
-    const bytesMax = settings.history_bytes;
-    const byBytes = bytes > withSlack(bytesMax, slackBytesMax) ? keys.history.revisionToFit(bytesMax) : 0;
+    const byBytes = bytes > withSlack(retainedBytes, slackBytesMax) ? keys.history.revisionToFit(retainedBytes) : 0;
     const due = Math.max(Math.min(byCount, expiredRevision), byBytes);
-    return due > compactedRevision ? due : null;
-  }
-
-  compactionDueBefore(heldRevision: number, { expiredRevision = Infinity } = {}): number | null {
-    const { keys, settings } = this.state;
-    const { compactedRevision, bytes } = keys.history;
-    const isHeld = bytes <= heldBytesFactor * settings.history_bytes;
-    if (isHeld && heldRevision <= compactedRevision) return null; // skips the costly computation of the due revision
-    const due = this.compactionDueUpTo(expiredRevision);
-    return due === null || !isHeld ? due : Math.min(due, heldRevision);
-  }
-
-  compactionToFit(bytesMax: number): number | null {
-    const { history } = this.state.keys;
-    if (this.isApplying || history.bytes <= bytesMax) return null;
-    return history.revisionToFit(2 * bytesMax - withSlack(bytesMax, slackBytesMax));
+    return due > compactedRevision ? Math.min(due, upTo) : null;
   }
 
   get leaseIndex(): LeaseIndex {

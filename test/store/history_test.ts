@@ -70,9 +70,9 @@ test("compaction is monotonic, stops at the current revision and creates no revi
 
 /** Compacts as a leader does. */
 function compactWhenDue(store: Store): void {
-  const { compactionDue } = store;
+  const compactionDue = store.compactionDue();
   if (compactionDue !== null) applyOne(store, compact(compactionDue));
-  expect(store.compactionDue).toBe(null);
+  expect(store.compactionDue()).toBe(null);
 }
 
 test("the number of retained revisions stays within 10% of history_revisions", () => {

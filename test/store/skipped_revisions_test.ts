@@ -52,5 +52,5 @@ for (const writes of [0, 2]) {
 }
 
 test("the history keeps its number of revisions across a gap", () => {
-  expect([0, 2, 3, 4, 6].map((writes) => restored(writes).compactionDue)).toEqual([null, null, 2, 3, 1005]);
+  expect([0, 2, 3, 4, 6].map((writes) => restored(writes).compactionDue())).toEqual([null, null, 2, 3, 1005]);
 });

@@ -122,7 +122,7 @@ test("revisions that a restore skips hide no time, and do not count towards hist
   store.bumpRevision(1000);
   apply(store, time(200), write);
   expect([105, 150, 200].map((second) => at(store, second))).toEqual(["found 2", "found 1003", "found 1004"]);
-  expect(store.compactionDue).toBe(null);
+  expect(store.compactionDue()).toBe(null);
   apply(store, write);
-  expect(store.compactionDue).toBe(2);
+  expect(store.compactionDue()).toBe(2);
 });

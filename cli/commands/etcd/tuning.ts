@@ -1,7 +1,7 @@
 /** Translates etcd's limits, timeouts, compaction and logging flags. Absent flags take etcd's defaults. */
 import { openSync, writeSync } from "node:fs";
 import { errorCode } from "../../../src/lib/system_errors.ts";
-import type { Retention } from "../../../src/server/auto_compaction.ts";
+import type { Retention } from "../../../src/store/groups/mod.ts";
 import { commandHardLimits } from "../../../src/wire/limits.ts";
 import type { NodeSettingValues } from "../../config/node_settings.ts";
 import { err, out } from "../../output/output.ts";

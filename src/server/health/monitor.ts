@@ -9,14 +9,14 @@ import type { GuardedTransport } from "./guarded_transport.ts";
 import { HashCheck } from "./hash_check.ts";
 import { Incarnations } from "./incarnations.ts";
 import { decodeReport, encodeReport, type HashSample, type Report } from "./report.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
-import { featureLevels, writeCompact } from "../../wire/mod.ts";
+import { type Retention } from "../../store/groups/mod.ts";
 
 export interface MonitorOptions extends Resources {
   readonly transport: GuardedTransport;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly autoCompaction: boolean;
+  /** The history that etcd's flags retain in the space `default`. */
+  readonly retention?: Retention | null | undefined;
   /** A random number that identifies this process. */
   readonly process: number;
   /** The quarantine recorded in the data directory. */
@@ -57,7 +57,6 @@ export class HealthMonitor implements NodeHealth {
   private records: Node["records"] | null = null;
   private quarantine: Quarantine | null;
   private readonly capacity: Capacity;
-  private readonly compactor: EmergencyCompactor;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly probedAt = new Map<NodeId, Millis>();
   private readonly checks = new Map<GroupId, HashCheck>();
@@ -79,7 +78,6 @@ export class HealthMonitor implements NodeHealth {
     private readonly options: MonitorOptions,
   ) {
     this.capacity = new Capacity(node, options);
-    this.compactor = new EmergencyCompactor(node);
     this.startedAt = this.memoryLimitReadAt = options.clock.now();
     this.lastTick = { at: this.startedAt, runningTime: 0 };
     this.startIndexes = new Map(node.hostedGroups.map((group) => [group, node.inspect(group).log.lastIndex]));
@@ -151,10 +149,17 @@ export class HealthMonitor implements NodeHealth {
   /** An idle space does not check its own history, which other spaces may have left no room for. */
   private shortenHistories(): void {
     const { node } = this;
-    if (!this.options.autoCompaction || this.dueAt === -Infinity || this.quarantine !== null) return;
+    if (this.dueAt === -Infinity || this.quarantine !== null) return;
     const reported = this.livePeers.flatMap(([, { report }]) => report.historyBytesMax ?? []);
-    const least = Math.min(this.capacity.historyBytesMax(), ...reported);
-    for (const group of node.ledGroups) if (node.storeOf(group).memory.history > least) node.compactIfDue(group);
+    const bytesMax = Math.min(this.capacity.historyBytesMax(), ...reported);
+    for (const group of new Set([0, ...node.ledGroups])) {
+      const retention = group === 0 ? (this.options.retention ?? null) : null;
+      node.observeHistory(group, {
+        bytesMax,
+        hasAlarm: this.capacityAlarmOf(group, this.detected) !== null,
+        retention,
+      });
+    }
   }
 
   diskReserveBytes(): number {
@@ -189,9 +194,7 @@ export class HealthMonitor implements NodeHealth {
     if (this.quarantine !== null) return; // leave the evidence as it is
     transferSpacesIfStale(this.node, this.policies);
     this.capacity.reclaimDisk();
-    if (!this.options.autoCompaction) return;
     this.shortenHistories();
-    this.compactor.run(this.node.ledGroups.filter((group) => this.capacityAlarmOf(group, this.detected) !== null));
   }
 
   private send(): void {
@@ -411,30 +414,5 @@ function transferSpacesIfStale(node: Node, policies: ReadonlyMap<NodeId, number>
     if (group === 0 || role.kind !== "leader" || role.transfer !== null) continue;
     const to = membership.voters.find((id) => policies.get(id) === newest && role.progress.get(id)?.isLost === false);
     if (to !== undefined) node.transferLeader(group, to, () => undefined); // the next report repeats a failed transfer
-  }
-}
-
-/** A smaller history is kept: compacting it would cancel watches and free almost nothing. */
-const historyBytesMin = 256 * 1024;
-
-/** Deleting a key only moves its value into the history. During a disk or memory alarm, the leader compacts that history. */
-class EmergencyCompactor {
-  /** The revisions at the previous call. Compacting only that far gives watchers time to receive recent events. */
-  private revisions: ReadonlyMap<GroupId, number> = new Map();
-
-  constructor(private readonly node: Node) {}
-
-  /** Called about once a second with the groups that this node leads and that are under an alarm. */
-  run(groups: readonly GroupId[]): void {
-    const { node } = this;
-    for (const group of groups) {
-      const { memory, rules, level } = node.storeOf(group);
-      const revision = this.revisions.get(group);
-      if (revision === undefined || memory.history < Math.max(historyBytesMin, memory.data / 20)) continue;
-      const command = new ByteWriter(16);
-      writeCompact(command, revision, { retain: level >= featureLevels.etcd });
-      node.write(group, { commands: command.take(), count: 1, stamp: rules.stamp }, () => undefined);
-    }
-    this.revisions = new Map(groups.map((group) => [group, node.storeOf(group).revision]));
   }
 }

@@ -6,7 +6,7 @@
  * | the node and its settings | `node.ts`, `ports.ts`, `config.ts`, `options.ts` |
  * | the interface for the service layer | `service.ts`, `status.ts`, `metrics.ts` |
  * | the store as the driver's state machine | `store_machine.ts` |
- * | compaction and lease expiry | `store_machine.ts`, `page_holds.ts`, `lease_expiry.ts` |
+ * | compaction and lease expiry | `compactor.ts`, `lease_expiry.ts` |
  * | one group per space | `hosted_groups.ts`, `leader_balancer.ts`, `space_reconciler.ts`, `node_heartbeats.ts` |
  */
 export type { LeaseIndex, RangeCursor } from "../mod.ts";
@@ -25,6 +25,7 @@ export type {
   WriteCheck,
   WriteOutcome,
 } from "../../driver/mod.ts";
+export type { Retention } from "./compactor.ts";
 export type { NodeConfig } from "./config.ts";
 export { type NodeHealth, noopHealth } from "./health.ts";
 export type { NodeMetrics } from "./metrics.ts";

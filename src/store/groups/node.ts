@@ -39,6 +39,7 @@ import { SpaceReconciler, type SpaceVoters } from "./space_reconciler.ts";
 import { type NodeStatus, nodeStatus } from "./status.ts";
 import type { PolicyFloor, StoreMachine } from "./store_machine.ts";
 import type { MembershipChangeOptions } from "../../driver/mod.ts";
+import type { HistoryPressure } from "./compactor.ts";
 
 export class Node implements NodeService {
   readonly id: NodeId;
@@ -259,8 +260,13 @@ export class Node implements NodeService {
     return this.hosts(group) && this.groupOf(group).isInstalling;
   }
 
+  /** Lets an idle leader compact, and a follower sample its revisions. */
+  observeHistory(group: GroupId, pressure: HistoryPressure): void {
+    if (this.groupOf(group).machine.compactor.observe(this.clock.now(), pressure)) this.maintain(group);
+  }
+
   /** A leader does this whenever it applies entries. */
-  compactIfDue(group: GroupId): void {
+  private maintain(group: GroupId): void {
     this.groupOf(group).maintain();
     this.turns.wake(this.groups.of(group));
   }
@@ -441,7 +447,7 @@ export class Node implements NodeService {
   private monitor(id: GroupId, { machine, snapshotter }: Group<StoreMachine>): void {
     machine.onApplied = (entry) => this.health.onApplied(id, entry);
     machine.onReleased = () => this.health.onReleased();
-    machine.historyBytesMax = () => this.health.historyBytesMax(id);
+    machine.compactor.historyBytesMax = () => this.health.historyBytesMax(id);
     snapshotter.hasRoom = () => this.health.hasRoomForSnapshot(id);
   }
 
@@ -456,7 +462,7 @@ export class Node implements NodeService {
     this.announced = { rules, records, level };
     // The spaces that this node leads record their first time.
     if (level > (announced?.level ?? level))
-      for (const group of this.ledGroups) if (group !== groupZero) this.compactIfDue(group);
+      for (const group of this.ledGroups) if (group !== groupZero) this.maintain(group);
     if (announced !== null || level > 0) this.notify(groupZero);
   }
 

@@ -8,7 +8,7 @@ import {
   type KeyValueStore,
 } from "../mod.ts";
 import { assert } from "../../lib/assert.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
 import type { Entry, Index, Millis } from "../../raft/mod.ts";
 import type {
   ImageSink,
@@ -27,14 +27,12 @@ import {
   payloadStamp,
   resultsEnd,
   writePayloadHeader,
-  writeCompact,
   featureLevels,
 } from "../../wire/mod.ts";
-import { HistoryAge } from "./history_age.ts";
 import { LeaseExpiryManager } from "./lease_expiry.ts";
 import type { NodeLimits } from "./options.ts";
-import { PageHolds } from "./page_holds.ts";
 import { TimeRecorder } from "./time_recorder.ts";
+import { Compactor } from "./compactor.ts";
 
 /** The layout of the store's log entries. */
 export const storeFormat: PayloadFormat = {
@@ -63,6 +61,7 @@ export interface StoreMachineContext extends MachineContext {
 export class StoreMachine implements ReplicatedMachine {
   readonly format = storeFormat;
   readonly leases: LeaseExpiryManager;
+  readonly compactor: Compactor;
   /** Called after each turn that changed the revision. */
   readonly revisionListeners = new Set<() => void>();
   /** Called for each page of a listing except the last, with the listing's revision. */
@@ -72,11 +71,7 @@ export class StoreMachine implements ReplicatedMachine {
   /** Called after each entry has been applied completely. */
   onApplied: (entry: Entry) => void = () => undefined;
   onReleased: () => void = () => undefined;
-  /** The history is compacted beyond this size, whatever the settings and the open listings are. */
-  historyBytesMax: () => number = () => Infinity;
   policyFloor: PolicyFloor = { revision: 0 };
-  private readonly compactor: AutoCompactor;
-  private readonly age: HistoryAge;
   private readonly timeRecorder: TimeRecorder;
   private readonly onPage: (revision: number) => void;
   private announcedRevision = 0;
@@ -94,16 +89,14 @@ export class StoreMachine implements ReplicatedMachine {
     assert(limits.applyKeysMax > 0, "applyKeysMax must be positive");
     // With the current stamp, the leader's own commands can share an entry with client commands.
     const propose: Propose = (request, done) => context.propose({ ...request, stamp: store.rules.stamp }, done);
-    const holds = new PageHolds(limits.pageHoldMs);
-    this.age = new HistoryAge(store, context.wallTime);
-    this.compactor = new AutoCompactor(store, { propose, holds });
+    this.compactor = new Compactor(store, limits, { propose, wallTime: context.wallTime });
     this.timeRecorder = new TimeRecorder(store, {
       ...context,
       isAgreed: () => Math.max(store.level, context.clusterLevel()) >= featureLevels.time,
     });
     this.leases = new LeaseExpiryManager(store, { propose, now: context.now });
     this.onPage = (revision) => {
-      holds.renew(revision, context.now());
+      this.compactor.holds.renew(revision, context.now());
       for (const listener of this.pageListeners) listener(revision);
     };
     this.onTurnStart(1);
@@ -203,9 +196,7 @@ export class StoreMachine implements ReplicatedMachine {
   onLeadershipChange(isLeader: boolean, now: Millis): void {
     this.leases.onLeadershipChange(isLeader);
     this.timeRecorder.onLeadershipChange(isLeader);
-    if (!isLeader) return;
-    this.compactor.onLeadershipWon(now + this.limits.firstPageHoldMs);
-    this.age.onLeadershipWon();
+    if (isLeader) this.compactor.onLeadershipWon(now);
   }
 
   onAppliedAsLeader(now: Millis): void {
@@ -213,8 +204,7 @@ export class StoreMachine implements ReplicatedMachine {
     // One time without a write, after an upgrade: otherwise the state before the next write could not be read by time.
     if (store.times.newestSecond === null && store.revision > 1 && !store.isApplying)
       this.beforeWrite(store.rules.stamp);
-    if (this.limits.autoCompaction === false) return;
-    this.compactor.run(now, { historyBytesMax: this.historyBytesMax(), expiredRevision: this.age.newestExpired(now) });
+    this.compactor.run(now);
   }
 
   onTurnEnd(): void {
@@ -223,42 +213,5 @@ export class StoreMachine implements ReplicatedMachine {
     this.announcedRevision = this.revision;
     this.timeRecorder.onNewRevision();
     for (const listener of [...this.revisionListeners]) listener();
-  }
-}
-
-/** Automatic history compaction, which the leader proposes according to the cluster settings. */
-export class AutoCompactor {
-  private readonly machine: KeyValueStore;
-  private readonly propose: Propose;
-  /** The revisions of paged listings in progress. */
-  private readonly holds: PageHolds;
-  /** Compaction is postponed until this time, because clients may have started listings on an earlier leader. */
-  private postponedUntil: Millis = -Infinity;
-  /** Whether a compaction is in flight. */
-  private compacting = false;
-
-  constructor(machine: KeyValueStore, ports: { readonly propose: Propose; readonly holds: PageHolds }) {
-    this.machine = machine;
-    this.propose = ports.propose;
-    this.holds = ports.holds;
-  }
-
-  /** Called when this node becomes leader. An empty store has no readers to wait for. */
-  onLeadershipWon(postponedUntil: Millis): void {
-    this.postponedUntil = this.machine.revision > 1 ? postponedUntil : -Infinity;
-  }
-
-  /** Called after applying entries, on a leader that has committed in its term. Cheap when there is nothing to do. */
-  run(now: Millis, { historyBytesMax = Infinity, expiredRevision = Infinity } = {}): void {
-    if (this.compacting) return;
-    const heldRevision = now < this.postponedUntil ? 0 : this.holds.oldest(now);
-    const revision =
-      this.machine.compactionToFit(historyBytesMax) ??
-      this.machine.compactionDueBefore(heldRevision, { expiredRevision });
-    if (revision === null) return;
-    this.compacting = true;
-    const command = new ByteWriter(16);
-    writeCompact(command, revision, { retain: this.machine.level >= featureLevels.etcd });
-    this.propose({ commands: command.take(), count: 1 }, () => (this.compacting = false));
   }
 }

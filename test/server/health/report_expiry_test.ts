@@ -14,7 +14,6 @@ function monitoredCluster(fullDisk?: number): PolicyCluster {
       transport,
       clock: cluster.clockOf(id),
       logger: silentLogger,
-      autoCompaction: false,
       process: id,
       disk: {
         measure: () => ({ available: id === fullDisk ? 0 : 1e10, size: 1e10 }),

@@ -1,9 +1,11 @@
-/** The switch for automatic compaction. */
+/** The switch for automatic compaction, and the policies that the health monitor feeds. */
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
 import { defaultLimits } from "../../../src/store/groups/mod.ts";
 import { StoreMachine } from "../../../src/store/groups/store_machine.ts";
 import { apply, put } from "../driver.ts";
+import { Compactor, type HistoryPressure } from "../../../src/store/groups/compactor.ts";
+import { decodeCompact } from "../../../src/wire/mod.ts";
 
 test("a leader proposes a compaction only if automatic compaction is on", () => {
   for (const autoCompaction of [true, false]) {
@@ -18,4 +20,37 @@ test("a leader proposes a compaction only if automatic compaction is on", () => 
     machine.onAppliedAsLeader(0);
     expect(proposed).toHaveLength(autoCompaction ? 1 : 0);
   }
+});
+
+/** Writes one revision a second, from 2 on. Returns the first compaction as `[second, revision]`; null if none is proposed. */
+function firstCompaction(pressure: Partial<HistoryPressure>, { autoCompaction = true, valueBytes = 1 } = {}) {
+  const store = new Store();
+  const targets: number[] = [];
+  const compactor = new Compactor(
+    store,
+    { ...defaultLimits, autoCompaction },
+    {
+      propose: ({ commands }) => void targets.push(decodeCompact(commands.subarray(-8))),
+      wallTime: () => 0,
+    },
+  );
+  for (let second = 0; second < 400; second++) {
+    apply(store, put("a", "v".repeat(valueBytes)));
+    const now = 1000 * second;
+    if (compactor.observe(now, { bytesMax: Infinity, hasAlarm: false, retention: null, ...pressure }))
+      compactor.run(now);
+    if (targets.length > 0) return [second, ...targets];
+  }
+  return null;
+}
+
+test("etcd's retention compacts by age or every five minutes by count, even without automatic compaction", () => {
+  expect(firstCompaction({ retention: { ms: 20_000 } }, { autoCompaction: false })).toEqual([20, 2]);
+  expect(firstCompaction({ retention: { revisions: 10 } }, { autoCompaction: false })).toEqual([300, 292]);
+});
+
+test("an alarm compacts a large history up to the revision of the previous second", () => {
+  expect(firstCompaction({ hasAlarm: true }, { valueBytes: 100_000 })).toEqual([3, 4]);
+  expect(firstCompaction({ hasAlarm: true })).toBe(null);
+  expect(firstCompaction({ hasAlarm: true }, { valueBytes: 5000, autoCompaction: false })).toBe(null);
 });

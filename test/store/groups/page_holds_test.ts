@@ -1,9 +1,9 @@
 /** Revisions held back from compaction for paginated reads: duration, size limit and leader changes. */
 import { expect, test } from "bun:test";
 import { Store } from "../../../src/store/mod.ts";
-import { AutoCompactor } from "../../../src/store/groups/store_machine.ts";
-import { PageHolds } from "../../../src/store/groups/page_holds.ts";
 import { apply, put } from "../driver.ts";
+import { Compactor, PageHolds } from "../../../src/store/groups/compactor.ts";
+import { defaultLimits } from "../../../src/store/groups/mod.ts";
 
 const holdMs = 60_000;
 
@@ -41,13 +41,14 @@ test("a continuous stream of listings does not extend the hold of the first list
 });
 
 /** A store whose settings let it keep little, with a leader that looks after it. */
-function kept(): { store: Store; holds: PageHolds; leader: AutoCompactor; proposed: number[] } {
+function kept(): { store: Store; holds: PageHolds; leader: Compactor; proposed: number[] } {
   const store = new Store();
   apply(store, { kind: "set", settings: { history_revisions: 10, history_bytes: 100_000 } });
-  const holds = new PageHolds(holdMs);
   const proposed: number[] = [];
   const propose = (): void => void proposed.push(store.revision);
-  return { store, holds, leader: new AutoCompactor(store, { propose, holds }), proposed };
+  const limits = { ...defaultLimits, pageHoldMs: holdMs, firstPageHoldMs: 1000 };
+  const leader = new Compactor(store, limits, { propose, wallTime: () => 0 });
+  return { store, holds: leader.holds, leader, proposed };
 }
 
 function overwrite(store: Store, times: number): void {
@@ -78,13 +79,13 @@ test("compaction overrides page holds when the retained history exceeds a limit"
 
 test("a new leader defers compaction for its predecessor's page holds, unless the store is new", () => {
   const { store, leader, proposed } = kept();
-  leader.onLeadershipWon(1000);
+  leader.onLeadershipWon(0);
   overwrite(store, 50);
   leader.run(1);
   expect(proposed).toHaveLength(1);
   const next = kept();
   overwrite(next.store, 50);
-  next.leader.onLeadershipWon(1000);
+  next.leader.onLeadershipWon(0);
   next.leader.run(999);
   expect(next.proposed).toEqual([]);
   next.leader.run(1000);

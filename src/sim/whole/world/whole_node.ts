@@ -99,7 +99,7 @@ export class WholeNode {
       openBackupTarget: (address) => Promise.resolve(memoryTarget(address, cluster, clock)),
     };
     node.health = new HealthMonitor(node, {
-      ...{ transport, logger, clock, autoCompaction: true, process: random.integer(1, 2 ** 30) },
+      ...{ transport, logger, clock, process: random.integer(1, 2 ** 30) },
       disk: {
         measure: () => ({ available: machine.isDiskFull ? gibibyte / 100 : gibibyte, size: gibibyte }),
         usage: () => ({ log: 0, snapshots: 0, partialSnapshots: 0 }),
