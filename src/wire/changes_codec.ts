@@ -3,19 +3,18 @@
  * on, in pages. The client tracks its position; the server keeps no state.
  *
  *     changes            u8 flags, u53 revision, u32 skip, u16 startLength, start, u16 endLength, end
- *     answer             as in answer_codec; body: u53 next revision, u32 next skip, u32 count, changes
+ *     response           as in response_codec; body: u53 next revision, u32 next skip, u32 count, changes
  *     change             u8 flags (1: previous, 2: aliases), u16 keyLength, key, version, [previous version],
  *                        [two aliases]
  *     version            u53 createRevision, u53 modRevision, u53 version, u53 lease, u32 valueLength, value
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import { codec, expectEnd } from "../lib/codec.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import type { KeyState } from "./response_codec.ts";
-import type { KeyRange } from "./command_codec.ts";
-import { validateBoundLength, throwIfInvalid, type ValidationFailure } from "./limits.ts";
-import { readAlias, writeAlias } from "./lease_alias_codec.ts";
-import { readUnavailableRevision } from "./response_codec.ts";
+import type { KeyRange } from "./common_fields.ts";
+import { leaseAlias } from "./lease_alias_codec.ts";
+import { type KeyState, keyVersion, readUnavailableRevision } from "./response_codec.ts";
 
 /** A reader's position in the change stream. All earlier changes have been read. */
 export interface ChangesPosition {
@@ -68,10 +67,11 @@ const flagAliases = 2;
 const statusOk = 0;
 const statusCompacted = 2;
 
-/** Appends the body of the query. Throws a {@link ProaError} when a bound is too long. */
-export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "kind">): void {
+/** The body of the query; bounds are read as views. Hand-written, because a watch sends it for every page. */
+export const changesBody = codec<ChangesQuery>(writeChangesBody, readChangesBody);
+
+function writeChangesBody(writer: ByteWriter, query: ChangesQuery): void {
   const { from, only, previous, start, end } = query;
-  throwIfInvalid(validateChangesQuery(query));
   writer.u8(
     (query.extended === true ? flagExtended : 0) |
       (previous ? flagPrevious : 0) |
@@ -85,14 +85,12 @@ export function writeChangesBody(writer: ByteWriter, query: Omit<ChangesQuery, "
   if (end !== null) writer.bytes(end);
 }
 
-/** Reads the body of the query; bounds are views. Throws {@link CorruptError}. */
-export function decodeChangesBody(reader: ByteReader): ChangesQuery {
+function readChangesBody(reader: ByteReader): ChangesQuery {
   const flags = reader.u8();
   if ((flags & ~flagExtended) >> 1 > 2) throw new CorruptError(`unknown flags ${flags} for changes`);
   const from = { revision: reader.u53(), skip: reader.u32() };
   const start = reader.bytes(reader.u16());
   const end = reader.bytes(reader.u16());
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
   const previous = (flags & flagPrevious) !== 0;
   const extended = (flags & flagExtended) !== 0 && { extended: true };
   return {
@@ -108,10 +106,6 @@ export function decodeChangesBody(reader: ByteReader): ChangesQuery {
 
 function kindFilterOf(flags: number): ChangesQuery["only"] {
   return (flags & flagPuts) !== 0 ? "put" : (flags & flagDeletes) !== 0 ? "delete" : null;
-}
-
-export function validateChangesQuery({ start, end }: KeyRange): ValidationFailure | null {
-  return validateBoundLength("watch", "start", start.length) ?? validateBoundLength("watch", "end", end?.length ?? 0);
 }
 
 /** The approximate encoded size of a change. Bytes. */
@@ -131,20 +125,11 @@ export function writeChangesResponse(writer: ByteWriter, response: ChangesRespon
     writer.u8((previous === null ? 0 : flagPrevious) | (aliases === undefined ? 0 : flagAliases));
     writer.u16(key.length);
     writer.bytes(key);
-    writeVersion(writer, state);
-    if (previous !== null) writeVersion(writer, previous);
-    if (aliases !== undefined) for (const alias of aliases) writeAlias(writer, alias);
+    keyVersion.write(writer, state);
+    if (previous !== null) keyVersion.write(writer, previous);
+    if (aliases !== undefined) for (const alias of aliases) leaseAlias.write(writer, alias);
   }
   writer.patchU32(start, writer.length - start - 4);
-}
-
-function writeVersion(writer: ByteWriter, { createRevision, modRevision, version, lease, value }: KeyState): void {
-  writer.u53(createRevision);
-  writer.u53(modRevision);
-  writer.u53(version);
-  writer.u53(lease);
-  writer.u32(value.length);
-  writer.bytes(value);
 }
 
 /** The header of a response. */
@@ -168,11 +153,13 @@ export function readChangesResponse(response: Uint8Array): ChangesResponse {
     const flags = body.u8();
     if (flags > (flagPrevious | flagAliases)) throw new CorruptError(`unknown flags ${flags} in a change`);
     const key = body.bytes(body.u16());
-    const state = readVersion(body);
-    const change = { key, state, previous: (flags & flagPrevious) === 0 ? null : readVersion(body) };
-    changes.push((flags & flagAliases) === 0 ? change : { ...change, aliases: [readAlias(body), readAlias(body)] });
+    const state = keyVersion.read(body);
+    const change = { key, state, previous: (flags & flagPrevious) === 0 ? null : keyVersion.read(body) };
+    changes.push(
+      (flags & flagAliases) === 0 ? change : { ...change, aliases: [leaseAlias.read(body), leaseAlias.read(body)] },
+    );
   }
-  if (body.remaining > 0) throw new CorruptError("unexpected trailing bytes");
+  expectEnd(body);
   return { revision, next, changes };
 }
 
@@ -188,14 +175,6 @@ function summaryOf(body: ByteReader): ChangesSummary {
   if (status === statusCompacted) throw compactedError(readUnavailableRevision(body, revision, "watch from"));
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for changes`);
   return { revision, next: { revision: body.u53(), skip: body.u32() }, count: body.u32() };
-}
-
-function readVersion(body: ByteReader): KeyState {
-  const createRevision = body.u53();
-  const modRevision = body.u53();
-  const version = body.u53();
-  const lease = body.u53();
-  return { createRevision, modRevision, version, lease, value: body.bytes(body.u32()) };
 }
 
 function compactedError({ requested, compactedRevision }: { requested: number; compactedRevision: number }): ProaError {

@@ -17,8 +17,9 @@ import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
+import type { KeyRange } from "./common_fields.ts";
 import { keyText, keyTextAt } from "./key_text.ts";
-import { validateBoundLength, validateKeyLength, throwIfInvalid } from "./limits.ts";
+import { validateKeyLength, validateRange, throwIfInvalid } from "./limits.ts";
 import { type Settings, validateSettings, writeSettings } from "./settings_codec.ts";
 
 export interface PutCommand {
@@ -36,14 +37,6 @@ export interface DeleteCommand {
   readonly key: Uint8Array;
   /** As for a put. */
   readonly ifRevision: number | null;
-}
-
-/** All keys with `start` ≤ key < `end`, in byte order. */
-export interface KeyRange {
-  /** Empty: from the first key. */
-  readonly start: Uint8Array;
-  /** Null or empty: to the last key. */
-  readonly end: Uint8Array | null;
 }
 
 const kindPut = 1;
@@ -137,8 +130,7 @@ export function writeDelete(writer: ByteWriter, command: DeleteCommand): void {
 export function writeDeleteRange(writer: ByteWriter, range: KeyRange): void {
   const { start, end } = range;
   const endLength = end?.length ?? 0;
-  throwIfInvalid(validateBoundLength("delete", "start", start.length));
-  throwIfInvalid(validateBoundLength("delete", "end", endLength));
+  throwIfInvalid(validateRange("delete", range));
   writeHeader(writer, { kind: kindDelete, flags: flagRange, bodyLength: 2 + start.length + 2 + endLength });
   writer.u16(start.length);
   writer.bytes(start);

@@ -19,7 +19,7 @@ import { CorruptError, ProaError } from "../lib/errors.ts";
 import { writeBodyCommand } from "./command_codec.ts";
 import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
 import type { CommandResult } from "./result_codec.ts";
-import { readAlias, writeAlias } from "./lease_alias_codec.ts";
+import { leaseAlias } from "./lease_alias_codec.ts";
 
 /** The lease and the renewal that a leader's decision is based on. A later renewal voids the decision. */
 export interface LeaseRenewalId {
@@ -81,7 +81,7 @@ export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
     case "grant":
       body.u53(command.id);
       body.u53(command.ttlMs);
-      if (command.etcd !== undefined) writeAlias(body, command.etcd.alias);
+      if (command.etcd !== undefined) leaseAlias.write(body, command.etcd.alias);
       break;
     case "renew":
     case "revoke":
@@ -121,7 +121,7 @@ function readCommand(reader: ByteReader): LeaseCommand {
     case operations.grant:
       return { kind: "grant", id: reader.u53(), ttlMs: reader.u53() };
     case operations.etcdGrant:
-      return { kind: "grant", id: reader.u53(), ttlMs: reader.u53(), etcd: { alias: readAlias(reader) } };
+      return { kind: "grant", id: reader.u53(), ttlMs: reader.u53(), etcd: { alias: leaseAlias.read(reader) } };
     case operations.renew:
       return { kind: "renew", id: reader.u53() };
     case operations.revoke:

@@ -3,6 +3,7 @@
  * the log.
  */
 import { ProaError, type ErrorReason } from "../lib/errors.ts";
+import type { KeyRange } from "./common_fields.ts";
 
 /** The longest key, in bytes. Must be equal on all nodes, or one could accept a key that another cannot serve. */
 export const keyBytesMax = 8192;
@@ -77,6 +78,11 @@ export function validateKeyLength(action: string, length: number): ValidationFai
 export function validateBoundLength(action: string, bound: "start" | "end", length: number): ValidationFailure | null {
   if (length <= rangeBoundBytesMax) return null;
   return tooLarge(`Cannot ${action}: the ${bound} of the range`, length, { bytesMax: rangeBoundBytesMax });
+}
+
+/** Validates the lengths of both bounds of a range. Returns null if they are valid. */
+export function validateRange(action: string, { start, end }: KeyRange): ValidationFailure | null {
+  return validateBoundLength(action, "start", start.length) ?? validateBoundLength(action, "end", end?.length ?? 0);
 }
 
 /** Validates a value of `length` bytes. Returns null if it is valid. */

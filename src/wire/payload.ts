@@ -19,7 +19,8 @@ import { decodeLease, validateClientLeaseCommand, validateTtl } from "./lease_co
 import { decodeLevel, featureLevels } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
-import { checkRulesFormat, isStorableName } from "./rules_codec.ts";
+import { isStorableName } from "./common_fields.ts";
+import { checkRulesFormat } from "./rules_codec.ts";
 import { decodeSettings, validateSettings } from "./settings_codec.ts";
 import { decodeSpaceChange } from "./space_codec.ts";
 import { decodeTime } from "./time_codec.ts";

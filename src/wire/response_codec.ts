@@ -1,18 +1,34 @@
 /**
  * The encoding of query responses.
  *
- *     answer                 u32 length of what follows, u8 status, u53 revision of the store, body
+ *     response               u32 length of what follows, u8 status, u53 revision of the store, body
  *     body for a get         key state, value; nothing if the key was not found
  *     body for a range       u8 more, u32 count, items: u16 keyLength, key, key state, u32 valueLength, value
- *     body for a history     u53 compactedRevision, u8 more, u32 count, versions: key state, u32 valueLength, value
  *     body for the settings  settings (settings_codec)
  *     body, if the requested revision is unavailable   u53 asked, u53 compactedRevision,
  *                            [u8 1 if a restore skipped it], which clients up to 0.3.0 ignore
  *     key state              u53 createRevision, u53 modRevision, u53 version, u53 lease
+ *
+ * The other bodies are field tables.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import {
+  bool,
+  type Codec,
+  codec,
+  expectEnd,
+  fields,
+  list,
+  readToEnd,
+  rest,
+  u8,
+  u32,
+  u53,
+  type ValueOf,
+} from "../lib/codec.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
+import { noBytes } from "./common_fields.ts";
 import { type Settings, decodeSettings, defaultSettings, storedSettings, writeSettings } from "./settings_codec.ts";
 
 /** The state of one key in the store. */
@@ -58,17 +74,39 @@ export interface RangeItem {
   readonly state: KeyState;
 }
 
-/** The versions of one key. Version 0 means that the key was deleted at that mod revision. */
-export interface HistoryResponse {
+/** A key state with its value, which is read as a view. Hand-written, because listings and watches are made of it. */
+export const keyVersion = codec<KeyState>(
+  (writer, state) => {
+    writeKeyState(writer, state);
+    writer.u32(state.value.length);
+    writer.bytes(state.value);
+  },
+  (reader) => readKeyState(reader),
+);
+
+/** The versions of one key, with the store's revision. Version 0 means that the key was deleted at that mod revision. */
+export type HistoryResponse = ValueOf<typeof historyBody> & { readonly revision: number };
+const historyBody = fields({
+  /** Revisions below this one cannot be read. */
+  compactedRevision: u53,
+  /** Whether older versions were left out. */
+  more: bool,
+  /** The newest first. */
+  versions: list(u32, keyVersion),
+});
+
+/** A large range is counted in parts. */
+export interface CountResponse {
   /** The store's revision. */
   readonly revision: number;
-  /** Revisions below this one cannot be read. */
-  readonly compactedRevision: number;
-  /** Whether older versions were left out. */
-  readonly more: boolean;
-  /** The newest first. */
-  readonly versions: readonly KeyState[];
+  readonly count: number;
+  /** The key to continue counting from; null if the count is complete. */
+  readonly next: Uint8Array | null;
 }
+const countBody = fields({ count: u32, more: u8, next: rest });
+
+/** The maximum number of keys counted per response. Bounds the time for which a node does not serve its peers. */
+export const countedKeysMax = 200_000;
 
 /** A requested revision that is compacted or in the future. */
 export interface UnavailableRevision {
@@ -153,29 +191,28 @@ export function historyItemBytes(valueLength: number): number {
   return 32 + 4 + valueLength;
 }
 
-export function writeHistoryResponse(writer: ByteWriter, response: HistoryResponse): void {
+/** Appends a successful response at store revision `revision`. */
+export function writeResponse<T>(writer: ByteWriter, revision: number, format: Codec<T>, body: T): void {
   const start = writer.length;
   writer.u32(0); // patched when the length is known
   writer.u8(statusOk);
-  writer.u53(response.revision);
-  writer.u53(response.compactedRevision);
-  writer.u8(response.more ? 1 : 0);
-  writer.u32(response.versions.length);
-  for (const state of response.versions) {
-    writeKeyState(writer, state);
-    writer.u32(state.value.length);
-    writer.bytes(state.value);
-  }
+  writer.u53(revision);
+  format.write(writer, body);
   writer.patchU32(start, writer.length - start - 4);
 }
 
+export function writeHistoryResponse(writer: ByteWriter, response: HistoryResponse): void {
+  writeResponse(writer, response.revision, historyBody, response);
+}
+
+export function writeCountResponse(writer: ByteWriter, { revision, count, next }: CountResponse): void {
+  writeResponse(writer, revision, countBody, { count, more: next === null ? 0 : 1, next: next ?? noBytes });
+}
+
+const settingsBody = codec(writeSettings, (reader) => decodeSettings(rest.read(reader)));
+
 export function writeSettingsResponse(writer: ByteWriter, response: { revision: number; settings: Settings }): void {
-  const start = writer.length;
-  writer.u32(0); // patched when the length is known
-  writer.u8(statusOk);
-  writer.u53(response.revision);
-  writeSettings(writer, storedSettings(response.settings));
-  writer.patchU32(start, writer.length - start - 4);
+  writeResponse(writer, response.revision, settingsBody, storedSettings(response.settings));
 }
 
 /** Appends the response to any query for an unavailable revision. */
@@ -222,7 +259,7 @@ export function readGetResponse(reader: ByteReader): GetResponse {
 export function readRangeResponse(reader: ByteReader): RangeResponse {
   const { status, revision, body } = readResponseEnvelope(reader);
   if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a range`);
-  const more = readFlag(body);
+  const more = bool.read(body);
   const count = body.u32();
   const items: RangeItem[] = [];
   for (let i = 0; i < count; i++) {
@@ -235,21 +272,24 @@ export function readRangeResponse(reader: ByteReader): RangeResponse {
 
 /** Reads a history response; values are views. Throws {@link CorruptError}. */
 export function readHistoryResponse(reader: ByteReader): HistoryResponse {
-  const { status, revision, body } = readResponseEnvelope(reader);
-  if (status !== statusOk) throw new CorruptError(`unknown response status ${status} for a history`);
-  const compactedRevision = body.u53();
-  const more = readFlag(body);
-  const count = body.u32();
-  const versions: KeyState[] = [];
-  for (let i = 0; i < count; i++) versions.push(readKeyState(body));
-  expectEnd(body);
-  return { revision, compactedRevision, more, versions };
+  return readResponse(reader, historyBody);
+}
+
+/** Reads a count response; the next start is a view. Throws as {@link readGetResponse}. */
+export function readCountResponse(reader: ByteReader): CountResponse {
+  const { revision, count, more, next } = readResponse(reader, countBody);
+  return { revision, count, next: more === 1 ? next : null };
 }
 
 /** Reads a settings response. Throws {@link CorruptError}. */
 export function readSettingsResponse(reader: ByteReader): Settings {
-  const { body } = readResponseEnvelope(reader);
-  return { ...defaultSettings, ...decodeSettings(body.bytes(body.remaining)) };
+  return { ...defaultSettings, ...settingsBody.read(readResponseEnvelope(reader).body) };
+}
+
+function readResponse<T>(reader: ByteReader, format: Codec<T>): T & { readonly revision: number } {
+  const { status, revision, body } = readResponseEnvelope(reader);
+  if (status !== statusOk) throw new CorruptError(`unknown response status ${status}`);
+  return { revision, ...readToEnd(format, body) };
 }
 
 /** Splits a response into its common header and its body. Throws {@link CorruptError}, COMPACTED or FUTURE_REVISION. */
@@ -284,12 +324,6 @@ function unavailableRevisionError({ revision, requested, compactedRevision }: Un
   );
 }
 
-function readFlag(reader: ByteReader): boolean {
-  const flag = reader.u8();
-  if (flag > 1) throw new CorruptError("a flag that is neither 0 nor 1");
-  return flag === 1;
-}
-
 /** A value that ends its response has no length. */
 function readKeyState(reader: ByteReader, { isLast } = { isLast: false }): KeyState {
   return {
@@ -299,8 +333,4 @@ function readKeyState(reader: ByteReader, { isLast } = { isLast: false }): KeySt
     lease: reader.u53(),
     value: reader.bytes(isLast ? reader.remaining : reader.u32()),
   };
-}
-
-function expectEnd(reader: ByteReader): void {
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
 }

@@ -11,7 +11,8 @@
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { type KeyRange, writeBodyCommand } from "./command_codec.ts";
+import { writeBodyCommand } from "./command_codec.ts";
+import type { KeyRange } from "./common_fields.ts";
 
 /** The type of access to the keys of a range. */
 export type Access = "read" | "write" | "readwrite";
@@ -174,11 +175,6 @@ function isAscii(name: string): boolean {
 export function readName(reader: ByteReader): string {
   const length = reader.u16();
   return length === 0 ? "" : textDecoder.decode(reader.bytes(length));
-}
-
-/** Whether a snapshot can hold the name. Decoding drops a leading byte order mark and expands invalid UTF-8. */
-export function isStorableName(name: string): boolean {
-  return !name.startsWith("\ufeff") && (3 * name.length <= 0xffff || utf8.encode(name).length <= 0xffff);
 }
 
 /** Appends at most 65,535 bytes with their length. */

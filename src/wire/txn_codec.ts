@@ -7,18 +7,19 @@
  *                      Requires the feature level `ranges` ({@link featureLevels})
  *     operation        a put or delete without a condition (command_codec), or a "query": a get or range (query_codec)
  *     body of result   u8 branch (1: then), u8 count, for each operation: u8 kind, then
- *                      put: u53 modRevision   delete: u32 deleted   query: answer (answer_codec)   omitted: nothing
+ *                      put: u53 modRevision   delete: u32 deleted   query: response (response_codec)   omitted: nothing
  *
  * A count of 255 or more is written as the byte 255 followed by a u16.
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { expectEnd } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { beginBodyCommand, CommandCursor, endBodyCommand, writeBodyCommand } from "./command_codec.ts";
 import {
   type ValidationFailure,
-  validateBoundLength,
   validateKeyLength,
+  validateRange,
   throwIfInvalid,
   validationFailure,
 } from "./limits.ts";
@@ -163,7 +164,7 @@ function endOf(bytes: Uint8Array): Uint8Array | null {
 
 function validateComparison({ key, end }: Comparison): ValidationFailure | null {
   if (end === undefined) return validateKeyLength("compare", key.length);
-  return validateBoundLength("compare", "start", key.length) ?? validateBoundLength("compare", "end", end?.length ?? 0);
+  return validateRange("compare", { start: key, end });
 }
 
 function checkOperation(operation: CommandCursor): void {
@@ -296,7 +297,7 @@ export function readTxnResult(body: Uint8Array): TxnResult {
   const branch = reader.u8();
   if (branch > 1) throw new CorruptError("a branch that is neither then nor else");
   const operations = Array.from({ length: readCount(reader) }, () => readOperationResult(reader));
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
+  expectEnd(reader);
   return { succeeded: branch === 1, operations };
 }
 

@@ -18,7 +18,7 @@ const revoke = lease({ kind: "revoke", id });
 
 function aliasIn(store: Store): bigint | undefined {
   const writer = new ByteWriter();
-  writeAliasesQuery(writer, [id]);
+  writeAliasesQuery(writer, { ids: [id] });
   return readAliasesResponse(read(store, writer.peek()))[0];
 }
 

@@ -2,7 +2,7 @@
 import type { ByteReader } from "../../lib/byte_reader.ts";
 import { successor } from "../../lib/key_order.ts";
 import {
-  validateBoundLength,
+  validateRange,
   commandHardLimits,
   defaultCommandLimits,
   isLargeValue,
@@ -84,7 +84,7 @@ export function deleteOperation(command: DeleteCommand): Operation<CommandResult
 }
 
 export function deleteRangeOperation(range: KeyRange): Operation<CommandResult> {
-  checkRange("delete", range);
+  check(validateRange("delete", range));
   return write("delete a range of keys", range.start.length + (range.end?.length ?? 0), (writer) =>
     writeDeleteRange(writer, range),
   );
@@ -135,7 +135,7 @@ export interface RangePage {
 }
 
 export function rangeOperation(query: RangeRequest, consistency: Consistency): Operation<RangePage> {
-  checkRange("list", query);
+  check(validateRange("list", query));
   return {
     kind: "read",
     consistency,
@@ -205,10 +205,6 @@ function write(operationName: string, bytes: number, encode: Operation<unknown>[
     encode,
     decode: readResult,
   };
-}
-
-function checkRange(action: string, { start, end }: KeyRange): void {
-  check(validateBoundLength(action, "start", start.length) ?? validateBoundLength(action, "end", end?.length ?? 0));
 }
 
 /** Rejects locally a request that every node would reject. */

@@ -20,7 +20,9 @@ export async function resolveLeaseIds(
   for (let start = 0; start < aliased.length; start += idsPerQuery) {
     const page = aliased.slice(start, start + idsPerQuery);
     const ids = page.map(({ lease }) => Number(lease));
-    const aliases = readAliasesResponse(await store.read((writer) => writeAliasesQuery(writer, ids), 1, consistency));
+    const aliases = readAliasesResponse(
+      await store.read((writer) => writeAliasesQuery(writer, { ids }), 1, consistency),
+    );
     for (const [at, holder] of page.entries()) holder.lease = etcdLeaseId(holder.lease, aliases[at]);
   }
 }

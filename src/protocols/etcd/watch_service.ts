@@ -2,7 +2,7 @@
 import { nextTurn } from "../../lib/event_loop.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
-import { validateChangesQuery } from "../../wire/mod.ts";
+import { validateRange } from "../../wire/mod.ts";
 import { newestRevision } from "./commands.ts";
 import { type EtcdContext, headerOf, callOf } from "./context.ts";
 import { etcdError, statusOfFailure } from "./errors.ts";
@@ -136,7 +136,7 @@ class WatchStream implements StreamReceiver<Request>, WatchOwner {
     if (isEmptyRange(request)) return this.reject("mvcc: watcher range is empty");
     if (wanted !== 0 && this.watches.has(wanted))
       return this.reject("mvcc: duplicate watch ID provided on the WatchStream");
-    if (validateChangesQuery({ start: request.key, end: request.range_end }) !== null)
+    if (validateRange("watch", { start: request.key, end: request.range_end }) !== null)
       return this.reject(etcdError("requestTooLarge").message);
     if (this.counts.watches >= this.context.service.limits.watchersMax)
       return this.reject(etcdError("tooManyRequests").message);

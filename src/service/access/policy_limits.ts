@@ -1,7 +1,7 @@
 /** The limits on changes to users and roles. They also apply to clients that encode such a change themselves. */
 import { isStandardDigest } from "../../auth/passwords.ts";
 import {
-  validateBoundLength,
+  validateRange,
   isStorableName,
   throwIfInvalid,
   type ValidationFailure,
@@ -38,10 +38,9 @@ function checkChange(change: RulesChange): ValidationFailure | null {
       `Cannot enable authentication: the token secret has fewer than ${tokenSecretBytesMin} bytes`,
     );
   if (change.kind !== "allow") return null;
-  const { space, start, end } = change.right;
-  if (!isStorableName(space))
+  if (!isStorableName(change.right.space))
     return validationFailure("INVALID_REQUEST", "Cannot grant: the name of the space is invalid");
-  return validateBoundLength("grant", "start", start.length) ?? validateBoundLength("grant", "end", end?.length ?? 0);
+  return validateRange("grant", change.right);
 }
 
 /** Names appear in files, in headers and in client certificates. */

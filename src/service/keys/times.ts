@@ -109,7 +109,12 @@ export async function timesOf(
   const times: (number | null)[] = [];
   for (let start = 0; start < revisions.length; start += timesPerQueryMax) {
     const part = revisions.slice(start, start + timesPerQueryMax);
-    const seconds = await query(call, consistency, (writer) => writeTimesQuery(writer, part), readTimesResponse);
+    const seconds = await query(
+      call,
+      consistency,
+      (writer) => writeTimesQuery(writer, { revisions: part }),
+      readTimesResponse,
+    );
     for (const second of seconds) times.push(second === null ? null : 1000 * second);
   }
   return times;

@@ -9,7 +9,7 @@ import {
   writeBodyCommand,
   writeLease,
   type EtcdGrant,
-  writeAlias,
+  leaseAlias,
 } from "../../wire/mod.ts";
 
 export type LeaseRequest =
@@ -38,7 +38,7 @@ export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestC
   body.u8(request.etcd === undefined ? 1 : 6);
   body.u53(request.id);
   body.u53(request.ttlMs);
-  if (request.etcd !== undefined) writeAlias(body, request.etcd.alias);
+  if (request.etcd !== undefined) leaseAlias.write(body, request.etcd.alias);
   writeBodyCommand(writer, "lease", body.peek());
 }
 

@@ -35,8 +35,7 @@ import {
   supportedLevel,
   featureLevels,
   type StoredState,
-  readAlias,
-  writeAlias,
+  leaseAlias,
 } from "../../wire/mod.ts";
 import type { KeyLocation } from "../memory/mod.ts";
 import type { LeaseAlias } from "../lease_aliases.ts";
@@ -286,13 +285,13 @@ export function readLeaseState(reader: ByteReader): LeaseState {
 
 export function writeLeaseAlias(writer: ByteWriter, { id, alias, isUsed, endRevision }: LeaseAlias): void {
   writer.u53(id);
-  writeAlias(writer, alias);
+  leaseAlias.write(writer, alias);
   writer.u8(isUsed ? 1 : 0);
   writer.u53(endRevision);
 }
 
 export function readLeaseAlias(reader: ByteReader): LeaseAlias {
-  return { id: reader.u53(), alias: readAlias(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
+  return { id: reader.u53(), alias: leaseAlias.read(reader), isUsed: reader.u8() === 1, endRevision: reader.u53() };
 }
 
 export function writeImageTrailer(writer: ByteWriter, { itemCount, stateHash }: ImageTrailer): void {
