@@ -93,7 +93,7 @@ async function spacesAreEntered(page: Page, demo: LocalDemo): Promise<void> {
   await demo.proa("space create team-a --voters 1,2 --quota 1MiB");
   await demo.proa("kv put --space team-a from/shell other");
   const row = page.locator('[data-space="team-a"]');
-  await row.getByText("1.0 MiB, 0 % used").waitFor();
+  await row.getByText("1 MiB, 0 % used").waitFor();
   await row.getByRole("button").click();
   await page.locator('[data-row="3"]').waitFor({ state: "detached" });
   await page.reload();
@@ -148,6 +148,14 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
   process.kill(nodes.find(({ id }) => id === leader)?.pid ?? Number.NaN, "SIGKILL");
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
   expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
+  // A page that is opened later shows the same past.
+  await page.reload();
+  const lane = page.locator(".lane", { has: page.locator("b", { hasText: String(leader) }) });
+  for (const kind of ["leads", "down"]) await lane.locator(`.${kind}`).first().waitFor({ state: "attached" });
+  await page
+    .locator("tr.note.gone", { hasText: / for [\d.]+ m?s/ })
+    .first()
+    .waitFor();
   await page.locator(`[data-row="${leader}"] button`).click();
   await page.locator(`[data-command="demo restart ${leader}"]`).click();
   await page.locator(`tr.follower[data-row="${leader}"]`).waitFor();

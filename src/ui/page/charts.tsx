@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 import { type Load, loadBetween } from "./load.ts";
-import { latest, disconnectedSince, displayedTime, sampleAt, samples } from "./state.ts";
+import { latest, disconnectedSince, displayedTime, sampleAt, samples, spans } from "./state.ts";
 import type { Sample } from "./shapes.ts";
 import { compact, duration, integer } from "./texts.ts";
 import { range } from "./timeline.tsx";
@@ -180,9 +180,10 @@ function markOutages(plot: uPlot): void {
   const { ctx, bbox, root } = plot;
   ctx.save();
   ctx.fillStyle = getComputedStyle(root).getPropertyValue("--warn-soft");
-  samples.forEach(({ at, nodes }, index) => {
-    if (nodes.some(({ status }) => status?.role === "leader")) return;
-    const [from, to] = [at, samples[index + 1]?.at ?? at].map((time) => plot.valToPos(time / 1000, "x", true));
+  const terms = spans.peek().filter(({ kind }) => kind === "leads");
+  terms.forEach((term, index) => {
+    const gap = [term.to, terms[index + 1]?.from ?? Infinity];
+    const [from, to] = gap.map((time) => plot.valToPos(time / 1000, "x", true));
     const left = Math.max(bbox.left, from ?? 0);
     const right = Math.min(bbox.left + bbox.width, to ?? 0);
     if (right > left) ctx.fillRect(left, bbox.top, right - left + 1, bbox.height);

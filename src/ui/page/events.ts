@@ -1,46 +1,12 @@
 /** Collects the events of all nodes that the browser can reach, ordered by time. */
 import { computed, effect, signal } from "@preact/signals";
-import type { EventKind, topics } from "../../events/mod.ts";
+import type { EventJson, EventKind, topics } from "../../events/mod.ts";
 import { follow, baseUrlOf } from "./api.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
+import type { TimelineEvent, Topic } from "./shapes.ts";
 import { isSignInNeeded } from "./session.ts";
 import { pathInSpace, space } from "./location.ts";
-import { isBusy, isHidden, latest, pollNow } from "./state.ts";
-
-export type Topic = keyof typeof topics;
-
-export interface TimelineEvent {
-  /** Unique across all nodes. */
-  readonly key: string;
-  /** Milliseconds since 1970, by the clock of the node. */
-  readonly at: number;
-  /** Null for an action that the user ran on this page. */
-  readonly node: number | null;
-  readonly term: number;
-  readonly topic: Topic;
-  /** Null for a user action. */
-  readonly kind: EventKind | null;
-  /** A sentence whose subject is the node. */
-  readonly text: string;
-  readonly isMajor: boolean;
-  /** Whether only leaders emit this event. */
-  readonly isLeaderEvent: boolean;
-  /** Whether this is a per-entry replication step. Of these steps, only the commit is shown by default. */
-  readonly isStep: boolean;
-}
-
-/** An event as `GET /v1/events` returns it. */
-interface EventJson {
-  readonly id: string;
-  readonly time: string;
-  readonly node: number;
-  readonly term: number;
-  readonly kind: EventKind;
-  readonly facts: Readonly<Record<string, unknown>>;
-  readonly text: string;
-}
-
-export const timelineEvents = signal<readonly TimelineEvent[]>([]);
+import { isBusy, isHidden, latest, pollNow, timelineEvents } from "./state.ts";
 
 /** Whether the user wants to see every replication step. */
 export const wantsSteps = signal(false);
@@ -187,7 +153,8 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-function enqueueEvent({ id, time, node, term, kind, facts, text }: EventJson): void {
+function enqueueEvent({ id, time, node, term, facts, text, ...event }: EventJson): void {
+  const kind = event.kind as EventKind; // an unknown kind is listed as a log event
   if (kind === "elected" || kind === "leader-followed") pollNow();
   if (pendingEvents.length === 0) flushTimer = setTimeout(flushEvents, isBusy() ? busyBatchMs : batchMs);
   const isCommit = kind === "committed" && Array.isArray(facts["stored_by"]) && facts["stored_by"].length > 0;
@@ -197,6 +164,7 @@ function enqueueEvent({ id, time, node, term, kind, facts, text }: EventJson): v
     node,
     term,
     kind,
+    facts,
     topic: topicOf[kind] ?? (electionKind.test(kind) ? "election" : "log"),
     text,
     isMajor: majorKinds.has(kind) && (kind !== "stepped-down" || facts["role"] === "leader"),
@@ -210,7 +178,14 @@ function enqueueEvent({ id, time, node, term, kind, facts, text }: EventJson): v
 export function recordUserAction(command: string): void {
   const at = Date.now();
   const term = timelineEvents.value.at(-1)?.term ?? 0;
-  const shared = { kind: null, topic: "faults", isMajor: true, isLeaderEvent: false, isStep: false } as const;
+  const shared = {
+    kind: null,
+    facts: {},
+    topic: "faults",
+    isMajor: true,
+    isLeaderEvent: false,
+    isStep: false,
+  } as const;
   pendingEvents.push({ key: `order ${at}`, at, node: null, term, text: `You: ${command}`, ...shared });
   flushEvents();
 }
@@ -227,8 +202,9 @@ const repeatingKinds = new Set<EventKind>([
 function withoutRepetition(events: readonly TimelineEvent[]): readonly TimelineEvent[] {
   /** For each node, the repeated kinds that occur later, before any other event of that node. */
   const later = new Map<number | null, Set<EventKind>>();
-  const kept = events.toReversed().filter(({ node, kind, isStep }) => {
-    if (isStep) return true;
+  const kept = events.toReversed().filter(({ node, kind, facts, isStep }) => {
+    // The first timeout tells when the leader was lost.
+    if (isStep || (kind === "election-timeout" && facts["leader"] !== null)) return true;
     const laterKinds = later.get(node);
     if (kind === null || !repeatingKinds.has(kind)) return later.delete(node) || true;
     if (laterKinds?.has(kind) === true) return false;

@@ -11,9 +11,6 @@ import * as texts from "./texts.ts";
 import { relativeTimeText } from "../../lib/duration.ts";
 import { sizeText } from "../../lib/size.ts";
 
-/** The last name that each node's host has reported, so that a node keeps its name while it is down. */
-const reportedHosts = new Map<number, string>();
-
 export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }): JSX.Element | null {
   const result = diagnosis.value;
   const cluster = shown.space === defaultSpace ? shown : result && viewOf(result.sample);
@@ -64,14 +61,13 @@ function Host({ node, peer }: { readonly node: NodeView; readonly peer: string |
   const result = diagnosis.value;
   const isRoot = result?.isRoot === true;
   const machine = status === null ? undefined : result?.examination.machines.get(id);
-  if (typeof machine?.host === "string") reportedHosts.set(id, machine.host);
   return (
     <>
       <tr data-host={id}>
         <td class="who">
           <Badge id={id} state={state} />
           <div>
-            <b>{result?.names.get(id) ?? hostNameOf(node)}</b>
+            <b>{result?.names.get(id) ?? hostNameOf(service, machine)}</b>
             <p class="small dim">
               <span>client {service}</span> {peer !== null && <span>peer {peer}</span>}
             </p>
@@ -100,9 +96,9 @@ function Host({ node, peer }: { readonly node: NodeView; readonly peer: string |
 }
 
 /** The name that the node advertises, or the name of its machine if it advertises only an address. */
-function hostNameOf({ id, service }: NodeView): string {
+function hostNameOf(service: string, machine: MachineReport | undefined): string {
   const advertised = parseHost(service)?.name ?? service;
-  return isAddress(advertised) || isLoopbackName(advertised) ? (reportedHosts.get(id) ?? advertised) : advertised;
+  return isAddress(advertised) || isLoopbackName(advertised) ? (machine?.host ?? advertised) : advertised;
 }
 
 function Resources({ id, machine }: { readonly id: number; readonly machine: MachineReport | undefined }): JSX.Element {

@@ -1,6 +1,8 @@
 /** The data that the dashboard shows, in terms of the types of the API. */
 import type { NodeReport, PeerReport } from "../../api/node_status.ts";
 import type { Json } from "../../api/types.ts";
+import type { topics } from "../../events/mod.ts";
+import type { HistoryEvent } from "./history.ts";
 
 export type NodeStatus = NodeReport;
 
@@ -25,6 +27,22 @@ export interface Sample {
   readonly ownReads: number;
   /** Null if the page cannot run demo commands. */
   readonly demo: DemoState | null;
+}
+
+export type Topic = keyof typeof topics;
+
+/** An event of a node, or an action that the user ran on this page, which has no node and no kind. */
+export interface TimelineEvent extends HistoryEvent {
+  /** Unique across all nodes. */
+  readonly key: string;
+  readonly topic: Topic;
+  /** A sentence whose subject is the node. */
+  readonly text: string;
+  readonly isMajor: boolean;
+  /** Whether only leaders emit this event. */
+  readonly isLeaderEvent: boolean;
+  /** Whether this is a per-entry replication step. Of these steps, only the commit is shown by default. */
+  readonly isStep: boolean;
 }
 
 /** A version of a key, or its deletion. Bytes that are not UTF-8 are in base64. */

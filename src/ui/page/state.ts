@@ -3,9 +3,10 @@ import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { type ClusterView, asUnreachable, staleReason, viewOf } from "./cluster_view.ts";
 import { gatewayRejection } from "./gateway.ts";
+import { type Span, spansOf } from "./history.ts";
 import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
-import type { DemoState, Sample } from "./shapes.ts";
+import type { DemoState, Sample, TimelineEvent } from "./shapes.ts";
 import { space } from "./location.ts";
 
 /** The poll interval. A hidden page polls slowly, only to update the status in its title. Milliseconds. */
@@ -49,6 +50,17 @@ export const shown = computed<Sample | null>(() => {
   return displayedTime.value === null ? newest : (sampleAt(displayedTime.value) ?? newest);
 });
 
+/** The events of all nodes, ordered by time. */
+export const timelineEvents = signal<readonly TimelineEvent[]>([]);
+
+/** When each node led and when it was silent. */
+export const spans = computed<readonly Span[]>(() => {
+  if (latest.value === null) return [];
+  const { leader, term, nodes } = viewOf(latest.value);
+  const silent = nodes.filter(({ status, peer }) => status === null || peer?.active === false).map(({ id }) => id);
+  return spansOf(timelineEvents.value, { leader, term, silent });
+});
+
 export const view = computed<ClusterView | null>(() => {
   const sample = shown.value;
   if (sample === null) return null;
@@ -67,12 +79,10 @@ export function sampleAt(at: number): Sample | undefined {
   return samples.findLast((sample) => sample.at <= at) ?? samples[0];
 }
 
-/** When node `id` last responded at or before `at`; null if it never did. */
+/** Since when the other nodes had not heard from node `id` at the time `at`; null if no event tells. */
 function silentSince(id: number, at: number): number | null {
-  const lastResponse = samples.findLast(
-    (sample) => sample.at <= at && sample.nodes.some((node) => node.id === id && node.status !== null),
-  );
-  return lastResponse?.at ?? null;
+  const isOutage = ({ kind, node, from, to }: Span): boolean => kind === "down" && node === id && from <= at && at < to;
+  return spans.value.find(isOutage)?.from ?? null;
 }
 
 /** Triggers the next poll immediately. */
@@ -153,7 +163,7 @@ export const pausedEnd = signal<number | null>(null);
 
 export function seekTo(at: number): void {
   pausedEnd.value ??= latest.value?.at ?? null;
-  displayedTime.value = at;
+  displayedTime.value = Math.max(at, samples[0]?.at ?? at); // the page has no earlier status to show
 }
 
 /** Pauses or resumes the live view. */

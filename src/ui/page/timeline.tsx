@@ -2,11 +2,21 @@
 import { computed, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { type TimelineEvent, timelineEvents, type Topic, wantsSteps } from "./events.ts";
+import { wantsSteps } from "./events.ts";
 import { Badge } from "./node_table.tsx";
-import { seekTo, latest, retentionMs, displayedTime, samples, pausedEnd, togglePause, view } from "./state.ts";
+import {
+  seekTo,
+  latest,
+  retentionMs,
+  displayedTime,
+  spans,
+  pausedEnd,
+  timelineEvents,
+  togglePause,
+  view,
+} from "./state.ts";
 import { clock, duration } from "./texts.ts";
-import type { Sample } from "./shapes.ts";
+import type { TimelineEvent, Topic } from "./shapes.ts";
 
 type Filter = Topic | "all" | "steps";
 
@@ -69,24 +79,28 @@ export function Timeline(): JSX.Element {
 function Lanes(): JSX.Element {
   const { start, end } = range.value;
   const nodes = view.value?.nodes ?? [];
-  const lanes = lanesOf(samples, { ids: nodes.map(({ id }) => id), start, end });
-  const percent = (at: number): string => `${((Math.max(start, at) - start) / (end - start)) * 100}%`;
+  const shown = spans.value
+    .map((span) => ({ ...span, from: Math.max(start, span.from), to: Math.min(end, span.to) }))
+    .filter(({ from, to }) => from < to);
+  const percent = (at: number): string => `${((at - start) / (end - start)) * 100}%`;
   const at = displayedTime.value ?? end;
   return (
     <>
       <div class={nodes.length > 5 ? "lanes many" : "lanes"}>
-        {lanes.map(({ id, spans }) => (
+        {nodes.map(({ id }) => (
           <div key={id} class="lane">
             <b>{id}</b>
-            {spans.map((span) => (
-              <i
-                key={`${span.kind}${span.from}`}
-                class={span.kind}
-                style={{ left: percent(span.from), right: `calc(100% - ${percent(span.to)})` }}
-              >
-                {span.kind === "leads" && span.to - span.from > (end - start) / 3 ? `leads term ${span.term}` : ""}
-              </i>
-            ))}
+            {shown
+              .filter(({ node }) => node === id)
+              .map((span) => (
+                <i
+                  key={`${span.kind}${span.from}`}
+                  class={span.kind}
+                  style={{ left: percent(span.from), right: `calc(100% - ${percent(span.to)})` }}
+                >
+                  {span.kind === "leads" && span.to - span.from > (end - start) / 3 ? `leads term ${span.term}` : ""}
+                </i>
+              ))}
           </div>
         ))}
         <input
@@ -204,48 +218,4 @@ function groupsOf(
     else groups.push({ key: event.key, term: event.term, events: [event] });
   }
   return groups;
-}
-
-interface Span {
-  readonly kind: "leads" | "stale" | "down";
-  readonly term: number;
-  readonly from: number;
-  readonly to: number;
-}
-
-interface Lane {
-  readonly id: number;
-  readonly spans: readonly Span[];
-}
-
-/** Computes from samples when each node was leader or unreachable. Pure. */
-function lanesOf(
-  samples: readonly Sample[],
-  { ids, start, end }: { readonly ids: readonly number[]; readonly start: number; readonly end: number },
-): readonly Lane[] {
-  const shown = samples.filter(({ at }) => at >= start && at <= end);
-  return ids.map((id) => ({ id, spans: spansOf(shown, id) }));
-}
-
-function spansOf(samples: readonly Sample[], id: number): readonly Span[] {
-  const spans: { kind: Span["kind"]; term: number; from: number; to: number }[] = [];
-  samples.forEach((sample, at) => {
-    const now = stateAt(sample, id);
-    if (now === null) return;
-    const to = samples[at + 1]?.at ?? sample.at;
-    const last = spans.at(-1);
-    if (last !== undefined && last.kind === now.kind && last.term === now.term && last.to === sample.at) last.to = to;
-    else spans.push({ ...now, from: sample.at, to });
-  });
-  return spans;
-}
-
-function stateAt({ nodes }: Sample, id: number): Pick<Span, "kind" | "term"> | null {
-  const reply = nodes.find((node) => node.id === id);
-  if (reply === undefined) return null;
-  if (reply.status === null) return { kind: "down", term: 0 };
-  const { role, term } = reply.status;
-  if (role !== "leader") return null;
-  const isStale = nodes.some(({ status }) => status?.role === "leader" && status.term > term);
-  return { kind: isStale ? "stale" : "leads", term };
 }
