@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Context } from "../context.ts";
 import { connectionSettings } from "./contexts.ts";
-import { usesImportedFiles } from "./imported_files.ts";
+import { usesImportedFiles } from "./context_store.ts";
 import { rootRole } from "../../src/auth/rules.ts";
 import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
 import { processSecurity } from "../../src/client/security.ts";

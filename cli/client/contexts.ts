@@ -1,18 +1,8 @@
-/** Applies saved contexts to the global options of a command, and writes the contexts file. */
-import { mkdirSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+/** Applies saved contexts to the global options of a command. */
 import type { Context, Environment, Globals } from "../context.ts";
-import { AtomicFile } from "../../src/host/atomic_file.ts";
-import { removeImportedFiles } from "./imported_files.ts";
 import { serviceList } from "../parser/values.ts";
-import {
-  contextsFile,
-  contextsVersion,
-  givenCredentials,
-  readContexts,
-  withContext,
-} from "../../src/client/contexts.ts";
-import type { ConnectionSettings, Contexts, SavedContext } from "../../src/client/contexts.ts";
+import { givenCredentials, readContexts, withContext } from "../../src/client/contexts.ts";
+import type { ConnectionSettings } from "../../src/client/contexts.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { errorCode } from "../../src/lib/system_errors.ts";
 
@@ -73,34 +63,4 @@ export function connectionSettings(
     ...(token !== undefined && { token }),
     space: space ?? undefined,
   };
-}
-
-/**
- * Adds or replaces a context. The context becomes current if it is the first one, or if `use` is set. Returns whether it
- * is current. Throws LOCAL_RESOURCE if the file cannot be written.
- */
-export function saveContext(env: Environment, name: string, saved: SavedContext, { use = false } = {}): boolean {
-  const before = readContexts(env);
-  const [ca, cert, key] = [saved.ca, saved.cert, saved.key].map((path) => path && resolve(path));
-  const current = use || before.contexts.size === 0 ? name : before.current;
-  writeContexts(env, { current, contexts: new Map(before.contexts).set(name, { ...saved, ca, cert, key }) });
-  removeImportedFiles(env, name, before.contexts.get(name) ?? {});
-  return current === name;
-}
-
-/** Replaces the contexts file atomically. Only its owner can read it. */
-export function writeContexts(env: Environment, { current, contexts }: Contexts): void {
-  const path = contextsFile(env);
-  if (path === null)
-    throw new ProaError("LOCAL_RESOURCE", "Cannot save contexts: HOME and XDG_CONFIG_HOME are not set");
-  try {
-    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-  } catch (cause) {
-    const hint = "set XDG_CONFIG_HOME to a writable directory";
-    throw new ProaError("LOCAL_RESOURCE", `Cannot create ${dirname(path)}`, { hint, cause });
-  }
-  const file = new AtomicFile(path);
-  const content = { version: contextsVersion, current, contexts: Object.fromEntries(contexts) };
-  file.append(Buffer.from(`${JSON.stringify(content, null, 2)}\n`));
-  file.commit();
 }

@@ -8,6 +8,8 @@ import { depthMax } from "../import/tree.ts";
 import { windowsPath } from "../input/escaped_field.ts";
 import { escapeBytes, escapeControls } from "../output/escape.ts";
 import { utf8Text } from "../../src/client/keys/key_text.ts";
+import { fillDirectory } from "../../src/lib/atomic_file.ts";
+import { writeError } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 export interface ExportItem {
@@ -54,20 +56,17 @@ export function exportDirectory(items: readonly ExportItem[], directory: string)
     throw new ProaError("USAGE", `Cannot export to ${directory}: the directory is not empty`, {
       hint: "specify a new directory",
     });
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  for (const item of items) {
-    const path = join(directory, nameOf(item));
-    try {
-      mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
-      writeFileSync(path, item.value, { flag: "wx", mode: 0o600 }); // wx: the file system may ignore case
-    } catch (cause) {
-      throw new ProaError(
-        "LOCAL_RESOURCE",
-        `Cannot export ${escapeBytes(item.key)}: ${escapeControls(String(cause))}`,
-        { cause },
-      );
+  fillDirectory(directory, (staging) => {
+    for (const item of items) {
+      const path = join(staging, nameOf(item));
+      try {
+        mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+        writeFileSync(path, item.value, { flag: "wx", mode: 0o600 }); // wx: the file system may ignore case
+      } catch (cause) {
+        throw writeError(cause, `the file for ${escapeBytes(item.key)}`);
+      }
     }
-  }
+  });
 }
 
 function jsonText(items: readonly ExportItem[]): string {

@@ -2,11 +2,12 @@
  * Output to something other than a regular file: an open descriptor (`/dev/stdout`, `>(…)`), a named pipe or a device.
  * The target is never replaced.
  */
-import { closeSync, constants, openSync, readlinkSync, statSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { closeSync, constants, openSync, statSync } from "node:fs";
+import { resolve } from "node:path";
 import { isatty } from "node:tty";
 import { writeFully } from "../process/descriptors.ts";
-import { errorCode } from "../../src/lib/system_errors.ts";
+import { linkChain } from "../../src/lib/atomic_file.ts";
+import { errorCode, orNull, writeError } from "../../src/lib/system_errors.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
@@ -14,13 +15,11 @@ const stdout = 1;
 
 /** The interval between attempts to open a named pipe that has no reader yet, in milliseconds. */
 const readerPauseMs = 20;
-/** The maximum length of a symlink chain, which no system exceeds. */
-const linksMax = 40;
 
 export class OutputStream {
   private constructor(
     private readonly givenPath: string,
-    private readonly descriptor: number,
+    readonly descriptor: number,
     private readonly ownsDescriptor: boolean,
   ) {}
 
@@ -28,17 +27,12 @@ export class OutputStream {
    * Null if `givenPath` names a regular file, a directory or nothing. Waits until `deadline`, on the clock of
    * `performance.now()`, for the reader of a named pipe. Throws WAIT_TIMEOUT, USAGE for a terminal, and LOCAL_RESOURCE.
    */
-  static async open(givenPath: string, deadline: number): Promise<OutputStream | null> {
-    const inherited = givenPath === "-" ? stdout : inheritedDescriptor(givenPath);
-    if (inherited !== null) return new OutputStream(givenPath, inherited, false).rejectTerminal();
-    const status = statSync(givenPath, { throwIfNoEntry: false });
-    if (status === undefined || status.isFile() || status.isDirectory()) return null;
-    return new OutputStream(givenPath, await openForWriting(givenPath, deadline), true).rejectTerminal();
-  }
-
-  /** Whether this stream has the same destination as stdout. */
-  get isStdout(): boolean {
-    return this.descriptor === stdout;
+  static async open(givenPath: string, deadline: number, { isText = false } = {}): Promise<OutputStream | null> {
+    const inherited = inheritedDescriptor(givenPath);
+    if (inherited !== null) return new OutputStream(givenPath, inherited, false).rejectTerminal(isText);
+    const status = orNull(() => statSync(givenPath));
+    if (status === null || status.isFile() || status.isDirectory()) return null;
+    return new OutputStream(givenPath, await openForWriting(givenPath, deadline), true).rejectTerminal(isText);
   }
 
   /** Writes all of `bytes`. Ends the process with 0 when the reader has closed the pipe. */
@@ -47,7 +41,7 @@ export class OutputStream {
     try {
       hasReader = writeFully(this.descriptor, bytes);
     } catch (error) {
-      throw cannotWrite(this.givenPath, error);
+      throw writeError(error, this.givenPath);
     }
     if (!hasReader) process.exit(0);
   }
@@ -56,28 +50,29 @@ export class OutputStream {
     if (this.ownsDescriptor) closeSync(this.descriptor);
   }
 
-  private rejectTerminal(): this {
+  private rejectTerminal(isText: boolean): this {
     if (!isatty(this.descriptor)) return this;
     this.close();
-    throw new ProaError("USAGE", "Cannot write to a terminal: the output is binary", {
+    const reason = isText ? "only stdout may be one" : "the output is binary";
+    throw new ProaError("USAGE", `Cannot write to a terminal: ${reason}`, {
       hint: "specify a file, or use a pipe: proa … - | …",
     });
   }
 }
 
+/** Whether `path` is `-`, or another name of stdout. */
+export function namesStdout(path: string): boolean {
+  return inheritedDescriptor(path) === stdout;
+}
+
 /** The open descriptor that `path` refers to, directly or through symlinks; null for any other path. */
 function inheritedDescriptor(path: string): number | null {
-  let at = resolve(path);
-  for (let links = 0; links < linksMax; links++) {
+  if (path === "-") return stdout;
+  for (const at of linkChain(resolve(path))) {
     if (at === "/dev/stdout") return stdout;
     if (at === "/dev/stderr") return 2;
     const number = /^\/(?:dev|proc\/(?:self|thread-self|(\d+)))\/fd\/(\d+)$/.exec(at);
     if (number !== null && (number[1] === undefined || Number(number[1]) === process.pid)) return Number(number[2]);
-    try {
-      at = resolve(dirname(at), readlinkSync(at));
-    } catch {
-      return null; // not a symlink
-    }
   }
   return null;
 }
@@ -89,7 +84,7 @@ async function openForWriting(path: string, deadline: number): Promise<number> {
       return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
     } catch (error) {
       const hasNoReader = errorCode(error) === "ENXIO" && statSync(path, { throwIfNoEntry: false })?.isFIFO() === true;
-      if (!hasNoReader) throw cannotWrite(path, error);
+      if (!hasNoReader) throw writeError(error, path);
     }
     if (performance.now() >= deadline) {
       throw new ProaError("WAIT_TIMEOUT", `Cannot write ${path}: the pipe has no reader`, {
@@ -98,13 +93,4 @@ async function openForWriting(path: string, deadline: number): Promise<number> {
     }
     await sleep(readerPauseMs);
   }
-}
-
-function cannotWrite(givenPath: string, error: unknown): unknown {
-  const code = errorCode(error);
-  if (code === null) return error;
-  return new ProaError("LOCAL_RESOURCE", `Cannot write ${givenPath}: ${code}`, {
-    hint: "specify a file, a pipe or a device that can be written, or - for stdout",
-    cause: error,
-  });
 }

@@ -1,7 +1,7 @@
 /** The certificates of a local cluster with TLS. They are issued at the first start and renewed before they expire. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { readSigner, writeCa, writeCertificate } from "../net/tls/ca_files.ts";
+import { readSigner, writeCa, writeCertificates } from "../net/tls/ca_files.ts";
 import { certificateDetails, parseCertificate } from "../net/tls/inspect.ts";
 import { readPemFile } from "../net/tls/pem.ts";
 import type { Layout } from "./layout.ts";
@@ -25,16 +25,10 @@ export async function makeCertificates(
     file: `node-${id}`,
     hosts: [...new Set([replicate.host, service.host, "localhost", "127.0.0.1", "::1"])],
   }));
-  for (const { kind, file, hosts } of [...nodes, { kind: "client" as const, file: "admin", hosts: [] }]) {
-    if (isStillValid(join(directory, `${file}.crt`))) continue;
-    await writeCertificate(signer, {
-      directory,
-      kind,
-      file,
-      subject: { commonName: file, hosts },
-      days: certificateDays,
-    });
-  }
+  const requests = [...nodes, { kind: "client" as const, file: "admin", hosts: [] }]
+    .filter(({ file }) => !isStillValid(join(directory, `${file}.crt`)))
+    .map(({ kind, file, hosts }) => ({ kind, file, subject: { commonName: file, hosts }, days: certificateDays }));
+  await writeCertificates(signer, directory, requests);
 }
 
 function isStillValid(path: string): boolean {

@@ -21,7 +21,7 @@ import { processIsPaused, signalProcess } from "../host/processes.ts";
 import { demoTlsPaths } from "./paths.ts";
 import { formatHostPort, formatServers, type ServerAddress } from "../api/server_list.ts";
 import { type NodeChild, spawnNode } from "./spawn.ts";
-import { replaceFile } from "../host/state_file.ts";
+import { replaceFile } from "../lib/atomic_file.ts";
 import { waitFor, waitUntil } from "../host/wait.ts";
 
 /** The current state of one node. */
@@ -313,7 +313,7 @@ export class LocalCluster {
 
   private publishEndpoints({ servers, secure = false }: ClusterFile): void {
     const lines = servers.map(({ service }) => `${secure ? "https://" : ""}${formatHostPort(service)}\n`);
-    replaceFile(this.layout.endpointsFile, lines.join(""));
+    replaceFile(this.layout.endpointsFile, lines.join(""), { isVolatile: true });
   }
 
   /** How the child for node `id` exited, as a phrase that follows "node N"; null if it runs or is not our child. */

@@ -1,7 +1,8 @@
 /** `cluster.json`: the nodes, addresses and owner of a local cluster's last start. The file outlives the nodes. */
 import type { Layout } from "./layout.ts";
 import { formatServers, parseServers, type ServerAddress } from "../api/server_list.ts";
-import { readJsonObject, replaceFile } from "../host/state_file.ts";
+import { readJsonObject } from "../host/state_file.ts";
+import { replaceFile } from "../lib/atomic_file.ts";
 
 export interface ClusterFile {
   readonly mode: ClusterMode;
@@ -32,6 +33,7 @@ export function writeClusterFile(layout: Layout, file: ClusterFile): void {
   replaceFile(
     layout.clusterFile,
     `${JSON.stringify({ mode, servers: formatServers(servers), transport, ...optional, started_at: startedAt })}\n`,
+    { isVolatile: true },
   );
 }
 

@@ -8,8 +8,9 @@ import { join } from "node:path";
 import type { LinkFault } from "../faults/link_faults.ts";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord } from "../lib/json.ts";
-import { errorCode } from "../lib/system_errors.ts";
-import { isPositiveInteger, readJsonObject, replaceFile } from "../host/state_file.ts";
+import { replaceFile } from "../lib/atomic_file.ts";
+import { wrapWriteErrors } from "../lib/system_errors.ts";
+import { isPositiveInteger, readJsonObject } from "../host/state_file.ts";
 
 /** One direction of a link, as it appears in files, HTTP responses and `--json`. */
 export interface LinkFaultJson {
@@ -27,23 +28,12 @@ export interface LinkFaultJson {
  * Concurrent processes may each create a secret and the last write wins, so callers must not cache it.
  */
 export function ensureSecret(directory: string): string {
-  try {
-    return readOrCreateSecret(directory);
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot store the fault injection secret in ${directory}: ${code}`, {
-      hint: "it must be a directory that this user can write",
-      cause: error,
-    });
-  }
-}
-
-function readOrCreateSecret(directory: string): string {
   const path = join(directory, "secret");
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  if (!existsSync(path)) replaceFile(path, randomBytes(32).toString("hex"));
-  return readFileSync(path, "utf8").trim();
+  return wrapWriteErrors(`the fault injection secret in ${directory}`, () => {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    if (!existsSync(path)) replaceFile(path, randomBytes(32).toString("hex"), { isVolatile: true });
+    return readFileSync(path, "utf8").trim();
+  });
 }
 
 /** The injected faults; empty if there is no file. Throws LOCAL_RESOURCE if the file is corrupt. */
@@ -57,7 +47,9 @@ export function readFaults(directory: string): readonly LinkFault[] {
 }
 
 export function writeFaults(directory: string, faults: readonly LinkFault[]): void {
-  replaceFile(join(directory, "links.json"), `${JSON.stringify({ links: faults.map(faultJson) })}\n`);
+  replaceFile(join(directory, "links.json"), `${JSON.stringify({ links: faults.map(faultJson) })}\n`, {
+    isVolatile: true,
+  });
 }
 
 export function faultJson({ from, to, cut, delayMs, jitterMs, drop }: LinkFault): LinkFaultJson {

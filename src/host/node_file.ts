@@ -4,7 +4,8 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { isPositiveInteger, readJsonObject, replaceFile } from "./state_file.ts";
+import { replaceFile } from "../lib/atomic_file.ts";
+import { isPositiveInteger, readJsonObject } from "./state_file.ts";
 
 export interface NodeFile {
   readonly pid: number;
@@ -23,7 +24,7 @@ export interface NodeFile {
 export function writeNodeFile(directory: string, file: NodeFile): void {
   const { pid, id, service, replicate, localService, startedAt } = file;
   const fields = { pid, id, service, replicate, service_here: localService, started_at: startedAt };
-  replaceFile(pathIn(directory), `${JSON.stringify(fields)}\n`);
+  replaceFile(pathIn(directory), `${JSON.stringify(fields)}\n`, { isInternal: true, isVolatile: true });
 }
 
 /** The record of the latest process; null if there was none or it shut down cleanly. */

@@ -1,23 +1,7 @@
-/** Small state files that other processes read. They are written atomically and validated when read. */
-import { randomUUID } from "node:crypto";
-import { readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+/** Reads the small state files that other processes write. */
+import { readFileSync, statSync } from "node:fs";
 import { isRecord, parseJson } from "../lib/json.ts";
-import { hasCode, isError } from "../lib/system_errors.ts";
-
-/**
- * Replaces the file atomically, even with concurrent writers. The write is not synced, so a power cut may lose it. The
- * directory must exist.
- */
-export function replaceFile(path: string, text: string): void {
-  const temporary = `${path}.${randomUUID()}.tmp`;
-  try {
-    writeFileSync(temporary, text, { mode: 0o600, flag: "wx" });
-    renameSync(temporary, path);
-  } catch (error) {
-    rmSync(temporary, { force: true });
-    throw isError(error) ? Object.assign(error, { path }) : error; // errors of write() carry no path
-  }
-}
+import { hasCode } from "../lib/system_errors.ts";
 
 /** A larger file cannot be a state file and is not read. Bytes. */
 const fileBytesMax = 1024 * 1024;

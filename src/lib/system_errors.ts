@@ -17,6 +17,16 @@ export function hasCode(error: unknown, code: string): boolean {
   return errorCode(error) === code;
 }
 
+/** The result of `work`; null if it fails with a system error. */
+export function orNull<T>(work: () => T): T | null {
+  try {
+    return work();
+  } catch (error) {
+    if (errorCode(error) === null) throw error;
+    return null;
+  }
+}
+
 /** File system errors, with the reason and a hint. */
 export const fileErrors: Readonly<Record<string, readonly [reason: string, hint: string]>> = {
   EACCES: ["permission denied", "give this user write permission, or use another path"],
@@ -29,22 +39,35 @@ export const fileErrors: Readonly<Record<string, readonly [reason: string, hint:
   EISDIR: ["it is a directory", "specify a file"],
   ELOOP: ["it is a broken symbolic link", "use another path"],
   ENAMETOOLONG: ["the path is too long", "use another path"],
+  EBUSY: ["it is a mount point", "mount its directory instead, or write to stdout"],
   EMFILE: ["this process has too many open files", "raise the limit, for example: ulimit -n 4096"],
   ENFILE: ["this machine has too many files open", "stop processes that hold many files open"],
   EIO: ["disk I/O error", "check the system log"],
 };
 
-/** Runs `work`, which writes in the system's temporary `directory`. Converts system errors to LOCAL_RESOURCE. */
-export function wrapTemporaryFileErrors<T>(directory: string, work: () => T): T {
+/** Converts a system error to LOCAL_RESOURCE, and returns any other error unchanged. `what` is usually a path. */
+export function writeError(cause: unknown, what: string, hint?: string): unknown {
+  const code = errorCode(cause);
+  if (code === null) return cause;
+  const [reason, usualHint] = fileErrors[code] ?? [];
+  const message = `Cannot write ${what}: ${code}${reason === undefined ? "" : ` (${reason})`}`;
+  return new ProaError("LOCAL_RESOURCE", message, { hint: hint ?? usualHint, cause });
+}
+
+/** Runs `work`, and converts its errors with {@link writeError}. */
+export function wrapWriteErrors<T>(what: string, work: () => T, hint?: string): T {
   try {
     return work();
   } catch (cause) {
-    const code = errorCode(cause);
-    if (code === null) throw cause;
-    const reason = fileErrors[code]?.[0] ?? code;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot write a temporary file in ${directory}: ${reason}`, {
-      hint: "set TMPDIR to a writable directory with enough room",
-      cause,
-    });
+    throw writeError(cause, what, hint);
   }
+}
+
+/** Runs `work`, which writes in the system's temporary `directory`. Converts system errors to LOCAL_RESOURCE. */
+export function wrapTemporaryFileErrors<T>(directory: string, work: () => T): T {
+  return wrapWriteErrors(
+    `a temporary file in ${directory}`,
+    work,
+    "set TMPDIR to a writable directory with enough room",
+  );
 }

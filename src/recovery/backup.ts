@@ -11,7 +11,7 @@ import {
   unusedPath,
   type RandomAccessFile,
 } from "../storage/mod.ts";
-import { AtomicFile } from "../host/atomic_file.ts";
+import { AtomicFile } from "../lib/atomic_file.ts";
 import { spaceFileName } from "./backup_location.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { binaryFormatOf } from "../lib/text_encoding.ts";
@@ -67,7 +67,7 @@ export async function saveToFile(
   source: SnapshotSource,
   { space: only, stream, recipients, note }: SaveOptions,
 ): Promise<SavedBackup> {
-  const target = stream ?? new AtomicFile(file);
+  const target = stream ?? new AtomicFile(file, { isSecret: true });
   const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
   const encoder = new BackupEncoder();
   const save = async (space: string): Promise<SavedSpace> => {
@@ -94,7 +94,7 @@ export async function saveToFile(
   }
 }
 
-/** Writes one file for each space. */
+/** Writes one file for each space. Replaces the files of an earlier backup only once all new files are on disk. */
 export async function saveToDirectory(
   directory: string,
   source: SnapshotSource,
@@ -102,19 +102,26 @@ export async function saveToDirectory(
 ): Promise<SavedBackup> {
   mkdirSync(directory, { recursive: true });
   const fileOf = (space: string): string => join(directory, spaceFileName(space));
+  const complete: AtomicFile[] = [];
   const save = async (space: string): Promise<SavedSpace> => {
-    const target = new AtomicFile(fileOf(space));
+    const target = new AtomicFile(fileOf(space), { isSecret: true });
     try {
       const output = new EncryptingOutput(target, () => recipients ?? source.recipients());
       const saved = await readSpace(source, space, (bytes) => output.append(bytes));
       await output.end();
-      target.commit();
+      target.close();
+      complete.push(target);
       return saved;
-    } finally {
+    } catch (error) {
       target.abort();
+      throw error;
     }
   };
-  const outcome = await saveSpaces(source, save, note, null);
+  const outcome = await saveSpaces(source, save, note, null).catch((error: unknown) => {
+    for (const target of complete) target.abort();
+    throw error;
+  });
+  AtomicFile.commitAll(complete);
   // A restore would mistake a file from an earlier run for part of this backup.
   const outdated = outcome.missing.map(({ space }) => fileOf(space)).filter((file) => existsSync(file));
   return { ...outcome, previous: outdated.map(renameToOld) };

@@ -1,12 +1,12 @@
 /** `token_expiries.json` in the data directory. It holds no credentials, is not synced, and is ignored if it is unreadable. */
 import { readFileSync } from "node:fs";
-import { rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { z } from "zod";
 import { tokenExpiry } from "../api/schema_parts.ts";
+import { streamToFile } from "../lib/atomic_file.ts";
 import { parseJson } from "../lib/json.ts";
 import type { Logger } from "../lib/logger.ts";
-import { errorCode } from "../lib/system_errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 import type { TokenStorage } from "../service/access/token_sharing.ts";
 
 const contents = z.object({ format: z.literal(1), tokens: z.array(tokenExpiry) });
@@ -15,18 +15,11 @@ export function tokenFileIn(directory: string, logger: Logger): TokenStorage {
   const path = join(directory, "token_expiries.json");
   let hasFailed = false;
   return {
-    load() {
-      try {
-        return contents.safeParse(parseJson(readFileSync(path))).data?.tokens ?? [];
-      } catch (error) {
-        if (errorCode(error) === null) throw error;
-        return [];
-      }
-    },
+    load: () => contents.safeParse(orNull(() => parseJson(readFileSync(path)))).data?.tokens ?? [],
     async save(tokens) {
       try {
-        await writeFile(`${path}.tmp`, JSON.stringify({ format: 1, tokens }), { mode: 0o600 });
-        await rename(`${path}.tmp`, path);
+        const content = Buffer.from(JSON.stringify({ format: 1, tokens }));
+        await streamToFile(path, [content], { isInternal: true, isVolatile: true });
         hasFailed = false;
       } catch (error) {
         if (!hasFailed) logger.log("warn", "cannot save the expiries of tokens", { path, reason: String(error) });

@@ -1,12 +1,14 @@
 /**
- * The exclusive lock on a data directory. The operating system releases it when the process dies. It uses SQLite's
- * lock, because the runtimes offer no other. The lock has its own empty file, so that nothing else in the directory is
- * read or written before the lock is held.
+ * Exclusive locks on directories. The operating system releases them when the process dies. They use SQLite's lock,
+ * because the runtimes offer no other. A lock has its own empty file, so that nothing else in the directory is read or
+ * written before the lock is held.
  */
-import { existsSync } from "node:fs";
+import { closeSync, constants, existsSync, fchownSync, fstatSync, openSync, statSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
+import { ownerForFilesIn } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
+import { orNull, wrapWriteErrors } from "../lib/system_errors.ts";
 import { SqliteError, type Runtime, type SqliteDatabase } from "../runtime/runtime.ts";
 import { makePrivate } from "./files.ts";
 
@@ -53,15 +55,60 @@ export function directoryInUse(location: DirectoryLocation): boolean {
   return lock === null;
 }
 
-function tryLock({ runtime, directory }: DirectoryLocation): DirectoryLock | null {
-  const database = openLockFile({ runtime, directory });
+/** Holders of {@link lockFilesIn} need milliseconds, so one that takes this long is suspended or stuck. */
+const waitMsMax = 10_000;
+const pauseMs = 5;
+
+/**
+ * Blocks until no other command changes the files in a user's directory. The lock file exists only while the lock is held,
+ * and one that a killed command has left locks nothing. Throws LOCAL_RESOURCE.
+ */
+export function lockFilesIn(location: DirectoryLocation): DirectoryLock {
+  const { directory } = location;
+  for (const deadline = performance.now() + waitMsMax; performance.now() < deadline;) {
+    const lock = wrapWriteErrors(`to ${directory}`, () => tryLockFiles(location));
+    if (lock !== null) return lock;
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+  }
+  throw new ProaError("LOCAL_RESOURCE", `Cannot write to ${directory}: another proa command holds its lock`, {
+    hint: "resume or end that command, then try again",
+  });
+}
+
+function tryLockFiles(location: DirectoryLocation): DirectoryLock | null {
+  const name = ".proa-lock";
+  const path = join(location.directory, name);
+  // While the file is open, no other file gets its inode number. Closing it ends the lock, so that comes last.
+  const file = openSync(path, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+  const owner = ownerForFilesIn(location.directory);
+  if (owner !== undefined && fstatSync(file).nlink === 1) orNull(() => fchownSync(file, owner.uid, owner.gid));
+  let lock: DirectoryLock | null;
+  try {
+    lock = tryLock(location, name);
+  } catch (error) {
+    if (!(error instanceof SqliteError)) throw error;
+    lock = { release: () => undefined }; // the file system has no locks, as NFS without its lock service
+  }
+  // The previous holder may have deleted the file that was opened.
+  const isHeld = lock !== null && statSync(path, { throwIfNoEntry: false })?.ino === fstatSync(file).ino;
+  const release = (): void => {
+    if (isHeld) orNull(() => unlinkSync(path)); // Windows keeps a file that is open
+    lock?.release();
+    closeSync(file);
+  };
+  if (!isHeld) release();
+  return isHeld ? { release } : null;
+}
+
+function tryLock({ runtime, directory }: DirectoryLocation, name = lockFile): DirectoryLock | null {
+  const database = openLockFile({ runtime, directory }, name);
   try {
     database.exec("PRAGMA journal_mode = MEMORY"); // avoids a journal file next to the lock file
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();
     if (error instanceof SqliteError && error.code === "SQLITE_BUSY") return null;
-    if (error instanceof SqliteError && error.code === "SQLITE_NOTADB") throw reservedNameError(directory, lockFile);
+    if (error instanceof SqliteError && error.code === "SQLITE_NOTADB") throw reservedNameError(directory, name);
     throw error;
   }
   heldLocks.add(database);
@@ -73,9 +120,9 @@ function tryLock({ runtime, directory }: DirectoryLocation): DirectoryLock | nul
   };
 }
 
-function openLockFile({ runtime, directory }: DirectoryLocation): SqliteDatabase {
+function openLockFile({ runtime, directory }: DirectoryLocation, name: string): SqliteDatabase {
   try {
-    return runtime.openSqlite(join(directory, lockFile));
+    return runtime.openSqlite(join(directory, name));
   } catch (cause) {
     if (!(cause instanceof SqliteError)) throw cause;
     throw new ProaError("LOCAL_RESOURCE", `Cannot open ${directory}: its lock file cannot be opened`, {

@@ -11,13 +11,12 @@ import {
   readdirSync,
   readFileSync,
   readSync,
-  renameSync,
   statSync,
-  writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
+import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import { isError } from "../lib/system_errors.ts";
+import { isError, orNull } from "../lib/system_errors.ts";
 
 /** Creates `directory` and its missing parents with mode 0700. */
 export function createDirectory(directory: string): void {
@@ -26,20 +25,6 @@ export function createDirectory(directory: string): void {
   createDirectory(parent);
   mkdirSync(directory, { mode: 0o700, recursive: true }); // recursive: another process may have just created it
   syncDirectory(parent);
-}
-
-/** Atomically writes `text` to `path`. `directory` is the parent of `path`. */
-export function replaceFileDurably(directory: string, path: string, text: string): void {
-  const temporary = `${path}.tmp`;
-  const file = openSync(temporary, "w", 0o600);
-  try {
-    writeFileSync(file, text);
-    fsyncSync(file);
-  } finally {
-    closeSync(file);
-  }
-  renameSync(temporary, path);
-  syncDirectory(directory);
 }
 
 /** Copies the named files and directories from one directory to another, skipping any that do not exist. */
@@ -71,11 +56,7 @@ export function readTextFile(path: string): string | null {
 
 /** Sets mode 0600, if the file exists, belongs to this user, and is on a file system that has modes. */
 export function makePrivate(path: string): void {
-  try {
-    chmodSync(path, 0o600);
-  } catch (error) {
-    if (!isFileError(error)) throw error;
-  }
+  orNull(() => chmodSync(path, 0o600));
 }
 
 /** Entries that file systems, storage appliances and desktops create on an otherwise empty volume. */
@@ -158,15 +139,4 @@ export function* chunksOfFile(file: RandomAccessFile): Iterable<Uint8Array> {
   const chunkBytes = 256 * 1024;
   for (let position = 0; position < file.size; position += chunkBytes)
     yield file.read({ position, length: Math.min(chunkBytes, file.size - position) });
-}
-
-/** A rename is durable only after its directory is synced. Skipped on Windows, which cannot open directories. */
-export function syncDirectory(directory: string): void {
-  if (sep === "\\") return;
-  const handle = openSync(directory, "r");
-  try {
-    fsyncSync(handle);
-  } finally {
-    closeSync(handle);
-  }
 }

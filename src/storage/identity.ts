@@ -8,9 +8,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
+import { replaceFile } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { DirectoryNumber, NodeId } from "../raft/mod.ts";
-import { readTextFile, replaceFileDurably } from "./files.ts";
+import { readTextFile } from "./files.ts";
 
 export interface Owner {
   /** 32 hexadecimal digits, shared by all nodes of the cluster and unique to it. */
@@ -47,7 +48,7 @@ export function hasIdentity(directory: string): boolean {
 
 /** Writes the identity, durably. */
 export function writeIdentity(directory: string, identity: Identity): void {
-  replaceFileDurably(directory, join(directory, identityFile), `${encodeIdentity(identity)}\n`);
+  replaceFile(join(directory, identityFile), `${encodeIdentity(identity)}\n`, { isInternal: true });
 }
 
 /** The text of `identity.json`. */

@@ -2,7 +2,7 @@
 import { existsSync, writeFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
-import { syncDirectory } from "./files.ts";
+import { syncDirectory } from "../lib/atomic_file.ts";
 
 /** The entry that each operation creates before its first change, and removes after its last. */
 export const incompleteMarks = {

@@ -1,7 +1,7 @@
 /** Removes a large file without stalling other writes to its file system. */
 import { close, closeSync, fstatSync, ftruncate, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncDirectory } from "./files.ts";
+import { syncDirectory } from "../lib/atomic_file.ts";
 
 /** A file of at most this size is freed at once. Bytes. */
 const inlineBytesMax = 32 * 1024 * 1024;

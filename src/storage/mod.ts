@@ -10,6 +10,7 @@ export {
 export {
   directoryInUse,
   lockDirectory,
+  lockFilesIn,
   lockUsedDirectory,
   type DirectoryLocation,
   type DirectoryLock,
@@ -19,15 +20,7 @@ export { decodeIdentity, encodeIdentity, hasIdentity, readIdentity, type Identit
 export { inspectDirectory, type InspectedEntry, type StoredLog } from "./inspection.ts";
 export { checkDirectory, type CheckedGroup, type LogReport } from "./log_check.ts";
 export { MemoryStorage } from "./memory.ts";
-export {
-  chunksOfFile,
-  createDirectory,
-  syncDirectory,
-  wrapFileErrors,
-  openRandomAccessFile,
-  readTextFile,
-  replaceFileDurably,
-} from "./files.ts";
+export { chunksOfFile, createDirectory, wrapFileErrors, openRandomAccessFile, readTextFile } from "./files.ts";
 export type { RandomAccessFile } from "./files.ts";
 export { MemorySnapshots } from "./memory_snapshots.ts";
 export { GroupCommitStorage } from "./group_commit.ts";

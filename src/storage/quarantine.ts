@@ -4,7 +4,8 @@ import { join } from "node:path";
 import type { Alarm } from "../lib/alarms.ts";
 import { isRecord, parseJson } from "../lib/json.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
-import { wrapFileErrors, readTextFile, replaceFileDurably, syncDirectory } from "./files.ts";
+import { replaceFile, syncDirectory } from "../lib/atomic_file.ts";
+import { wrapFileErrors, readTextFile } from "./files.ts";
 
 export interface Quarantine {
   readonly alarm: Alarm;
@@ -33,7 +34,7 @@ export function readQuarantine(directory: string, node: NodeId): Quarantine | nu
 export function writeQuarantine(directory: string, { alarm: { kind, message }, group, boot }: Quarantine): void {
   const path = join(directory, quarantineFile);
   const text = `${JSON.stringify({ kind, message, group, boot })}\n`;
-  wrapFileErrors(`write ${path}`, () => replaceFileDurably(directory, path, text));
+  wrapFileErrors(`write ${path}`, () => replaceFile(path, text, { isInternal: true }));
 }
 
 export function liftQuarantine(directory: string): void {

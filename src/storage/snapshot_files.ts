@@ -6,15 +6,9 @@ import { closeSync, existsSync, fdatasyncSync, fsyncSync, openSync, renameSync, 
 import { join } from "node:path";
 import { assert } from "../lib/assert.ts";
 import type { GroupId } from "../raft/mod.ts";
+import { syncDirectory } from "../lib/atomic_file.ts";
 import { CorruptError } from "../lib/errors.ts";
-import {
-  createDirectory,
-  wrapFileErrors,
-  type RandomAccessFile,
-  namesIn,
-  openRandomAccessFile,
-  syncDirectory,
-} from "./files.ts";
+import { createDirectory, wrapFileErrors, type RandomAccessFile, namesIn, openRandomAccessFile } from "./files.ts";
 import { unlinkLargeFile } from "./large_file_removal.ts";
 import { SnapshotDecoder } from "./snapshot_decoder.ts";
 import { SnapshotEncoder } from "./snapshot_encoder.ts";

@@ -1,9 +1,9 @@
 /** Reads and writes the small files that a node keeps in its data directory besides the log and the snapshots. */
 import { dirname } from "node:path";
-import { renameSync } from "node:fs";
+import { replaceFiles } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
 import { parseJson } from "../lib/json.ts";
-import { wrapFileErrors, readTextFile, createDirectory, replaceFileDurably, syncDirectory } from "./files.ts";
+import { wrapFileErrors, readTextFile, createDirectory } from "./files.ts";
 
 /** Null if the file does not exist. */
 export function readStateFile(path: string): string | null {
@@ -24,22 +24,19 @@ export function readStateJson<T>(
   });
 }
 
-/** Replaces the file atomically and durably, with mode 0600. An unchanged file is not written: the disk may be full. */
+/** Replaces the file atomically and durably. An unchanged file is not written: the disk may be full. */
 export function writeStateFile(path: string, text: string): void {
-  wrapFileErrors(`write ${path}`, () => {
-    if (readTextFile(path) === text) return;
-    createDirectory(dirname(path));
-    replaceFileDurably(dirname(path), path, text);
-  });
+  writeStateFiles({ [path]: text });
 }
 
-/** Replaces files of one directory that belong together. Readers can see a mixture only between two renames. */
+/** Like {@link writeStateFile}, for files that belong together. Readers can see a mixture only between two renames. */
 export function writeStateFiles(texts: Readonly<Record<string, string>>): void {
-  const paths = Object.keys(texts);
-  for (const [path, text] of Object.entries(texts)) writeStateFile(`${path}.new`, text);
-  wrapFileErrors(`write ${paths.join(" and ")}`, () => {
-    for (const path of paths) renameSync(`${path}.new`, path);
-    syncDirectory(dirname(paths[0] ?? ""));
+  wrapFileErrors(`write ${Object.keys(texts).join(" and ")}`, () => {
+    const changed = Object.entries(texts).filter(([path, text]) => readTextFile(path) !== text);
+    for (const [path] of changed) createDirectory(dirname(path));
+    replaceFiles(
+      changed.map(([path, content]) => ({ path, content, isInternal: true, isSecret: !path.endsWith(".crt") })),
+    );
   });
 }
 

@@ -2,12 +2,19 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { saveContext } from "../../cli/client/contexts.ts";
-import { readContexts, withContext, type ConnectionSettings } from "../../src/client/contexts.ts";
+import { changeContexts, withSavedContext } from "../../cli/client/context_store.ts";
+import { readContexts, withContext, type ConnectionSettings, type SavedContext } from "../../src/client/contexts.ts";
+import { openSqlite } from "../helpers/runtime.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 import { proa } from "./proa.ts";
 
 const prod = { endpoints: ["https://a:1"], ca: "/ca", cert: "/c", key: "/k", user: "ada", password: "p", space: "s" };
+
+/** Returns whether the context is current. */
+function saveContext(env: Record<string, string>, name: string, saved: SavedContext): boolean {
+  const store = { env, runtime: { openSqlite } };
+  return changeContexts(store, (all) => withSavedContext(all, name, saved)).current === name;
+}
 
 test("flags and variables override a context, whose secrets apply only to its cluster and user", () =>
   inTempDirectory((HOME) => {

@@ -1,13 +1,12 @@
 /** The state files through which processes find each other, and the handling of corrupt files. */
 import { expect, test } from "bun:test";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readClusterFile, writeClusterFile, type ClusterFile } from "../../src/demo/cluster_file.ts";
 import { Layout } from "../../src/demo/layout.ts";
 import { readNodeFile, removeNodeFile, writeNodeFile } from "../../src/host/node_file.ts";
 import { finishRequest, pendingRequests, postRequest, requestIsPending } from "../../src/demo/requests.ts";
 import { parseServers } from "../../src/api/server_list.ts";
-import { replaceFile } from "../../src/host/state_file.ts";
 import { inTempDirectory } from "../helpers/temp_directory.ts";
 
 const servers = parseServers("1,127.0.0.1:4001;2,127.0.0.1:4002");
@@ -59,18 +58,6 @@ test("cluster.json round-trips unchanged", async () => {
     }
     writeFileSync(layout.clusterFile, JSON.stringify({ mode: "sideways", servers: "1,h:1", started_at: "x" }));
     expect(readClusterFile(layout)).toBe(null);
-  });
-});
-
-test("a file is replaced atomically, and a failure leaves no temporary file", async () => {
-  await inTempDirectory((directory) => {
-    const path = join(directory, "file");
-    replaceFile(path, "old");
-    replaceFile(path, "new");
-    expect(readFileSync(path, "utf8")).toBe("new");
-    mkdirSync(join(directory, "occupied", "inside"), { recursive: true });
-    expect(() => replaceFile(join(directory, "occupied"), "text")).toThrow(/EISDIR|[Ii]s a directory/);
-    expect(readdirSync(directory).sort()).toEqual(["file", "occupied"]);
   });
 });
 

@@ -4,7 +4,7 @@ import { build, type Plugin } from "esbuild";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startNode } from "../../src/mod.ts";
-import { readSigner, writeCa, writeCertificate } from "../../src/net/tls/ca_files.ts";
+import { readSigner, writeCa, writeCertificates } from "../../src/net/tls/ca_files.ts";
 import { freePorts } from "../helpers/free_port.ts";
 import { run } from "../helpers/run.ts";
 import { withS3Mock } from "../helpers/s3_mock.ts";
@@ -137,7 +137,7 @@ export function withConsumerServers(use: (runConsumer: RunConsumer) => Promise<v
     const signer = readSigner(directory, { ca: null, key: null });
     const issue = async (kind: "node" | "client"): Promise<string> => {
       const subject = { commonName: kind, hosts: kind === "node" ? ["127.0.0.1"] : [] };
-      return (await writeCertificate(signer, { directory, kind, file: kind, subject, days: 1 })).cert;
+      return (await writeCertificates(signer, directory, [{ kind, file: kind, subject, days: 1 }]))[0].cert;
     };
     const [nodeCert, clientCert] = [await issue("node"), await issue("client")];
     const optionsOf = async (name: string) => {

@@ -1,7 +1,7 @@
 /** `proa backup save`: writes every available space, and reports the unavailable spaces. */
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
-import { OutputStream } from "../../output/output_stream.ts";
+import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { clusterSource } from "../../../src/recovery/cluster_source.ts";
 import { sizeText, snapshotInfo } from "./metadata.ts";
@@ -86,7 +86,7 @@ async function saveOne(
     previous: [previous],
   } = backup;
   const [main, ...others] = saved;
-  const isStdout = stream?.isStdout === true;
+  const isStdout = namesStdout(file);
   const { users } = main.snapshot.facts;
   const text = [
     savedText(main, isStdout ? "" : ` to ${file}`),

@@ -1,16 +1,20 @@
 /** `proa cert ca`, `node` and `client`: sign certificates, write the files, and print how to use them. */
 import { isIP } from "node:net";
+import { existsSync } from "node:fs";
 import type { Context } from "../../context.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import type { ServerAddress } from "../../../src/api/server_list.ts";
 import {
+  createCertificateDirectory,
   readSigner,
   writeCa,
-  writeCertificate,
+  writeCertificates,
   type IssueOptions,
+  type Signer,
   type CertificateFiles,
 } from "../../../src/net/tls/ca_files.ts";
+import { type DirectoryLocation, lockFilesIn } from "../../../src/storage/mod.ts";
 
 interface CaOptions {
   readonly dir: string;
@@ -19,9 +23,11 @@ interface CaOptions {
   readonly renew: boolean;
 }
 
-export async function makeCaFiles({ dir, name, days, renew }: CaOptions, { output }: Context): Promise<void> {
+export async function makeCaFiles({ dir, name, days, renew }: CaOptions, { output, runtime }: Context): Promise<void> {
   validateName(name);
-  const issued = await writeCa({ directory: dir, name, days, isRenewal: renew });
+  const issued = await whileLocked({ runtime, directory: dir }, () =>
+    writeCa({ directory: dir, name, days, isRenewal: renew }),
+  );
   const next = renew
     ? `distribute ${issued.cert} to all nodes and clients, then reissue their certificates`
     : `proa cert node --dir ${quoteWord(dir)} --servers '1,HOST:4001;…'`;
@@ -77,17 +83,16 @@ async function issue(
   subjects: readonly { readonly name: string; readonly hosts: readonly string[] }[],
   kind: IssueOptions["kind"],
   { dir: directory, ca, caKey, days }: SigningOptions,
-  { output }: Context,
+  { output, runtime }: Context,
 ): Promise<void> {
-  const signer = readSigner(directory, { ca: ca ?? null, key: caKey ?? null });
-  const issued = [];
-  for (const { name, hosts } of subjects) {
+  const signer = (): Signer => readSigner(directory, { ca: ca ?? null, key: caKey ?? null });
+  if (!existsSync(directory)) signer(); // without a CA, no directory is created
+  const requests = subjects.map(({ name, hosts: given }) => {
     validateName(name);
-    const names = kind === "node" ? [...new Set([...hosts, ...loopbackHosts])] : [];
-    const subject = { commonName: name, hosts: names };
-    const pair = await writeCertificate(signer, { directory, kind, file: name, subject, days });
-    issued.push({ name, hosts: names, ...pair });
-  }
+    const hosts = kind === "node" ? [...new Set([...given, ...loopbackHosts])] : [];
+    return { name, hosts, kind, file: name, subject: { commonName: name, hosts }, days };
+  });
+  const issued = await whileLocked({ runtime, directory }, () => writeCertificates(signer(), directory, requests));
   const lines = issued.map(({ name, hosts, cert, key, until }) => {
     const hostsText = hosts.length === 0 ? "" : ` for ${hosts.join(", ")}`;
     return `${name}${hostsText}, until ${dateOf(until)}: ${cert} ${key}`;
@@ -96,6 +101,17 @@ async function issue(
     issued.map(({ name, hosts, ...pair }) => ({ name, kind, hosts, ...jsonOf(pair) })),
     lines.join("\n"),
   );
+}
+
+/** Concurrent commands could otherwise leave the key of one with the certificate of the other. */
+async function whileLocked<T>(location: DirectoryLocation, work: () => Promise<T>): Promise<T> {
+  createCertificateDirectory(location.directory);
+  const lock = lockFilesIn(location);
+  try {
+    return await work();
+  } finally {
+    lock.release();
+  }
 }
 
 function jsonOf({ cert, key, until }: CertificateFiles): Readonly<Record<string, string>> {

@@ -8,12 +8,13 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { tlsPathsOf } from "../../client/security.ts";
 import type { Context } from "../../context.ts";
 import { out, stdoutIsTerminal } from "../../output/output.ts";
+import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { AtomicFile } from "../../../src/host/atomic_file.ts";
+import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
-import { errorCode } from "../../../src/lib/system_errors.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
 import { readSigner, signCertificate } from "../../../src/net/tls/ca_files.ts";
 import type { TlsPaths } from "../../../src/net/tls/credentials.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
@@ -59,7 +60,7 @@ export async function exportContext(request: ExportRequest, context: Context): P
       ? ownCredentials(request, tls, context)
       : credentialsFor({ ...request, user }, tls, context))),
   };
-  write(connection, request, context);
+  await write(connection, request, context);
 }
 
 /** The data directory of deploy/systemd/proa.service, which is also the home directory of the user proa. */
@@ -137,34 +138,29 @@ async function credentialsFor(
   return { cert, key };
 }
 
-function write(connection: Connection, request: ExportRequest, { output }: Context): void {
+async function write(connection: Connection, request: ExportRequest, { output, deadline }: Context): Promise<void> {
   const { name, endpoints } = connection;
   const { file = stdoutIsTerminal() ? `${name.replaceAll(":", "-")}.json` : "-" } = request;
   const text = connectionText(connection);
   const summary = connectionSummary(connection);
-  if (file === "-") {
-    if (!restrictStdout() && (connection.key ?? connection.password) !== undefined)
+  const stream = namesStdout(file) ? null : await OutputStream.open(file, deadline, { isText: true });
+  if (stream !== null || namesStdout(file)) {
+    if (!restrict(stream?.descriptor ?? 1) && (connection.key ?? connection.password) !== undefined)
       output.note("proa: warning: other users can read the output file; restrict it with chmod 600");
-    out(text);
+    if (stream === null) out(text);
+    else stream.append(Buffer.from(text));
     return output.note(`exported ${name}: ${summary}`);
   }
   if (!request.replace && existsSync(file))
     throw new ProaError("ALREADY_EXISTS", `The file ${file} already exists`, { hint: "--replace overwrites it" });
-  const target = new AtomicFile(file);
-  target.append(Buffer.from(text));
-  target.commit();
+  replaceFile(file, text, { isSecret: true });
   const next = `copy it to the other machine, and run there: proa context import ${quoteWord(file)}`;
   output.confirmation({ name, file, endpoints }, `wrote ${file}: ${summary}\n${next}`);
 }
 
 /** A shell usually creates the target of a redirection readable for all users. Returns false if it stays so. */
-function restrictStdout(): boolean {
-  const status = fstatSync(1);
-  try {
-    if (status.isFile() && (status.mode & 0o077) !== 0) fchmodSync(1, 0o600);
-    return true;
-  } catch (error) {
-    if (errorCode(error) === null) throw error;
-    return false; // under sudo, the file belongs to another user
-  }
+function restrict(descriptor: number): boolean {
+  const status = fstatSync(descriptor);
+  // Under sudo, the file belongs to another user.
+  return !status.isFile() || (status.mode & 0o077) === 0 || orNull(() => fchmodSync(descriptor, 0o600)) !== null;
 }

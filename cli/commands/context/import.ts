@@ -1,12 +1,10 @@
 /** `proa context import`: saves a connection file as a context, and selects it. Contacts no cluster. */
 import { connectionSummary, parseConnection } from "./connection_file.ts";
 import { warnIfOverridden } from "./subcommands.ts";
-import { saveContext } from "../../client/contexts.ts";
-import { writeImportedFiles } from "../../client/imported_files.ts";
+import { changeContexts, withImportedContext } from "../../client/context_store.ts";
 import type { Context } from "../../context.ts";
 import { readText } from "../../input/text_file.ts";
 import { escapeControls } from "../../output/escape.ts";
-import { readContexts } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteLine } from "../../../src/lib/shell_quote.ts";
 
@@ -24,7 +22,10 @@ export function importContext({ file, replace, ...request }: ImportRequest, cont
   const text = readText(file, { what: "the connection file", bytesMax: fileBytesMax });
   const connection = parseConnection(text, file === "-" ? "stdin" : file);
   const { name = connection.name } = request;
-  if (!replace && readContexts(env).contexts.has(name)) {
+  const { endpoints, space, user, password, ca, cert, key } = connection;
+  changeContexts(context, (all) => {
+    if (replace || !all.contexts.has(name))
+      return withImportedContext(all, env, { name, endpoints, space, user, password, ca, key, cert });
     const command = quoteLine([
       "proa",
       "context",
@@ -36,10 +37,7 @@ export function importContext({ file, replace, ...request }: ImportRequest, cont
     throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, {
       hint: `choose another name with --name, or overwrite it${file === "-" ? " with --replace" : `: ${command}`}`,
     });
-  }
-  const { endpoints, space, user, password } = connection;
-  const files = writeImportedFiles(env, name, connection);
-  saveContext(env, name, { endpoints, space, user, password, ...files }, { use: true });
+  });
   output.confirmation(
     { name, current: true, endpoints, has_password: password !== undefined },
     `imported context ${name} (current): ${escapeControls(connectionSummary(connection))}`,

@@ -1,38 +1,43 @@
 /** Implements the subcommands of `proa context` that only edit or list the contexts file. */
-import { connectionSettings, saveContext, writeContexts } from "../../client/contexts.ts";
-import { removeImportedFiles, usesImportedFiles } from "../../client/imported_files.ts";
+import { connectionSettings } from "../../client/contexts.ts";
+import { changeContexts, usesImportedFiles, withoutContext, withSavedContext } from "../../client/context_store.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { contextNamed, readContexts } from "../../../src/client/contexts.ts";
+import { contextNamed, type Contexts, readContexts } from "../../../src/client/contexts.ts";
 import { processSecurity } from "../../../src/client/security.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function add(
   request: { readonly name: string; readonly use: boolean; readonly replace: boolean },
-  { env, globals, output }: Context,
+  { env, globals, output, runtime }: Context,
 ): Promise<void> {
   const { name } = request;
   const { endpoints, password, token, ...rest } = connectionSettings(globals, env);
   if (endpoints === undefined) throw usageError("context add", "--endpoints is required");
-  if (!request.replace && readContexts(env).contexts.has(name)) {
+  const rejectTaken = (all: Contexts): Contexts => {
+    if (request.replace || !all.contexts.has(name)) return all;
     throw new ProaError("ALREADY_EXISTS", `The context ${name} already exists`, { hint: "--replace overwrites it" });
-  }
+  };
+  rejectTaken(readContexts(env));
   await processSecurity().materialFor(endpoints[0] ?? ""); // reports unusable certificate files before they are saved
   const secret = rest.user === undefined ? { token } : { password };
-  const current = saveContext(env, name, { endpoints, ...rest, ...secret }, request);
+  const saved = { endpoints, ...rest, ...secret };
+  const after = changeContexts({ env, runtime }, (all) => withSavedContext(rejectTaken(all), name, saved, request));
+  const current = after.current === name;
   output.confirmation({ name, current }, `added context ${name}${current ? " (current)" : ""}`);
 }
 
 export function use(
   { name, none }: { readonly name: string | undefined; readonly none: boolean },
-  { env, output }: Context,
+  { env, output, runtime }: Context,
 ): void {
   if (none === (name !== undefined)) throw usageError("context use", "give either a name or --none");
-  const all = readContexts(env);
-  if (name !== undefined) contextNamed(all, name);
-  writeContexts(env, { ...all, current: name ?? null });
+  changeContexts({ env, runtime }, (all) => {
+    if (name !== undefined) contextNamed(all, name);
+    return { ...all, current: name ?? null };
+  });
   output.confirmation({ current: name ?? null }, name === undefined ? "using no context" : `using context ${name}`);
   warnIfOverridden({ env, output });
 }
@@ -60,14 +65,11 @@ export function ls({ env, output }: Context): void {
 
 export async function rm(
   { name, yes }: { readonly name: string; readonly yes: boolean },
-  { env, output }: Context,
+  { env, output, runtime }: Context,
 ): Promise<void> {
   const saved = contextNamed(readContexts(env), name);
   const files = usesImportedFiles(env, name, saved) ? " and its imported certificates" : "";
   await confirmAtTerminal({ yes }, output, () => `Remove the context ${name}${files}?`);
-  const all = readContexts(env);
-  const current = all.current === name ? null : all.current;
-  writeContexts(env, { current, contexts: new Map([...all.contexts].filter(([other]) => other !== name)) });
-  removeImportedFiles(env, name, saved);
+  const { current } = changeContexts({ env, runtime }, (all) => withoutContext(all, name));
   output.confirmation({ removed: name, current }, `removed context ${name}`);
 }

@@ -1,12 +1,12 @@
 /** Translates etcd's TLS flags. A restriction that cannot be enforced is refused. */
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { readMaterial } from "../../../src/net/tls/files.ts";
 import { certificateLifetimeMsDefault, validFor } from "../../../src/net/tls/member_certificate.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import type { TlsRestrictions } from "../../../src/net/tls/restrictions.ts";
-import { writeStateFile } from "../../../src/storage/mod.ts";
+import { writeStateFiles } from "../../../src/storage/mod.ts";
 import { InvalidValueError } from "../../parser/command.ts";
 import { choice, integer } from "../../parser/values.ts";
 import { type EtcdFlags, etcdUsageError } from "./flags.ts";
@@ -113,9 +113,7 @@ export function selfSignerOf(flags: EtcdFlags, side: Side): (() => Promise<void>
     const ca = await createCa("etcd auto-tls", validity);
     const subject = { commonName: "etcd", hosts: [...new Set(urls.map(({ host }) => host))] };
     const { cert, key } = await issueCertificate(ca, { kind: "node", subject, validity });
-    mkdirSync(dirname(paths.cert), { recursive: true, mode: 0o700 });
-    writeStateFile(paths.key, key);
-    writeStateFile(paths.cert, `${cert.trim()}\n${ca.cert}`);
+    writeStateFiles({ [paths.key]: key, [paths.cert]: `${cert.trim()}\n${ca.cert}` });
   };
 }
 

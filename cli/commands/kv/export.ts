@@ -4,13 +4,14 @@ import type { Context } from "../../context.ts";
 import { documentTooLarge, exportDirectory, exportText, type ExportItem } from "../../export/formats.ts";
 import { documentBytesMax } from "../../import/documents.ts";
 import { formatOfFileName } from "../../import/detection.ts";
-import { AtomicFile } from "../../../src/host/atomic_file.ts";
+import { AtomicFile } from "../../../src/lib/atomic_file.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { exportFormat } from "../../import/export_frame.ts";
 import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
 import { libraryClient } from "../../client/library.ts";
 import { escapeControls, escapeJsonControls } from "../../output/escape.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
+import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { jsonBytes } from "../../../src/client/keys/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
 
@@ -29,16 +30,21 @@ export interface ExportRequest {
 
 export async function exportKeys(request: ExportRequest, context: Context): Promise<void> {
   const prefix = parseBound({ text: request.prefix ?? "", encoding: request.keyEncoding, verb: "export" });
-  const { path = "-" } = request;
+  const { path: givenPath = "-" } = request;
+  const path = namesStdout(givenPath) ? "-" : givenPath;
   const format = request.format ?? formatOfPath(path);
   if (format === "dir" && path === "-") throw usageError("kv export", "--format dir needs the path of a directory");
-  const file = path === "-" || format === "dir" ? null : new AtomicFile(path);
+  const file =
+    path === "-" || format === "dir"
+      ? null
+      : ((await OutputStream.open(path, context.deadline, { isText: true })) ?? new AtomicFile(path));
   const write = (text: string): void => (file === null ? print(text, format, context) : file.append(Buffer.from(text)));
   using client = libraryClient(context);
   const revision = request.rev ?? (await client.revision());
   const scan = { items: client.scan({ prefix }, { revision }), prefix, revision };
   const keys = await (format === "jsonl" ? writeLines(scan, write) : writeDocument(scan, { format, path }, write));
-  file?.commit();
+  if (file instanceof AtomicFile) file.commit();
+  else file?.close();
   if (path !== "-")
     context.output.confirmation({ exported: keys, format, revision }, `exported ${keys} keys rev=${revision}`);
   if (format === "json") context.output.note("to get the same keys back, import this JSON with --flatten");

@@ -1,8 +1,9 @@
 /** Stores a watcher's position in a file, so that a later run can resume there. */
-import { existsSync, realpathSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { readJsonObject, replaceFile } from "../../../src/host/state_file.ts";
+import { replaceFile } from "../../../src/lib/atomic_file.ts";
+import { readJsonObject } from "../../../src/host/state_file.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 
 /** The maximum age of the saved revision, in milliseconds. Events of this period are repeated after a power cut. */
@@ -11,14 +12,12 @@ const saveIntervalMs = 100;
 export class Cursor {
   /** The history to which the revision belongs. A cursor of 0.3.0 or earlier names none. */
   readonly pin: HistoryPin;
-  private readonly path: string;
   private revision: number | null;
   private isDirty = false;
   private isSaveScheduled = false;
 
   /** Throws USAGE if the file is not a cursor. */
-  constructor(path: string) {
-    this.path = existsSync(path) ? realpathSync(path) : path; // replace a symlink's target, not the link
+  constructor(private readonly path: string) {
     const saved = readCursor(path);
     this.revision = saved?.revision ?? null;
     this.pin = new HistoryPin(saved?.history);
@@ -48,12 +47,9 @@ export class Cursor {
 
   save(): void {
     if (!this.isDirty) return;
-    try {
-      replaceFile(this.path, jsonLine({ revision: this.revision, history: this.pin.history ?? undefined }));
-      this.isDirty = false;
-    } catch (error) {
-      throw new ProaError("LOCAL_RESOURCE", `Cannot write the cursor ${this.path}: ${String(error)}`, { cause: error });
-    }
+    const content = jsonLine({ revision: this.revision, history: this.pin.history ?? undefined });
+    replaceFile(this.path, content, { isVolatile: true });
+    this.isDirty = false;
   }
 }
 

@@ -1,13 +1,13 @@
 /** Prints one manual page, or writes all to a directory. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Context } from "../../context.ts";
 import { out } from "../../output/output.ts";
 import { fullPath } from "../../parser/command_line.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { productVersion } from "../../version.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { errorCode } from "../../../src/lib/system_errors.ts";
+import { replaceFiles } from "../../../src/lib/atomic_file.ts";
+import { wrapWriteErrors } from "../../../src/lib/system_errors.ts";
 import { manualPages, pageName } from "./pages.ts";
 
 export function printPage(words: readonly string[], { commands }: Context): void {
@@ -20,14 +20,14 @@ export function printPage(words: readonly string[], { commands }: Context): void
 export function writePages(directory: string, words: readonly string[], { commands, output }: Context): void {
   if (words.length > 0) throw usageError("man", "--dir writes all pages and cannot be combined with a command");
   const pages = manualPages(commands, productVersion);
-  try {
-    mkdirSync(directory, { recursive: true });
-    for (const [name, page] of pages) writeFileSync(join(directory, `${name}.1`), page);
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    const hint = "choose a writable directory";
-    throw new ProaError("LOCAL_RESOURCE", `Cannot write manual pages to ${directory}: ${code}`, { hint, cause: error });
-  }
+  wrapWriteErrors(`manual pages to ${directory}`, () => mkdirSync(directory, { recursive: true }));
+  replaceFiles(
+    [...pages].map(([name, content]) => ({
+      path: join(directory, `${name}.1`),
+      content,
+      mode: 0o666,
+      isVolatile: true,
+    })),
+  );
   output.result({ directory, pages: pages.size }, () => `wrote ${pages.size} pages to ${directory}\n`);
 }

@@ -1,11 +1,11 @@
 /** The command line's part of `--init` and of joining with a token: the token's sources, the output and the context. */
 import { joinTokenPrefix, parseJoinToken } from "../../../src/auth/join_token.ts";
-import { readContexts, withContext } from "../../../src/client/contexts.ts";
+import { withContext } from "../../../src/client/contexts.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { Logger } from "../../../src/lib/logger.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { followMovedNode } from "../../client/moved_node.ts";
-import { saveContext } from "../../client/contexts.ts";
+import { changeContexts, type ContextStore, withSavedContext } from "../../client/context_store.ts";
 import type { NodeValues } from "../../config/node_settings.ts";
 import type { Context, Environment } from "../../context.ts";
 import { readTokenFile } from "../token/subcommands.ts";
@@ -21,7 +21,7 @@ export interface ManagedFlags {
 export function managedOptions(
   values: NodeValues,
   flags: ManagedFlags,
-  { env, output }: Context,
+  { env, output, runtime }: Context,
   logger: Logger,
 ): ManagedOptions {
   if (flags.newCa && values.init !== true) throw new ProaError("USAGE", "--new-ca requires --init");
@@ -44,7 +44,7 @@ export function managedOptions(
     },
     onAdministrator(access) {
       try {
-        saveAdministratorContext(access, env, logger);
+        saveAdministratorContext(access, { env, runtime }, logger);
       } catch (error) {
         if (!(error instanceof ProaError)) throw error;
         logger.log("warn", "no context saved", { reason: error.message, hint: `use --cert ${access.cert}` });
@@ -80,14 +80,19 @@ function tokenSource({ tokenFile }: NodeValues, flags: ManagedFlags, env: Enviro
 /** Updates the context that uses this node's files, or adds one. The context of another cluster is never replaced. */
 function saveAdministratorContext(
   { cluster, isNewCluster, ...connection }: AdministratorAccess,
-  env: Environment,
+  store: ContextStore,
   logger: Logger,
 ): void {
-  if (!isNewCluster) followMovedNode(env, connection);
-  const { contexts } = readContexts(env);
-  let name = cluster;
-  for (let number = 2; contexts.has(name) && !isSameFile(contexts.get(name)?.cert, connection.cert); number++)
-    name = `${cluster}-${number}`;
-  const isCurrent = saveContext(env, name, { ...contexts.get(name), ...connection }, { use: isNewCluster });
-  if (!contexts.has(name)) logger.log("info", "administrator context saved", { context: name, current: isCurrent });
+  const saved = { name: cluster, isNew: false };
+  const { current } = changeContexts(store, (before) => {
+    const all = isNewCluster ? before : followMovedNode(before, connection);
+    const { contexts } = all;
+    let name = cluster;
+    for (let number = 2; contexts.has(name) && !isSameFile(contexts.get(name)?.cert, connection.cert); number++)
+      name = `${cluster}-${number}`;
+    Object.assign(saved, { name, isNew: !contexts.has(name) });
+    return withSavedContext(all, name, { ...contexts.get(name), ...connection }, { use: isNewCluster });
+  });
+  if (saved.isNew)
+    logger.log("info", "administrator context saved", { context: saved.name, current: current === saved.name });
 }

@@ -1,10 +1,10 @@
 /** Implements `proa node reset-password`: leaves a request in the data directory and waits for the node to apply it. */
-import { existsSync, lchownSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, rmSync, statSync } from "node:fs";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { waitUntil } from "../../../src/host/wait.ts";
 import { resetRequestPath } from "../../../src/server/root_reset.ts";
 import { digestOfPassword } from "../../../src/service/access/users.ts";
-import { wrapFileErrors } from "../../../src/storage/mod.ts";
+import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { type Context, timeoutMsDefault } from "../../context.ts";
 import { newPassword } from "../../input/password.ts";
 import { dataDirectoryOf } from "../../config/resolve.ts";
@@ -15,13 +15,8 @@ export async function resetPassword(options: { readonly data: string | undefined
   const { id } = nodeOf(data, context.runtime);
   const digest = await digestOfPassword(await newPassword("root"));
   const path = resetRequestPath(data);
-  wrapFileErrors(`write ${path}`, () => {
-    const temporary = `${path}.${process.pid}.tmp`;
-    writeFileSync(temporary, Buffer.from(digest).toString("base64"), { mode: 0o600, flag: "wx" });
-    const { uid, gid } = statSync(`${data}/node.json`); // written by the user that runs the node
-    if (process.getuid?.() === 0) lchownSync(temporary, uid, gid);
-    renameSync(temporary, path);
-  });
+  const owner = statSync(`${data}/node.json`); // written by the user that runs the node
+  replaceFile(path, Buffer.from(digest).toString("base64"), { owner, isEnforced: true, isVolatile: true });
   if (await waitUntil(performance.now() + (context.globals.timeoutMs ?? timeoutMsDefault), () => !existsSync(path)))
     return context.output.confirmation({ user: "root", node_id: id }, "ok user root has a new password");
   rmSync(path, { force: true });

@@ -12,7 +12,7 @@ import { promptHelp } from "../demo/prompt_help.ts";
 import { exitStatusOf } from "../../process/process_group.ts";
 import { promptVariable } from "../../input/typed_command.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { replaceFile } from "../../../src/host/state_file.ts";
+import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export interface PromptOptions {
@@ -147,7 +147,7 @@ export class Prompt {
       lines.on("history", (lines: string[]) => {
         this.history = [...lines];
         const saved = lines.filter((line) => !/^\s|--user[ =]+\S+:|--token/.test(line)); // no credentials on disk
-        if (this.options.historyFile !== null) replaceFile(this.options.historyFile, `${saved.reverse().join("\n")}\n`);
+        if (this.options.historyFile !== null) saveHistory(this.options.historyFile, saved.reverse());
       });
       lines.prompt();
       lines.write(this.partialLine);
@@ -231,4 +231,13 @@ export function splitWords(line: string): readonly string[] {
     });
   }
   return word === null ? words : [...words, word];
+}
+
+/** The shell also works without a history, as on a full disk or with a link to /dev/null. */
+function saveHistory(path: string, lines: readonly string[]): void {
+  try {
+    replaceFile(path, `${lines.join("\n")}\n`, { isSecret: true, isVolatile: true });
+  } catch (error) {
+    if (!(error instanceof ProaError)) throw error;
+  }
 }

@@ -4,10 +4,12 @@
  */
 import { quoteWord } from "../../lib/shell_quote.ts";
 import type { X509Certificate } from "node:crypto";
-import { existsSync, lchownSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { ProaError } from "../../lib/errors.ts";
-import { errorCode } from "../../lib/system_errors.ts";
+import { type FileContent, ownerForFilesIn, replaceFiles } from "../../lib/atomic_file.ts";
+import { isSameFile } from "../../lib/same_file.ts";
+import { wrapWriteErrors } from "../../lib/system_errors.ts";
 import { certificateDetails, parseCertificate, parseKey } from "./inspect.ts";
 import { issueCertificate, type KeyPair, createCa, type Subject } from "./issue.ts";
 import { readPemFile, splitPem, tlsError } from "./pem.ts";
@@ -15,6 +17,7 @@ import { readPemFile, splitPem, tlsError } from "./pem.ts";
 const dayMs = 86_400_000;
 /** Certificates are backdated by this much, to allow for clock skew. */
 const skewMs = 3_600_000;
+const certificateMode = 0o644;
 
 /** The files that were written. */
 export interface CertificateFiles {
@@ -43,7 +46,11 @@ export async function writeCa({ directory, name, days, isRenewal }: CaOptions): 
   const until = new Date(Date.now() + days * dayMs);
   const created = await createCa(name, { from: new Date(Date.now() - skewMs), until });
   const trusted = existsSync(paths.cert) ? readPemFile(paths.cert).certificates.filter(isUnexpired) : [];
-  writeKeyPair(directory, paths, { key: created.key, cert: [created.cert, ...trusted].join("") });
+  // The new ca.crt also fits the old key, so a crash between the two leaves a CA that can sign.
+  writeFiles(directory, [
+    { path: paths.cert, content: [created.cert, ...trusted].join(""), mode: certificateMode },
+    { path: paths.key, content: created.key, isSecret: true },
+  ]);
   return { ...paths, until };
 }
 
@@ -53,6 +60,8 @@ function isUnexpired(pem: string): boolean {
 
 export interface Signer {
   readonly pair: KeyPair;
+  /** The files of the certificate and the key. */
+  readonly paths: readonly string[];
   /** The CA certificates that nodes and clients must trust. */
   readonly trusted: string;
   readonly until: Date;
@@ -91,7 +100,8 @@ export function readSigner(
   }
   const pem = key.export({ type: "pkcs8", format: "pem" });
   const isIntermediate = certificate.subject !== certificate.issuer;
-  return { pair: { cert: signingCert, key: pem }, trusted: certificates.join(""), until, isIntermediate };
+  const pair = { cert: signingCert, key: pem };
+  return { pair, paths: Object.values(paths), trusted: certificates.join(""), until, isIntermediate };
 }
 
 function isCaCertificate(certificate: X509Certificate): boolean {
@@ -99,7 +109,6 @@ function isCaCertificate(certificate: X509Certificate): boolean {
 }
 
 export interface IssueOptions {
-  readonly directory: string;
   readonly kind: "node" | "client";
   /** The file name without its extension. */
   readonly file: string;
@@ -107,15 +116,36 @@ export interface IssueOptions {
   readonly days: number;
 }
 
-/** Signs a certificate and writes it with its key. Existing files are replaced, and nodes reload them automatically. */
-export async function writeCertificate(signer: Signer, options: IssueOptions): Promise<CertificateFiles> {
-  const { directory, file } = options;
-  const { cert, key, until } = await signCertificate(signer, options);
-  const paths = { cert: join(directory, `${file}.crt`), key: join(directory, `${file}.key`) };
-  writeKeyPair(directory, paths, { key, cert });
-  const caPath = join(directory, "ca.crt");
-  if (!existsSync(caPath)) replaceFile(caPath, splitPem(signer.trusted).join(""), 0o644);
-  return { ...paths, until };
+/**
+ * Signs certificates and writes them with their keys, all or none. Existing files are replaced, and nodes reload them
+ * automatically.
+ */
+export async function writeCertificates<Request extends IssueOptions>(
+  signer: Signer,
+  directory: string,
+  requests: readonly Request[],
+): Promise<readonly (Request & CertificateFiles)[]> {
+  const files: FileContent[] = [];
+  const issued = [];
+  for (const request of requests) {
+    const { cert, key, until } = await signCertificate(signer, request);
+    const paths = { cert: join(directory, `${request.file}.crt`), key: join(directory, `${request.file}.key`) };
+    files.push(
+      { path: paths.key, content: key, isSecret: true },
+      { path: paths.cert, content: cert, mode: certificateMode },
+    );
+    issued.push({ ...request, ...paths, until });
+  }
+  const taken = files.find(({ path }) => signer.paths.some((own) => isSameFile(own, path)));
+  if (taken !== undefined)
+    throw new ProaError("USAGE", `Cannot write ${taken.path}: it is a file of the CA`, {
+      hint: "choose another name, or another directory with --dir",
+    });
+  const caPath = caPaths(directory).cert;
+  if (!existsSync(caPath))
+    files.push({ path: caPath, content: splitPem(signer.trusted).join(""), mode: certificateMode });
+  writeFiles(directory, files);
+  return issued;
 }
 
 /** Creates a key and signs a certificate for it, which does not outlive the CA. Writes nothing. */
@@ -133,32 +163,14 @@ function caPaths(directory: string): { readonly cert: string; readonly key: stri
   return { cert: join(directory, "ca.crt"), key: join(directory, "ca.key") };
 }
 
-function writeKeyPair(
-  directory: string,
-  paths: { readonly cert: string; readonly key: string },
-  content: KeyPair,
-): void {
-  try {
-    mkdirSync(directory, { recursive: true });
-    replaceFile(paths.key, content.key, 0o600);
-    replaceFile(paths.cert, content.cert, 0o644);
-  } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot write certificates to ${directory}: ${code}`, {
-      hint: "specify another directory with --dir",
-      cause: error,
-    });
-  }
+/** Throws LOCAL_RESOURCE. */
+export function createCertificateDirectory(directory: string): void {
+  const hint = "specify another directory with --dir";
+  wrapWriteErrors(`certificates to ${directory}`, () => mkdirSync(directory, { recursive: true }), hint);
 }
 
-/** Replaces a file atomically. The new file never has wider permissions than `mode`. */
-function replaceFile(path: string, text: string, mode: number): void {
-  const temporary = `${path}.${process.pid}.tmp`;
-  rmSync(temporary, { force: true });
-  writeFileSync(temporary, text, { mode, flag: "wx" });
-  // When root renews a certificate, the service user that owned the file, or owns the directory, must still read it.
-  const { uid, gid } = statSync(existsSync(path) ? path : dirname(path));
-  if (process.getuid?.() === 0 && uid !== 0) lchownSync(temporary, uid, gid);
-  renameSync(temporary, path);
+function writeFiles(directory: string, files: readonly FileContent[]): void {
+  createCertificateDirectory(directory);
+  const owner = ownerForFilesIn(directory);
+  replaceFiles(files.map((file) => ({ ...file, owner })));
 }

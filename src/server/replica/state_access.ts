@@ -1,22 +1,16 @@
 /** Reads the whole state of a running replica: for a backup, or for a hash that `proa doctor` compares. */
 import { nextTurn } from "../../lib/event_loop.ts";
-import { createHash, randomUUID } from "node:crypto";
-import { open, rename, rm } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { createHash } from "node:crypto";
+import { streamToFile } from "../../lib/atomic_file.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { barrier, type Capture, type MachineNode, type ReadOptions } from "../../raft_app/mod.ts";
 import { systemPlatform } from "../../runtime/platform.ts";
 import { systemClock } from "../../runtime/system_clock.ts";
 import { SnapshotStream } from "../../service/cluster/snapshot_streams.ts";
 import { defaultServiceLimits as limits } from "../../service/limits.ts";
-import { syncDirectory } from "../../storage/mod.ts";
-import { errorCode } from "../../lib/system_errors.ts";
 
 /** How long a hash waits for its index. Milliseconds. */
 const indexWaitMs = 1000;
-
-/** One sync of a whole backup would delay the syncs of the log. */
-const unsyncedBytesMax = 4 * 1024 * 1024;
 
 export interface StateHash {
   /** The index of the hash; without one, the index that the replica has reached. */
@@ -72,33 +66,16 @@ export class StateAccess {
 
   /** Replaces `file` only once the whole backup is on disk. Unlike the CLI, it must not block while the file is synced. */
   async saveBackup(file: string, options: ReadOptions): Promise<{ readonly sequence: number; readonly bytes: number }> {
-    const temporary = `${file}.${randomUUID()}.tmp`;
-    try {
-      const output = await open(temporary, "wx", 0o600);
-      try {
-        const { backup, sequence } = await this.openBackup(options);
-        let bytes = 0;
-        for await (const chunk of backup.stream()) {
-          await output.writeFile(chunk);
-          if (Math.floor((bytes + chunk.length) / unsyncedBytesMax) > Math.floor(bytes / unsyncedBytesMax))
-            await output.datasync();
-          bytes += chunk.length;
-        }
-        await output.sync();
-        await rename(temporary, file);
-        syncDirectory(dirname(resolve(file)));
-        return { sequence, bytes };
-      } finally {
-        await output.close();
-        await rm(temporary, { force: true });
-      }
-    } catch (error) {
-      if (error instanceof ProaError || errorCode(error) === null) throw error;
-      throw new ProaError("LOCAL_RESOURCE", `Cannot write ${file}: ${errorCode(error)}`, {
-        hint: "name a file in a directory that is writable and has free space",
-        cause: error,
-      });
+    let sequence = 0;
+    const open = (): ReturnType<typeof this.openBackup> => this.openBackup(options);
+    // The state is captured only once the file is open, so that an unusable path leaves no stream behind.
+    async function* chunks(): AsyncIterable<Uint8Array> {
+      const opened = await open();
+      ({ sequence } = opened);
+      yield* opened.backup.stream();
     }
+    const bytes = await streamToFile(file, chunks(), { isSecret: true });
+    return { sequence, bytes };
   }
 
   async hashAt(index: number, deadline: number): Promise<StateHash> {

@@ -1,14 +1,14 @@
 /** Stores backups in a directory. All I/O is asynchronous, so a hanging network mount does not stall the node. */
 import { createReadStream } from "node:fs";
-import { mkdir, open, readdir, rename, rm, stat, statfs } from "node:fs/promises";
-import { join, sep } from "node:path";
+import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
+import { join } from "node:path";
 import type { BackupTarget, TargetOptions, StoredFile } from "./target.ts";
+import { streamToFile, temporarySuffix } from "../../lib/atomic_file.ts";
 import { hasCode, isError } from "../../lib/system_errors.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { fileSystemSize } from "../../lib/file_system_size.ts";
 import { sizeText } from "../../lib/size.ts";
 
-const temporarySuffix = ".tmp";
 /** The free space is measured again after this much was written. */
 const measureBytes = 1024 * 1024;
 
@@ -34,22 +34,10 @@ export class DirectoryTarget implements BackupTarget {
   }
 
   async write(name: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const temporary = this.addressOf(name + temporarySuffix);
     try {
       if ((await mkdir(this.directory, { recursive: true, mode: 0o700 })) !== undefined) this.options.onCreated?.();
-      const file = await open(temporary, "ax", 0o600);
-      try {
-        for await (const chunk of this.whileRoomIsLeft(chunks)) await file.appendFile(chunk);
-        await file.sync();
-      } finally {
-        await file.close();
-      }
-      await rename(temporary, this.addressOf(name));
-      if (sep === "\\") return; // Windows cannot open a directory
-      const directory = await open(this.directory, "r");
-      await directory.sync().finally(() => directory.close());
+      await streamToFile(this.addressOf(name), this.whileRoomIsLeft(chunks), { isInternal: true, isSecret: true });
     } catch (error) {
-      await rm(temporary, { force: true }).catch(() => undefined); // the first error is the one to report
       this.fail(error);
     }
   }

@@ -1,0 +1,336 @@
+/**
+ * The one way to write a whole file: under a temporary name, and then renamed. The new file keeps the owner, group and
+ * mode of the file that it replaces, and a symbolic link keeps pointing to it. Devices and pipes are never replaced.
+ */
+import * as fs from "node:fs";
+import { dirname, join, resolve, sep } from "node:path";
+import { ProaError } from "./errors.ts";
+import { errorCode, isError, orNull, wrapWriteErrors, writeError } from "./system_errors.ts";
+
+export interface FileOwner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export interface FileOptions {
+  /** The mode of a new file, less the umask. Default: 0600. */
+  readonly mode?: number;
+  /** The owner of a new file. Default: this user. */
+  readonly owner?: FileOwner | undefined;
+  /** Applies `mode` and `owner` to an existing file too, and ignores the umask. */
+  readonly isEnforced?: boolean;
+  /** A secret inherits no access from a file that any user can read, or that any user could have planted. */
+  readonly isSecret?: boolean;
+  /** Skips the syncs, so a power cut may lose the write. */
+  readonly isVolatile?: boolean;
+  /**
+   * For a file that only one process writes, such as the holder of a data directory. The temporary name is `path.tmp`,
+   * so crashes leave no more than one. An owner that cannot be kept is no error, and system errors are not translated.
+   */
+  readonly isInternal?: boolean;
+}
+
+export interface FileContent extends FileOptions {
+  readonly path: string;
+  readonly content: string | Uint8Array;
+}
+
+/** The end of every temporary name. */
+export const temporarySuffix = ".tmp";
+
+/** Replaces or creates a file in an existing directory. Throws as {@link AtomicFile} does. */
+export function replaceFile(path: string, content: string | Uint8Array, options: FileOptions = {}): void {
+  replaceFiles([{ ...options, path, content }]);
+}
+
+/** Replaces files that belong together. See {@link AtomicFile.commitAll}. */
+export function replaceFiles(contents: readonly FileContent[]): void {
+  const files: AtomicFile[] = [];
+  try {
+    for (const { path, content, ...options } of contents) {
+      const file = new AtomicFile(path, options);
+      files.push(file);
+      file.append(content);
+      file.close();
+    }
+    AtomicFile.commitAll(files);
+  } finally {
+    for (const file of files) file.abort();
+  }
+}
+
+/** A file that is written in pieces. Throws USAGE if the path is not a regular file, and LOCAL_RESOURCE. */
+export class AtomicFile {
+  private readonly target: Target;
+  private descriptor: number | null = null;
+
+  constructor(
+    private readonly path: string,
+    private readonly options: FileOptions = {},
+  ) {
+    try {
+      this.target = targetOf(path, options);
+    } catch (error) {
+      throw translate(error, path, options);
+    }
+    this.attempt(() => {
+      this.descriptor = fs.openSync(this.target.temporary, this.target.flags, this.target.mode);
+      removeAtExit(this.target.temporary);
+      setAccess(this.descriptor, this.target, options);
+    });
+  }
+
+  /**
+   * Replaces the files in order, once all of them are on disk. After an error none is replaced. Only a crash between two
+   * renames leaves a mixture.
+   */
+  static commitAll(files: readonly AtomicFile[]): void {
+    const undo: (() => void)[] = [];
+    const copies: string[] = [];
+    try {
+      for (const file of files) file.close();
+      for (const file of files) {
+        const { path, temporary, exists } = file.target;
+        const copy = `${temporary}${temporarySuffix}`;
+        const hasCopy = exists && file !== files.at(-1) && orNull(() => fs.linkSync(path, copy)) !== null;
+        if (hasCopy) copies.push(copy);
+        file.attempt(() => fs.renameSync(temporary, path));
+        // On a file system without hard links, a replaced file cannot be restored.
+        if (hasCopy || !exists) undo.push(() => (hasCopy ? fs.renameSync(copy, path) : fs.unlinkSync(path)));
+      }
+    } catch (error) {
+      for (const step of undo) orNull(step);
+      throw error;
+    } finally {
+      for (const file of files) file.abort();
+      for (const copy of copies) orNull(() => fs.unlinkSync(copy));
+    }
+    const durable = files.filter(({ options }) => options.isVolatile !== true);
+    for (const [directory, file] of new Map(durable.map((each) => [dirname(each.target.path), each])))
+      file.attempt(() => syncDirectory(directory));
+  }
+
+  append(content: string | Uint8Array): void {
+    const { descriptor } = this;
+    if (descriptor !== null) this.attempt(() => fs.writeFileSync(descriptor, content));
+  }
+
+  /** Ends the content and syncs it, but replaces nothing yet. */
+  close(): void {
+    const { descriptor } = this;
+    if (descriptor === null) return;
+    if (this.options.isVolatile !== true) this.attempt(() => fs.fsyncSync(descriptor));
+    this.descriptor = null;
+    this.attempt(() => fs.closeSync(descriptor));
+  }
+
+  commit(): void {
+    AtomicFile.commitAll([this]);
+  }
+
+  /** Removes the temporary file. Does nothing after a commit. */
+  abort(): void {
+    const { descriptor } = this;
+    this.descriptor = null;
+    if (descriptor !== null) orNull(() => fs.closeSync(descriptor));
+    removeTemporary(this.target.temporary);
+  }
+
+  private attempt<T>(work: () => T): T {
+    try {
+      return work();
+    } catch (error) {
+      this.abort();
+      throw translate(error, this.path, this.options);
+    }
+  }
+}
+
+/** One sync of a whole backup would delay the syncs of a log on the same disk. */
+const unsyncedBytesMax = 4 * 1024 * 1024;
+
+/** Like {@link replaceFile}, for a running node: the event loop never waits for the content. Returns the size. */
+export async function streamToFile(
+  path: string,
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  options: FileOptions = {},
+): Promise<number> {
+  const { lstat, open, rename, rm } = fs.promises;
+  let [bytes, syncedBytes] = [0, 0];
+  try {
+    // A new file needs no synchronous call at all, so a network mount that hangs cannot stall the node.
+    const target = (await lstat(path).catch(() => null)) === null ? newTarget(path, options) : targetOf(path, options);
+    const file = await open(target.temporary, target.flags, target.mode);
+    try {
+      setAccess(file.fd, target, options);
+      for await (const chunk of chunks) {
+        await file.writeFile(chunk);
+        bytes += chunk.length;
+        if (options.isVolatile === true || bytes < syncedBytes + unsyncedBytesMax) continue;
+        await file.datasync();
+        syncedBytes = bytes;
+      }
+      if (options.isVolatile !== true) await file.sync();
+      await file.close();
+      await rename(target.temporary, target.path);
+    } catch (error) {
+      await Promise.allSettled([file.close().finally(() => rm(target.temporary))]); // report the first error
+      throw error;
+    }
+    if (options.isVolatile === true || !canSyncDirectories) return bytes;
+    const directory = await open(dirname(target.path), "r");
+    await directory.sync().finally(() => directory.close());
+    return bytes;
+  } catch (error) {
+    throw translate(error, path, options);
+  }
+}
+
+/**
+ * Fills a new or empty directory with what `write` creates in a temporary one. A new directory appears with all of its
+ * content, and an error leaves nothing. Nothing is synced. Throws LOCAL_RESOURCE.
+ */
+export function fillDirectory(directory: string, write: (temporary: string) => void): void {
+  wrapWriteErrors(directory, () => {
+    // An existing directory stays in place, because it may be a mount point or the working directory of a process.
+    const exists = fs.existsSync(directory);
+    const parent = exists ? directory : dirname(resolve(directory));
+    fs.mkdirSync(parent, { recursive: true, mode: 0o700 });
+    const temporary = fs.mkdtempSync(join(parent, "..proa-")); // an import skips such names
+    removeAtExit(temporary);
+    try {
+      write(temporary);
+      if (!exists) return fs.renameSync(temporary, resolve(directory));
+      for (const name of fs.readdirSync(temporary)) fs.renameSync(join(temporary, name), join(directory, name));
+    } finally {
+      removeTemporary(temporary);
+    }
+  });
+}
+
+/** Windows cannot open a directory. */
+const canSyncDirectories = sep === "/";
+
+/** A rename is durable only after its directory is synced. */
+export function syncDirectory(directory: string): void {
+  if (!canSyncDirectories) return;
+  const handle = fs.openSync(directory, "r");
+  try {
+    fs.fsyncSync(handle);
+  } finally {
+    fs.closeSync(handle);
+  }
+}
+
+/** The owner for files that root creates in the directory of another user, who could not read them otherwise. */
+export function ownerForFilesIn(directory: string): FileOwner | undefined {
+  const status = process.getuid?.() === 0 ? orNull(() => fs.statSync(directory)) : null;
+  return status === null || status.uid === 0 ? undefined : { uid: status.uid, gid: status.gid };
+}
+
+/** The maximum length of a chain of symbolic links, which no system exceeds. */
+const linksMax = 40;
+
+/** `path`, and each path that its symbolic links lead to. The last one need not exist. */
+export function* linkChain(path: string): Iterable<string> {
+  let at = path;
+  for (let links = 0; links <= linksMax; links++) {
+    yield at;
+    const next = orNull(() => fs.readlinkSync(at));
+    if (next === null) return;
+    at = resolve(fs.realpathSync(dirname(at)), next);
+  }
+}
+
+interface Target {
+  readonly path: string;
+  readonly exists: boolean;
+  readonly temporary: string;
+  readonly flags: number;
+  /** The mode with which the temporary file is created. */
+  readonly mode: number;
+  /** The owner and mode that the temporary file gets before its content. */
+  readonly access: { readonly owner: FileOwner | undefined; readonly mode: number | undefined };
+}
+
+function targetOf(givenPath: string, options: FileOptions): Target {
+  const status = fs.statSync(givenPath, { throwIfNoEntry: false });
+  const isInternal = options.isInternal === true;
+  if (status?.isFile() === false && !isInternal)
+    throw new ProaError("USAGE", `Cannot write ${givenPath}: the path is not a regular file`, {
+      hint: "specify a file",
+    });
+  const chain = isInternal ? [givenPath] : [...linkChain(givenPath)];
+  // Root writes for another user here, whose links must not lead it to files that this user does not own.
+  const isRedirected =
+    options.owner !== undefined &&
+    chain.slice(0, -1).some((link) => ![0, status?.uid].includes(fs.lstatSync(link).uid));
+  const path = isRedirected ? givenPath : (chain.at(-1) ?? givenPath);
+  const target = { ...newTarget(path, options), exists: status !== undefined };
+  if (status?.isFile() !== true || isRedirected || options.isEnforced === true) return target;
+  if (options.isSecret === true && status.uid !== process.getuid?.() && isSharedDirectory(dirname(path))) return target;
+  const isExposed = options.isSecret === true && (status.mode & 0o006) !== 0;
+  return { ...target, mode: 0o600, access: { owner: status, mode: isExposed ? 0o600 : status.mode & 0o777 } };
+}
+
+function newTarget(path: string, { mode = 0o600, owner, isEnforced, isInternal }: FileOptions): Target {
+  // Unlike a process id, a random name is also unique among containers that share a volume.
+  const unique = isInternal === true ? "" : `.${Math.random().toString(36).slice(2, 8)}`;
+  const temporary = `${path}${unique}${temporarySuffix}`;
+  const access = { owner, mode: isEnforced === true ? mode : undefined };
+  const { O_WRONLY, O_CREAT, O_TRUNC, O_NOFOLLOW, O_EXCL } = fs.constants;
+  const flags = O_WRONLY | O_CREAT | (isInternal === true ? O_TRUNC | O_NOFOLLOW : O_EXCL);
+  return { path, exists: false, temporary, flags, mode, access };
+}
+
+/** Whether any user can create files in `directory`, as in /tmp. */
+function isSharedDirectory(directory: string): boolean {
+  return (fs.statSync(directory).mode & 0o1002) === 0o1002;
+}
+
+/** Only root can give a file away. Throws EPERM if a user other than root could then no longer read it. */
+function setAccess(descriptor: number, { access: { owner, mode } }: Target, { isInternal }: FileOptions): void {
+  if (owner === undefined && mode === undefined) return;
+  const created = fs.fstatSync(descriptor);
+  const { uid, gid } = owner ?? created;
+  const chown = (user: number): boolean => orNull(() => fs.fchownSync(descriptor, user, gid)) !== null;
+  const hasOwner = uid === created.uid || chown(uid);
+  const hasGroup = gid === created.gid || chown(hasOwner ? uid : created.uid);
+  if (mode === undefined) return;
+  const losesReader = (mode & 0o040) === 0 ? !hasOwner && uid !== 0 : !hasGroup && (uid !== 0 || gid !== 0);
+  if (losesReader && (mode & 0o004) === 0 && isInternal !== true) throw new OwnerError({ uid, gid });
+  // Another group must not inherit the permissions of the former group. Some file systems have no modes.
+  orNull(() => fs.fchmodSync(descriptor, hasGroup ? mode : (mode & 0o707) | ((mode & 0o007) << 3)));
+}
+
+class OwnerError extends Error {
+  constructor({ uid, gid }: FileOwner) {
+    super(`this user cannot keep its owner and group, ${uid}:${gid}`);
+  }
+}
+
+function translate(error: unknown, path: string, { isInternal }: FileOptions): unknown {
+  const hint = "run the command as the owner or as root, or delete the file first";
+  if (error instanceof OwnerError)
+    return new ProaError("LOCAL_RESOURCE", `Cannot write ${path}: ${error.message}`, { hint });
+  if (isInternal !== true) return writeError(error, path);
+  return isError(error) && errorCode(error) !== null ? Object.assign(error, { path }) : error; // write() names no path
+}
+
+const temporaries = new Set<string>();
+
+/** Removes a temporary file or directory when the process exits, which it also does on a signal that it handles. */
+export function removeAtExit(path: string): void {
+  if (temporaries.size === 0) process.on("exit", removeTemporaries);
+  temporaries.add(path);
+}
+
+/** Removes a path of {@link removeAtExit} now. */
+export function removeTemporary(path: string): void {
+  if (temporaries.delete(path)) orNull(() => fs.rmSync(path, { recursive: true, force: true }));
+  if (temporaries.size === 0) process.off("exit", removeTemporaries);
+}
+
+function removeTemporaries(): void {
+  for (const path of temporaries) removeTemporary(path);
+}

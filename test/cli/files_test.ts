@@ -1,0 +1,117 @@
+/** How commands write the user's files: concurrently, over the files of a service, to pipes, and on a full disk. */
+import { expect, test } from "bun:test";
+import { createPrivateKey, X509Certificate } from "node:crypto";
+import { chmodSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { readContexts } from "../../src/client/contexts.ts";
+import { withSingleNode } from "../cluster/single_node.ts";
+import { run } from "../helpers/run.ts";
+import { inTempDirectory } from "../helpers/temp_directory.ts";
+import { leftOut, missing } from "../helpers/tools.ts";
+import { proa, proaCommand } from "./proa.ts";
+
+const sample = fileURLToPath(new URL("../released/connection_1.json", import.meta.url));
+const notRoot = missing(["setpriv"], { root: true });
+
+/** The output of a script that runs in the home directory `HOME`, in which `p` is proa with `-q`. */
+async function shell(HOME: string, script: string, env: Record<string, string> = {}): Promise<string> {
+  const text = `exec 2>&1; p() { $AS ${proaCommand.join(" ")} -q "$@"; }\n${script}`;
+  return (await run("/bin/sh", ["-c", text], { cwd: HOME, env: { HOME, ...env } })).stdout;
+}
+
+test("concurrent changes of contexts all take effect, and only one takes a name", () =>
+  inTempDirectory(async (HOME) => {
+    const names = ["a", "b", "c", "d", "e", "same", "same", "same"];
+    const commands = names.map((name, at) =>
+      at % 2 === 0 ? ["add", name, "-e", "127.0.0.1:1"] : ["import", sample, "--name", name],
+    );
+    const results = await Promise.all(commands.map((args) => proa(["context", ...args], { env: { HOME } })));
+    expect(results.map(({ status }) => status).sort()).toEqual([0, 0, 0, 0, 0, 0, 6, 6]);
+    expect([...readContexts({ HOME }).contexts.keys()].sort()).toEqual([...new Set(names)]);
+    expect(readdirSync(join(HOME, ".config/proa")).sort()).toEqual(["contexts", "contexts.json"]);
+  }));
+
+test("an import leaves the files of another context alone, and a failed import changes nothing", () =>
+  inTempDirectory(async (HOME) => {
+    const script = `cd .config/proa/contexts
+      p context add other -e https://127.0.0.1:1 --cert a/client.crt --key a/client.key
+      ls -i a >~/before; p context import ${sample} --name a --replace; ls -i a | cmp - ~/before; ls
+      p context rm a --yes; ls; p context import ${sample} --name a; ls -i a | cmp - ~/before
+      mkdir -p b/client.crt; p context import ${sample} --name b 2>/dev/null; ls -A b`;
+    expect(await shell(HOME, `p context import ${sample} --name a; ${script}`)).toBe("a\na+2\na\nclient.crt\n");
+    expect(readContexts({ HOME }).current).toBe("a");
+  }));
+
+test("concurrent commands create one CA, and certificates that match their keys", () =>
+  inTempDirectory(async (directory) => {
+    const thrice = async (...args: string[]): Promise<unknown> =>
+      (await Promise.all([1, 2, 3].map(() => proa(["cert", ...args, "--dir", directory]))))
+        .map(({ status }) => status)
+        .sort();
+    expect(await thrice("ca")).toEqual([0, 9, 9]);
+    expect(await thrice("client", "ada")).toEqual([0, 0, 0]);
+    const read = (name: string): Buffer => readFileSync(join(directory, name));
+    for (const name of ["ca", "ada"])
+      expect(new X509Certificate(read(`${name}.crt`)).checkPrivateKey(createPrivateKey(read(`${name}.key`)))).toBe(
+        true,
+      );
+    expect(readdirSync(directory).sort()).toEqual(["ada.crt", "ada.key", "ca.crt", "ca.key"]);
+  }));
+
+test("certificates are written all or none, and never over the files of their CA", () =>
+  inTempDirectory(async (HOME) => {
+    const script = `p cert ca --dir .; mkdir node-2.crt; p cert node --dir . --servers '1,a:1;2,b:1' 2>&1 | head -1
+      mv ca.crt root.crt; mv ca.key root.key; p cert client root --dir . --ca root.crt --ca-key root.key 2>&1 | head -1; ls -A`;
+    expect((await shell(HOME, script)).split("\n")).toEqual([
+      "proa: error: Cannot write node-2.crt: the path is not a regular file",
+      "proa: error: Cannot write root.key: it is a file of the CA",
+      ...["node-2.crt", "root.crt", "root.key", ""],
+    ]);
+  }));
+
+test("exports go to descriptors and pipes without replacing them, and a failed export leaves nothing", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const script = `p put a/x 1; echo first >log; p kv export /dev/stdout --prefix a/ --format env >>log; cat log
+        mkfifo pipe; cat pipe & p kv export pipe --prefix a/ --format env; wait
+        p context export /dev/stderr 2>saved; stat -c %a saved; grep -c proa-connection saved
+        head -c 9000 /dev/zero | p put a/y -; mkdir empty
+        (trap '' XFSZ; ulimit -f 4; for to in new/ empty log; do p kv export $to --prefix a/ 2>&1 | grep -o EFBIG; done)
+        ls -A . empty; cat log`;
+      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split(/\n+/).join(" ")).toBe(
+        "first x=1 x=1 600 1 EFBIG EFBIG EFBIG .: empty log pipe saved empty: first x=1 ",
+      );
+    }),
+  ));
+
+test.skipIf(notRoot !== null)(`every command keeps the owner and mode of a service's file${leftOut(notRoot)}`, () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const files = "app.env saved.json backup cursor ada.key ada.crt proa.1 .config/proa/contexts.json";
+      const script = `write() {
+          echo '{"revision":0}' >cursor; p kv export app.env; p context export saved.json --replace 2>/dev/null; p backup save backup; p cert client ada --dir .
+          p kv watch a --count 1 --cursor cursor >/dev/null; p man --dir . >/dev/null; p context add $1 -e ${endpoint}
+        }
+        p put a 1; p cert ca --dir .; write one
+        chown 1234:4321 ${files}; chmod 640 ${files}; write two; stat -c '%u:%g %a' ${files} | uniq -c`;
+      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).trim()).toBe("8 1234:4321 640");
+    }),
+  ),
+);
+
+test.skipIf(notRoot !== null)(`a user does not lock a service out of its file${leftOut(notRoot)}`, () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      chmodSync(HOME, 0o777);
+      const script = `touch theirs shared public; chown 1234:4321 *; chmod 600 theirs; chmod 660 shared; chmod 664 public
+        as='setpriv --reuid 7 --regid 7 --inh-caps +dac_read_search --ambient-caps +dac_read_search'
+        AS="$as --groups 4321"; p kv export theirs 2>&1 | head -1; p kv export shared
+        AS="$as --clear-groups"; p kv export public; stat -c '%n %u:%g %a' *`;
+      expect((await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).split("\n")).toEqual([
+        "proa: error: Cannot write theirs: this user cannot keep its owner and group, 1234:4321",
+        ...["public 7:7 644", "shared 7:4321 660", "theirs 1234:4321 600", ""],
+      ]);
+    }),
+  ),
+);
