@@ -2,7 +2,6 @@ export * from "./transport.ts";
 export * from "./tcp/transport.ts";
 export * from "./tcp/address.ts";
 export * from "./tcp/limits.ts";
-export * from "./memory.ts";
 export * from "./keys/cluster_key.ts";
 export * from "./udp/datagram.ts";
 export * from "./udp/endpoint.ts";

@@ -13,7 +13,7 @@ import { systemServicePlatform } from "../../src/service/platform.ts";
 import { MemorySnapshots, MemoryStorage } from "../../src/storage/mod.ts";
 import { defaultLimits, Node } from "../../src/store/groups/mod.ts";
 import { Store } from "../../src/store/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { MemoryNetwork } from "../transport/memory_network.ts";
 import { supportedLevel } from "../../src/wire/mod.ts";
 import { serve } from "../helpers/runtime.ts";
 import { until } from "../helpers/until.ts";

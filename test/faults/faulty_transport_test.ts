@@ -4,7 +4,7 @@ import { FaultyTransport } from "../../src/faults/faulty_transport.ts";
 import { LinkFaults, type Direction, type Impairment, withImpairment } from "../../src/faults/link_faults.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import type { Message } from "../../src/raft/mod.ts";
-import { MemoryNetwork } from "../../src/transport/mod.ts";
+import { MemoryNetwork } from "../transport/memory_network.ts";
 import { VirtualClock } from "../helpers/virtual_clock.ts";
 import { heartbeat, roundOf } from "../transport/frames.ts";
 

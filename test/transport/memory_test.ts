@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { seededRandom } from "../../src/lib/random.ts";
-import { MemoryNetwork, type NetworkFaults } from "../../src/transport/mod.ts";
+import { MemoryNetwork, type NetworkFaults } from "./memory_network.ts";
 import { clusterId } from "../wire/sample_messages.ts";
 import { collect, transportConformance } from "./conformance.ts";
 import { frameOf, heartbeat, roundOf } from "./frames.ts";

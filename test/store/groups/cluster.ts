@@ -18,7 +18,7 @@ import {
 } from "../../../src/store/groups/mod.ts";
 import { type GroupId, type Membership, newMembership, noMembership } from "../../../src/raft/mod.ts";
 import { MemorySnapshots, MemoryStorage } from "../../../src/storage/mod.ts";
-import { MemoryNetwork, type Transport } from "../../../src/transport/mod.ts";
+import type { Transport } from "../../../src/transport/mod.ts";
 import {
   type CommandResult,
   type GetResponse,
@@ -28,6 +28,7 @@ import {
   writePut,
 } from "../../../src/wire/mod.ts";
 import { VirtualClock } from "../../helpers/virtual_clock.ts";
+import { MemoryNetwork } from "../../transport/memory_network.ts";
 
 /** In every frame. */
 export const clusterId = "0123456789abcdef0123456789abcdef";

@@ -1,14 +1,14 @@
 /**
- * An in-process network for tests. Messages are delivered only when the test requests it, and a seed determines loss,
+ * An in-process network. Messages are delivered only when the test requests it, and a seed determines loss,
  * duplication and reordering. It models neither time nor connections.
  */
-import { assert } from "../lib/assert.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
-import { CorruptError } from "../lib/errors.ts";
-import type { Random } from "../lib/random.ts";
-import type { Message, NodeId } from "../raft/mod.ts";
-import { clusterIdBytes, decodeFrame, writeFrame } from "../wire/mod.ts";
-import { newTransportCounters, type Transport } from "./transport.ts";
+import { assert } from "../../src/lib/assert.ts";
+import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { CorruptError } from "../../src/lib/errors.ts";
+import type { Random } from "../../src/lib/random.ts";
+import type { Message, NodeId } from "../../src/raft/mod.ts";
+import { clusterIdBytes, decodeFrame, writeFrame } from "../../src/wire/mod.ts";
+import { newTransportCounters, type Transport } from "../../src/transport/mod.ts";
 
 export interface MemoryNetworkOptions {
   readonly random: Random;
