@@ -1,41 +1,47 @@
 /** The rows of the route table for keys, transactions, leases and watches. */
-import { consistency, type Parameter, text, positive, flag, type RouteDefinition } from "./route_definition.ts";
+import { leasesPageMax } from "../wire/mod.ts";
+import { bytes, choice, consistency, flag, positive, text, time, watchRevisionOf } from "./parameters.ts";
+import type { RouteDefinition } from "./route_definition.ts";
 
 const levels = consistency("linearizable", "lease", "stale");
-const key: Parameter = { description: "the key, percent-encoded bytes", schema: text };
+const key = bytes("the key, percent-encoded bytes");
 const range = {
-  prefix: { description: "all keys with this prefix", schema: text },
-  start: { description: "the start of the range, inclusive", schema: text },
-  end: { description: "with start: the end of the range, exclusive", schema: text },
+  prefix: bytes("all keys with this prefix"),
+  start: bytes("the start of the range, inclusive"),
+  end: bytes("with start: the end of the range, exclusive"),
 };
-const limit: Parameter = { description: "the maximum number of results", schema: positive };
-const revision: Parameter = { description: "read at this revision", schema: positive };
-const at: Parameter = {
-  description: "instead of a revision: an RFC 3339 timestamp, or a duration before now such as 10m",
-  schema: { type: "string", examples: ["10m", "2026-03-01T14:30:00Z"] },
+const limit = positive("the maximum number of results", 0xffff_ffff);
+const leaseLimit = positive(limit.description, leasesPageMax);
+
+const readParameters = {
+  consistency: levels,
+  revision: positive("read at this revision"),
+  at: time("instead of a revision: an RFC 3339 timestamp, or a duration before now such as 10m"),
 };
-const entityTags: Parameter["schema"] = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
-const ifMatch: Parameter = {
-  description: "only if the key has one of these mod revisions, each in double quotes; *: only if it exists",
-  schema: entityTags,
-};
-const ifNoneMatch: Parameter = {
-  description: "only if the key has none of these mod revisions; *: only if it does not exist",
-  schema: entityTags,
-};
-const conditions = { "If-Match": ifMatch, "If-None-Match": ifNoneMatch };
 
 const putParameters = {
-  lease: { description: "an existing lease: the key is deleted when it ends", schema: positive },
-  ttl: { description: "grants a lease for the key alone, such as 30s", schema: text },
-  large: { description: "raises the limit on the value from 1 MiB to 7.5 MiB", schema: flag },
+  lease: positive("an existing lease: the key is deleted when it ends"),
+  ttl: text("grants a lease for the key alone, such as 30s"),
+  large: flag("raises the limit on the value from 1 MiB to 7.5 MiB"),
+};
+
+const entityTags = { type: "string", examples: ['"42"', '"42", "43"', "*"] };
+const conditions = {
+  "If-Match": {
+    description: "only if the key has one of these mod revisions, each in double quotes; *: only if it exists",
+    schema: entityTags,
+  },
+  "If-None-Match": {
+    description: "only if the key has none of these mod revisions; *: only if it does not exist",
+    schema: entityTags,
+  },
 };
 
 export const keyRoutes = {
   "GET /v1/kv/{key}": {
     summary: "Read one key",
     needs: "keys",
-    query: { consistency: levels, revision, at },
+    query: readParameters,
     headers: conditions,
     response: "bytes",
     alternatives: { 304: "none" },
@@ -48,6 +54,7 @@ export const keyRoutes = {
     query: putParameters,
     headers: conditions,
     body: "bytes",
+    parsesBody: true,
     response: "writeResult",
     errors: [404, 409, 412, 413, 422, 503, 504],
   },
@@ -62,15 +69,7 @@ export const keyRoutes = {
   "GET /v1/kv": {
     summary: "List keys in byte order, or read the one in the query, as raw bytes",
     needs: "keys",
-    query: {
-      key,
-      ...range,
-      limit,
-      keys_only: { description: "without the values", schema: flag },
-      consistency: levels,
-      revision,
-      at,
-    },
+    query: { key, ...range, limit, keys_only: flag("without the values"), ...readParameters },
     headers: conditions,
     response: "page",
     alternatives: { 200: "bytes", 304: "none" },
@@ -83,6 +82,7 @@ export const keyRoutes = {
     query: { key, ...putParameters },
     headers: conditions,
     body: "bytes",
+    parsesBody: true,
     response: "writeResult",
     errors: [404, 409, 412, 413, 422, 503, 504],
   },
@@ -99,6 +99,7 @@ export const keyRoutes = {
     summary: "Run many operations in their order, each with a result of its own",
     needs: "keys",
     body: "batch",
+    parsesBody: true,
     response: "batchResults",
     errors: [413],
   },
@@ -107,6 +108,7 @@ export const keyRoutes = {
     needs: "keys",
     takesId: true,
     body: "txn",
+    parsesBody: true,
     response: "txnResult",
     errors: [404, 409, 413, 422, 503, 504],
   },
@@ -115,20 +117,21 @@ export const keyRoutes = {
     needs: "keys",
     takesId: true,
     body: "grant",
+    parsesBody: true,
     response: "grantResult",
     errors: [409, 413, 422, 503, 504],
   },
   "GET /v1/leases": {
     summary: "List leases, oldest first",
     needs: "keys",
-    query: { after: { description: "the field next of the previous page", schema: positive }, limit },
+    query: { after: positive("the field next of the previous page"), limit: leaseLimit },
     response: "leasesPage",
     errors: [503],
   },
   "GET /v1/leases/{id}": {
     summary: "Get the remaining TTL and the keys of a lease",
     needs: "keys",
-    query: { start: { description: "only keys from this one on", schema: text }, limit },
+    query: { start: bytes("only keys from this one on"), limit: leaseLimit },
     response: "leasePage",
     errors: [404, 503],
   },
@@ -151,8 +154,8 @@ export const keyRoutes = {
     needs: "keys",
     query: {
       key,
-      below: { description: "only versions older than this revision", schema: positive },
-      at: { ...at, description: "instead of below: only versions up to this timestamp, or this duration before now" },
+      below: positive("only versions older than this revision"),
+      at: time("instead of below: only versions up to this timestamp, or this duration before now"),
       limit,
       consistency: levels,
     },
@@ -166,18 +169,13 @@ export const keyRoutes = {
     query: {
       key,
       ...range,
-      from: { description: "the start revision; default: only new changes", schema: positive },
-      initial: {
-        description: "first send the existing keys as puts of one revision; cannot be combined with from",
-        schema: flag,
-      },
-      previous: { description: "include previous versions", schema: flag },
-      only: { description: "only puts, or only deletes", schema: { type: "string", enum: ["put", "delete"] } },
-      progress: { description: "send progress notifications with the current revision while idle", schema: flag },
+      from: { ...positive("the start revision; default: only new changes"), parse: watchRevisionOf },
+      initial: flag("first send the existing keys as puts of one revision; cannot be combined with from"),
+      previous: flag("include previous versions"),
+      only: choice("only puts, or only deletes", "put", "delete"),
+      progress: flag("send progress notifications with the current revision while idle"),
     },
-    headers: {
-      "Last-Event-ID": { description: "the id of the last event that was seen; overrides from", schema: text },
-    },
+    headers: { "Last-Event-ID": text("the id of the last event that was seen; overrides from") },
     response: { events: "watchedRevision" },
     errors: [404, 410, 503],
   },

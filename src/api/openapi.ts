@@ -3,12 +3,12 @@ import * as keySchemas from "./key_schemas.ts";
 import * as requests from "./requests.ts";
 import * as responses from "./responses.ts";
 import { z } from "zod";
-import { spaceNamePattern } from "../lib/space_name.ts";
-import type { Schemas, Parameter, RouteDefinition, Content } from "./route_definition.ts";
+import type { Schemas, RouteDefinition, Content } from "./route_definition.ts";
 import { nodeEvent } from "./event_schema.ts";
 import { type RouteName, spaceRoutes, apiRoutes } from "./routes.ts";
 import { pathInSpaces } from "./space_path.ts";
 import { contentTypes, statusOfCode } from "./http.ts";
+import { type Described, placeholders } from "./parameters.ts";
 
 /** Possible for any request from a browser, and for any request that needs a permission. */
 const forbidden = 403;
@@ -56,15 +56,15 @@ const description =
   "Every GET route also supports HEAD. An unknown path returns 404 and an unsupported method 405, each with an " +
   "error body.";
 
-const timeout: Parameter = {
+const timeout: Described = {
   description: "how long the client waits, in milliseconds",
   schema: { type: "integer", minimum: 1, maximum: 60_000, default: 5000 },
 };
-const idempotencyKey: Parameter = {
+const idempotencyKey: Described = {
   description: "an id under which the request takes effect at most once: INDEX-NAME or INDEX-NAME.NUMBER",
   schema: { type: "string", pattern: '^"?[0-9]+-[A-Za-z0-9_]{1,64}([.][1-9][0-9]*)?"?$' },
 };
-const fingerprint: Parameter = {
+const fingerprint: Described = {
   description: "the fingerprint that identifies a retry under the same Idempotency-Key; defaults to the whole request",
   schema: { type: "string" },
 };
@@ -78,18 +78,10 @@ function operation(method: string, path: string, route: RouteDefinition): Json {
     }),
     "X-Proa-Timeout-Ms": timeout,
   };
-  const inPath = [...path.matchAll(/\{([^}]+)\}/g)].map(([, name]) => ({
-    name,
-    in: "path",
-    required: true,
-    ...(name === "id"
-      ? { description: "the id of a lease", schema: { type: "integer", minimum: 1 } }
-      : name === "name"
-        ? { description: "a name, percent-encoded", schema: { type: "string" } }
-        : name === "space"
-          ? { description: "the name of a space", schema: { type: "string", pattern: spaceNamePattern.source } }
-          : { description: "percent-encoded bytes", schema: { type: "string" } }),
-  }));
+  const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => {
+    const { description, schema } = placeholders[name as keyof typeof placeholders];
+    return { name, in: "path", required: true, description, schema };
+  });
   const { response, alternatives = {} } = route;
   const successes = Object.entries({ ...(response !== undefined && { 200: response }), ...alternatives }).map(
     ([status, content]) => [
@@ -123,8 +115,13 @@ function operation(method: string, path: string, route: RouteDefinition): Json {
   };
 }
 
-function parametersIn(location: "query" | "header", parameters: Readonly<Record<string, Parameter>>): readonly Json[] {
-  return Object.entries(parameters).map(([name, parameter]) => ({ name, in: location, ...parameter }));
+function parametersIn(location: "query" | "header", parameters: Readonly<Record<string, Described>>): readonly Json[] {
+  return Object.entries(parameters).map(([name, { description, schema }]) => ({
+    name,
+    in: location,
+    description,
+    schema,
+  }));
 }
 
 function contentOf(first: Content, second: Content = "none"): Json {

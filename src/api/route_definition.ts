@@ -1,8 +1,9 @@
-/** The form of a row in the route table, and the parameters that several routes share. */
+/** The form of a row in the route table. */
 import type * as keySchemas from "./key_schemas.ts";
 import type * as requests from "./requests.ts";
 import type * as responses from "./responses.ts";
 import type { nodeEvent } from "./event_schema.ts";
+import type { Described, Parameter } from "./parameters.ts";
 
 /** Rows name their schemas, so that clients can use the table without loading zod. */
 export type Schemas = typeof requests & typeof responses & typeof keySchemas & { readonly nodeEvent: typeof nodeEvent };
@@ -31,10 +32,12 @@ export interface RouteDefinition {
   /** Whether the route accepts an `Idempotency-Key`. */
   readonly takesId?: true;
   readonly query?: Readonly<Record<string, Parameter>>;
-  /** Health checks accept any query. Other routes reject a parameter that `query` does not list. */
+  /** Health checks and `/rpc` accept any query. Other routes reject a parameter that `query` does not list. */
   readonly ignoresQuery?: true;
-  readonly headers?: Readonly<Record<string, Parameter>>;
+  readonly headers?: Readonly<Record<string, Described>>;
   readonly body?: Content;
+  /** Set if the handler receives and parses the body itself. Otherwise the schema `body` checks it first. */
+  readonly parsesBody?: true;
   /** Default: the node's limit for JSON bodies. */
   readonly bodyBytesMax?: number;
   /** Completes "Cannot …" in the error for an invalid body. */
@@ -48,18 +51,3 @@ export interface RouteDefinition {
   /** The statuses of the errors that are specific to this route. */
   readonly errors?: readonly number[];
 }
-
-export interface Parameter {
-  readonly description: string;
-  /** JSON Schema. */
-  readonly schema: Readonly<Record<string, unknown>>;
-}
-
-export const text: Parameter["schema"] = { type: "string" };
-export const flag: Parameter["schema"] = { type: "string", enum: ["true", "false"] };
-export const positive: Parameter["schema"] = { type: "integer", minimum: 1 };
-
-export const consistency = (...levels: readonly string[]): Parameter => ({
-  description: "the read consistency; default: linearizable",
-  schema: { type: "string", enum: levels },
-});

@@ -2,15 +2,11 @@
  * The route table of the service port, keyed by method and path. Dispatch, the OpenAPI document and the types of all
  * handlers and clients are derived from it.
  */
-import { text, positive, flag, consistency, type RouteDefinition } from "./route_definition.ts";
+import { choice, consistency, flag, positive, text } from "./parameters.ts";
+import type { RouteDefinition } from "./route_definition.ts";
 import { keyRoutes } from "./key_routes.ts";
 
-const secret = {
-  "X-Proa-Secret": {
-    description: "the contents of the file named secret in the --allow-faults directory",
-    schema: text,
-  },
-};
+const secret = { "X-Proa-Secret": text("the contents of the file named secret in the --allow-faults directory") };
 
 /** The routes of one space. They address `default` as listed, and any space under `/v1/spaces/{space}`. */
 export const spaceRoutes = {
@@ -21,13 +17,11 @@ export const spaceRoutes = {
     early: "founding",
     needsReplica: true,
     query: {
-      kinds: { description: "only these kinds or topics, comma-separated", schema: text },
-      last: { description: "at most this many past events", schema: positive },
-      follow: { description: "false: send only past events, then close the stream", schema: flag },
+      kinds: text("only these kinds or topics, comma-separated"),
+      last: positive("at most this many past events", 1_000_000),
+      follow: flag("false: send only past events, then close the stream"),
     },
-    headers: {
-      "Last-Event-ID": { description: "resume after the event with this id", schema: text },
-    },
+    headers: { "Last-Event-ID": text("resume after the event with this id") },
     response: { events: "nodeEvent" },
     errors: [503],
   },
@@ -47,6 +41,7 @@ export const spaceRoutes = {
     summary: "Change settings of the cluster; returns all of them",
     needs: "root",
     body: "settingsChange",
+    parsesBody: true,
     response: "settings",
     errors: [503, 504],
   },
@@ -56,10 +51,10 @@ export const spaceRoutes = {
     needsReplica: true,
     query: {
       consistency: consistency("linearizable", "stale"),
-      encryption: {
-        description: "none: ignores the setting backup_recipients, for a client that encrypts the file itself",
-        schema: { type: "string", enum: ["none"] },
-      },
+      encryption: choice(
+        "none: ignores the setting backup_recipients, for a client that encrypts the file itself",
+        "none",
+      ),
     },
     response: "bytes",
     errors: [503],
@@ -102,6 +97,8 @@ export const spaceRoutes = {
     needs: "nothing", // each of its frames is checked
     early: "always",
     alternatives: { 101: "none" },
+    ignoresQuery: true,
+    errors: [400],
   },
 } as const satisfies Record<string, RouteDefinition>;
 
@@ -154,10 +151,7 @@ export const apiRoutes = {
     needs: "user",
     early: "founding",
     query: {
-      spaces: {
-        description: "adds the committed voters of the spaces that this node leads; needs the role root",
-        schema: { type: "string", enum: ["led"] },
-      },
+      spaces: choice("adds the committed voters of the spaces that this node leads; needs the role root", "led"),
     },
     response: "members",
     errors: [503],
@@ -334,7 +328,7 @@ export const apiRoutes = {
     summary: "Get diagnostics about the node's host and settings",
     needs: "user",
     early: "founding",
-    query: { sync: { description: "measures the disk, which writes a small file beside the log", schema: flag } },
+    query: { sync: flag("measures the disk, which writes a small file beside the log") },
     response: "machine",
   },
   "GET /v1/openapi.json": {

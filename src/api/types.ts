@@ -2,6 +2,7 @@
 import type { z } from "zod";
 import type { Schemas } from "./route_definition.ts";
 import type { apiRoutes, RouteName } from "./routes.ts";
+import type { Parameter, placeholders } from "./parameters.ts";
 
 type DeepReadonly<T> = T extends object ? { readonly [K in keyof T]: DeepReadonly<T[K]> } : T;
 
@@ -13,11 +14,22 @@ type Routes = typeof apiRoutes;
 export type RequestBody<R extends RouteName> = Routes[R] extends { body: infer Name } ? Json<Name> : undefined;
 export type ResponseBody<R extends RouteName> = Routes[R] extends { response: infer Name } ? Json<Name> : never;
 
+type ValueOf<P> = P extends Parameter<infer Value> ? Value : never;
+
+/** The parsed query parameters of a route. */
+export type Query<R extends RouteName> = Routes[R] extends { query: infer Parameters }
+  ? { readonly [Name in keyof Parameters]?: ValueOf<Parameters[Name]> }
+  : Record<string, never>;
+
+/** The parsed placeholder in the path of a route. */
+export type PathValue<R extends RouteName> =
+  R extends `${string}{${infer Name extends keyof typeof placeholders}}${string}`
+    ? ValueOf<(typeof placeholders)[Name]>
+    : undefined;
+
 /** The variable parts of a request. `name` replaces the placeholder in the path. */
 export type RouteInput<R extends RouteName> = (R extends `${string}{${string}` ? { readonly name: string } : unknown) &
   (Routes[R] extends { body: string } ? { readonly body: RequestBody<R> } : unknown) & {
-    readonly query?: Routes[R] extends { query: infer Query }
-      ? { readonly [Name in keyof Query]?: string | number | boolean | undefined }
-      : never;
+    readonly query?: { readonly [Name in keyof Query<R>]?: string | number | boolean | undefined };
     readonly headers?: Readonly<Record<string, string>>;
   };

@@ -1,6 +1,7 @@
-/** The JSON form of watch events, shared by server-sent events and the CLI. */
+/** The JSON forms of versions and of watch events, shared by the HTTP API and the CLI. */
 import { jsonBytes } from "../../lib/key_text.ts";
 import type { KeyStamps } from "../keys/key_value.ts";
+import type { Json } from "../../api/types.ts";
 
 type Version = KeyStamps & { readonly value: Uint8Array };
 
@@ -17,9 +18,13 @@ export function eventJson(event: {
   return { type: "put", ...jsonBytes("key", key), ...versionJson(now), ...before };
 }
 
-function versionJson(version: Version): Readonly<Record<string, unknown>> {
+/** The fields of a version in every response and output that shows one. */
+export function versionJson(
+  version: Version,
+  { keysOnly = false } = {},
+): Omit<Json<"page">["kvs"][number], "key" | "key_b64"> {
   return {
-    ...jsonBytes("value", version.value),
+    ...(!keysOnly && jsonBytes("value", version.value)),
     create_revision: version.createRevision,
     mod_revision: version.modRevision,
     version: version.version,

@@ -1,5 +1,5 @@
 /** `/v1/auth`, `/v1/users` and `/v1/roles`: authentication, users, roles and permissions (docs/operating/users.md). */
-import { jsonHandlers } from "./request/json_handler.ts";
+import { routeHandlers } from "./request/handlers.ts";
 import {
   enableUsers,
   disableUsers,
@@ -22,7 +22,7 @@ import type { Exchange } from "./request/exchange.ts";
 import type { Json } from "../../api/types.ts";
 import { warnAbout } from "./request/responses.ts";
 
-export const accessHandlers = jsonHandlers({
+export const accessHandlers = routeHandlers({
   /** Any client learns whether authentication is enabled. Users also get their own details. */
   "GET /v1/auth"({ context: { access }, caller }) {
     const { enabled, users } = access.rules;

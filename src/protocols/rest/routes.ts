@@ -6,20 +6,13 @@ import { holdUntilCaughtUp, isGateOpen } from "../../service/access/startup_gate
 import { authorize, withRequirement } from "../../service/call.ts";
 import { groupZero } from "../../service/group.ts";
 import { misdirected } from "../../service/routing/peer_http.ts";
-import { getSettings, patchSettings } from "./cluster/settings_routes.ts";
-import { getSnapshot } from "./cluster/snapshot_routes.ts";
-import { getEvents } from "./events/event_routes.ts";
-import { postBatch, postTxn } from "./keys/batch_routes.ts";
-import { getHistory } from "./keys/history_routes.ts";
-import {
-  deleteInQuery,
-  deleteKeyInPath,
-  getInQuery,
-  getKeyInPath,
-  putInQuery,
-  putKeyInPath,
-} from "./keys/kv_routes.ts";
-import { deleteLease, getLease, getLeases, postKeepAlive, postLeases } from "./keys/lease_routes.ts";
+import { settingsHandlers } from "./cluster/settings_routes.ts";
+import { snapshotHandlers } from "./cluster/snapshot_routes.ts";
+import { eventHandlers } from "./events/event_routes.ts";
+import { batchHandlers } from "./keys/batch_routes.ts";
+import { historyHandlers } from "./keys/history_routes.ts";
+import { kvHandlers } from "./keys/kv_routes.ts";
+import { leaseHandlers } from "./keys/lease_routes.ts";
 import {
   type Exchange,
   type Handler,
@@ -29,60 +22,48 @@ import {
   timeoutOf,
 } from "./request/exchange.ts";
 import { emptyResponse, errorResponse, jsonResponse, viewHeaders, withWarning } from "./request/responses.ts";
-import { parseQuery } from "./request/target.ts";
 import type { SpaceTarget } from "./spaces/in_space.ts";
 import { relayToHost } from "./spaces/relay.ts";
-import { getWatch } from "./watch/watch_routes.ts";
+import { watchHandlers } from "./watch/watch_routes.ts";
 import { type RouteName, apiRoutes, spaceRoutes } from "../../api/routes.ts";
 import { nodeHandlers } from "./cluster/node_routes.ts";
 import { clusterHandlers } from "./cluster/cluster_routes.ts";
 import { joinHandlers } from "./cluster/join_routes.ts";
 import { spaceHandlers } from "./spaces/space_routes.ts";
 import { accessHandlers } from "./access_routes.ts";
+import { routeHandlers } from "./request/handlers.ts";
 
-const openRpc: Handler = ({ context, request, upgrade }) => {
-  const response = request.method === "GET" ? upgrade(viewHeaders(context)) : null;
-  if (response !== null) return response;
-  throw invalidRequest(
-    "open /rpc",
-    "the request is not a WebSocket handshake",
-    "it speaks the binary batch protocol; everything else is under /v1",
-  );
-};
-
-/** Loads the generator on demand, because the document is rarely requested. */
-const getOpenapi: Handler = async ({ context, target, routes }) => {
-  parseQuery(target.query, []);
-  const { openapiDocument } = await import("../../api/openapi.ts");
-  const names = routes.flatMap(({ methods }) => Object.values(methods).map(({ name }) => name));
-  return jsonResponse(context, { status: 200 }, openapiDocument(names, context.node.status(groupZero).version));
-};
+const metaHandlers = routeHandlers({
+  "GET /rpc"({ context, request, upgrade }) {
+    const response = request.method === "GET" ? upgrade(viewHeaders(context)) : null;
+    if (response !== null) return response;
+    throw invalidRequest(
+      "open /rpc",
+      "the request is not a WebSocket handshake",
+      "it speaks the binary batch protocol; everything else is under /v1",
+    );
+  },
+  /** Loads the generator on demand, because the document is rarely requested. */
+  async "GET /v1/openapi.json"({ context, routes }) {
+    const { openapiDocument } = await import("../../api/openapi.ts");
+    const names = routes.flatMap(({ methods }) => Object.values(methods).map(({ name }) => name));
+    return jsonResponse(context, { status: 200 }, openapiDocument(names, context.node.status(groupZero).version));
+  },
+});
 
 /** Only a node that was started with `--allow-faults` has these. */
 type OptionalRoute = `${"GET" | "POST"} /v1/${"faults" | "demo"}`;
 
 const handlers: Readonly<Record<Exclude<RouteName, OptionalRoute>, Handler>> = {
-  "GET /v1/kv/{key}": getKeyInPath,
-  "PUT /v1/kv/{key}": putKeyInPath,
-  "DELETE /v1/kv/{key}": deleteKeyInPath,
-  "GET /v1/kv": getInQuery,
-  "PUT /v1/kv": putInQuery,
-  "DELETE /v1/kv": deleteInQuery,
-  "POST /v1/batch": postBatch,
-  "POST /v1/txn": postTxn,
-  "GET /v1/leases": getLeases,
-  "POST /v1/leases": postLeases,
-  "GET /v1/leases/{id}": getLease,
-  "DELETE /v1/leases/{id}": deleteLease,
-  "POST /v1/leases/{id}/keep-alive": postKeepAlive,
-  "GET /v1/history": getHistory,
-  "GET /v1/watch": getWatch,
-  "GET /v1/events": getEvents,
-  "GET /v1/settings": getSettings,
-  "PATCH /v1/settings": patchSettings,
-  "GET /v1/snapshot": getSnapshot,
-  "GET /rpc": openRpc,
-  "GET /v1/openapi.json": getOpenapi,
+  ...kvHandlers,
+  ...batchHandlers,
+  ...leaseHandlers,
+  ...historyHandlers,
+  ...watchHandlers,
+  ...eventHandlers,
+  ...settingsHandlers,
+  ...snapshotHandlers,
+  ...metaHandlers,
   ...nodeHandlers,
   ...clusterHandlers,
   ...joinHandlers,

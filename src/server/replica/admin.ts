@@ -20,7 +20,7 @@ import { membershipError } from "../../service/cluster/membership_errors.ts";
 import { otherLeaderError, transferError } from "../../service/errors.ts";
 import type { Server } from "../../raft/mod.ts";
 import { memberChangeOf } from "../../protocols/rest/cluster/cluster_routes.ts";
-import { parseBody } from "../../protocols/rest/request/json_handler.ts";
+import { parseBody } from "../../protocols/rest/request/handlers.ts";
 
 interface Results {
   readonly "/v1/leader/transfer": TransferResult;

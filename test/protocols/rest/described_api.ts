@@ -3,7 +3,7 @@ import { isObject, type Schema, SchemaCheck } from "../../helpers/json_schema.ts
 
 /** Where to add what is missing. */
 const advice =
-  "describe it in src/protocols/rest/openapi/operations.ts and openapi_schemas.ts, and show it in test/long/protocols/rest/openapi_test.ts";
+  "describe it in the route table and the schemas of src/api, and show it in test/long/protocols/rest/openapi_test.ts";
 
 export class DescribedApi {
   /** What does not fit, each with what to do about it. */

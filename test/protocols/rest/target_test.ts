@@ -1,13 +1,7 @@
 /** Parsing of request targets: raw paths and queries, and invalid queries. */
 import { expect, test } from "bun:test";
-import {
-  bytesParameter,
-  choiceParameter,
-  integerParameter,
-  isFoldable,
-  parseQuery,
-  parseTarget,
-} from "../../../src/protocols/rest/request/target.ts";
+import { parseQuery, parseTarget } from "../../../src/protocols/rest/request/target.ts";
+import { isFoldable, bytes, choice, flag, positive, text } from "../../../src/api/parameters.ts";
 
 test("the request target is parsed from the URL without normalization", () => {
   expect(parseTarget("http://h:1/v1/kv/a//b/../c%2F?x=1?&y=/")).toEqual({
@@ -19,20 +13,22 @@ test("the request target is parsed from the URL without normalization", () => {
   expect(() => parseTarget("http://h/v1/kv/a#b")).toThrow("Cannot read the request target: it has a #");
 });
 
+const texts = (...names: readonly string[]) => Object.fromEntries(names.map((name) => [name, text("")]));
+
 test("unknown and duplicate query parameters are rejected", () => {
-  expect([...parseQuery("a=1&&b=&c", ["a", "b", "c"])]).toEqual([
+  expect(Object.entries(parseQuery("a=1&&b=&c", texts("a", "b", "c")))).toEqual([
     ["a", "1"],
     ["b", ""],
     ["c", ""],
   ]);
-  expect(() => parseQuery("a=1&a=1", ["a"])).toThrow("the query parameter a is given twice");
-  expect(() => parseQuery("__proto__=1", ["a"])).toThrow('unknown query parameter "__proto__"');
+  expect(() => parseQuery("a=1&a=1", texts("a"))).toThrow("the query parameter a is given twice");
+  expect(() => parseQuery("__proto__=1", texts("a"))).toThrow('unknown query parameter "__proto__"');
 });
 
 test("the hint for an unknown parameter suggests the closest name or lists all names", () => {
   const hintFor = (query: string, known: readonly string[]): unknown => {
     try {
-      parseQuery(query, known);
+      parseQuery(query, texts(...known));
     } catch (error) {
       return error instanceof Error && "hint" in error ? error.hint : undefined;
     }
@@ -45,15 +41,22 @@ test("the hint for an unknown parameter suggests the closest name or lists all n
 });
 
 test("parameters are parsed as bytes, choices or integers", () => {
-  const query = parseQuery("k=a%FF+%2B%00é&c=stale&n=12", ["k", "c", "n", "none"]);
-  expect(bytesParameter(query, "k")).toEqual(Uint8Array.of(0x61, 0xff, 0x20, 0x2b, 0, 0xc3, 0xa9));
-  expect(bytesParameter(query, "none")).toBeNull();
-  expect(choiceParameter(query, "c", ["linearizable", "stale"])).toBe("stale");
-  expect(() => choiceParameter(query, "n", ["a", "b"])).toThrow('the query parameter n is "12", not a or b');
-  expect(integerParameter(query, "n", 12)).toBe(12);
-  expect(() => integerParameter(query, "n", 11)).toThrow("not an integer from 1 to 11");
-  for (const text of ["0", "-1", "1e3", "0x1", " 1", "1.0", "99999999999999999999"]) {
-    expect(() => integerParameter(new Map([["n", text]]), "n", 1000)).toThrow("not an integer");
+  const known = { k: bytes(""), c: choice("", "linearizable", "stale"), n: positive("", 12), f: flag(""), t: text("") };
+  expect(parseQuery("k=a%FF+%2B%00é&c=stale&n=12&f=false&t=1h+2m%203s", known)).toEqual({
+    k: Uint8Array.of(0x61, 0xff, 0x20, 0x2b, 0, 0xc3, 0xa9),
+    c: "stale",
+    n: 12,
+    f: false,
+    t: "1h 2m 3s",
+  });
+  expect(parseQuery("", known)).toEqual({});
+  expect(() => parseQuery("n=12", { n: choice("", "a", "b") })).toThrow('the query parameter n is "12", not a or b');
+  expect(() => parseQuery("n=1", { n: choice("", "a", "b", "c") })).toThrow("not a, b or c");
+  expect(() => parseQuery("n=1", { n: choice("", "a") })).toThrow("not a");
+  expect(() => parseQuery("f=1", known)).toThrow('the query parameter f is "1", not true or false');
+  expect(() => parseQuery("n=12", { n: positive("", 11) })).toThrow("not an integer from 1 to 11");
+  for (const digits of ["0", "-1", "1e3", "0x1", " 1", "1.0", "99999999999999999999"]) {
+    expect(() => parseQuery(`n=${digits}`, { n: positive("", 1000) })).toThrow("not an integer");
   }
 });
 

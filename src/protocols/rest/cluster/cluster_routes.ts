@@ -1,6 +1,5 @@
 /** The routes that show and change the cluster: members, leadership, the feature level, compaction and backups. */
-import { jsonHandlers } from "../request/json_handler.ts";
-import { choiceParameter } from "../request/target.ts";
+import { routeHandlers } from "../request/handlers.ts";
 import { authorize } from "../../../service/call.ts";
 import { groupZero } from "../../../service/group.ts";
 import { otherEndpoints, removedReason } from "../../../service/errors.ts";
@@ -15,11 +14,11 @@ import { backupStatus } from "../../../service/backup/schedule.ts";
 import type { Json } from "../../../api/types.ts";
 import { authorityIn } from "../../../service/join/join_records.ts";
 
-export const clusterHandlers = jsonHandlers({
+export const clusterHandlers = routeHandlers({
   /** The members as this node knows them. A removed node refuses, because its view is outdated. */
   async "GET /v1/members"(exchange, { query }) {
     const { node } = exchange.context;
-    const withSpaces = choiceParameter(query, "spaces", ["led"]) === "led";
+    const withSpaces = query.spaces === "led";
     if (withSpaces) await authorize(exchange, "root");
     const { members, servers, leader, removed } = node.status(groupZero);
     if (removed) {

@@ -1,7 +1,7 @@
 /** `/v1/faults` and `/v1/demo`, which only a node that was started with `--allow-faults` has. Both need its secret. */
 import type { Json } from "../../../api/types.ts";
 import type { Handler, Exchange } from "../request/exchange.ts";
-import { jsonHandlers } from "../request/json_handler.ts";
+import { routeHandlers } from "../request/handlers.ts";
 import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { jsonResponse } from "../request/responses.ts";
 import { deny } from "../../../service/call.ts";
@@ -40,7 +40,7 @@ const argumentPattern = /^(?:[\da-z][\da-z,/.%-]*|--add|--one-way|--jitter)$/;
 export function faultHandlers(control: FaultControl): Record<`${"GET" | "POST"} /v1/faults`, Handler> {
   const hint = "send the contents of the file named secret in the --allow-faults directory";
   const check = (exchange: Exchange): void => checkSecret(exchange, control, "inject faults", hint);
-  return jsonHandlers({
+  return routeHandlers({
     "GET /v1/faults"(exchange) {
       check(exchange);
       return { links: control.list() };
@@ -56,7 +56,7 @@ export function faultHandlers(control: FaultControl): Record<`${"GET" | "POST"} 
 export function demoHandlers(control: DemoControl): Record<`${"GET" | "POST"} /v1/demo`, Handler> {
   const check = (exchange: Exchange): void =>
     checkSecret(exchange, control, "control the demo", "proa ui opens the dashboard with it");
-  return jsonHandlers({
+  return routeHandlers({
     "GET /v1/demo"(exchange) {
       check(exchange);
       return control.state();

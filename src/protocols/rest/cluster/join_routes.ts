@@ -1,5 +1,5 @@
 /** The routes of a cluster with its own CA: joining, join tokens, and rotating the CA. */
-import { jsonHandlers } from "../request/json_handler.ts";
+import { routeHandlers } from "../request/handlers.ts";
 import { offerJoin, admitHost } from "../../../service/join/admit.ts";
 import { groupZero } from "../../../service/group.ts";
 import { authorize } from "../../../service/call.ts";
@@ -14,7 +14,7 @@ import type { Exchange } from "../request/exchange.ts";
 import type { Json } from "../../../api/types.ts";
 import { readCa, rotateCa } from "../../../service/join/ca_rotation.ts";
 
-export const joinHandlers = jsonHandlers({
+export const joinHandlers = routeHandlers({
   "GET /v1/join": (exchange) => offerJoin(exchange, exchange.request.headers.get("x-proa-token-id") ?? ""),
   "POST /v1/join": (exchange, { body }) => admitHost(exchange, body),
   /** A joining or outdated node has no token. It may list the members with the cluster key or a node certificate. */

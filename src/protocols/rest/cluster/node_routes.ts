@@ -1,55 +1,48 @@
 /** The routes about the node itself: status, health checks, metrics and diagnostics. They need no quorum. */
-import type { Handler, Exchange } from "../request/exchange.ts";
+import type { Exchange } from "../request/exchange.ts";
 import { jsonResponse, bytesResponse } from "../request/responses.ts";
 import { unreadyReason } from "../../../service/cluster/readiness.ts";
 import { otherEndpoints } from "../../../service/errors.ts";
-import { jsonHandlers } from "../request/json_handler.ts";
+import { routeHandlers } from "../request/handlers.ts";
 import { spaceStatus } from "../../../service/cluster/status_json.ts";
 import { reauthorize } from "../../../service/call.ts";
-import type { Json } from "../../../api/types.ts";
+import type { Json, Query } from "../../../api/types.ts";
 import { scrapeMetrics } from "../../../service/metrics/scrape.ts";
-import { type Query, choiceParameter } from "../request/target.ts";
 import { withTimeoutOrNull } from "../../../service/metrics/timeout.ts";
 
 const noStore = { status: 200, headers: { "cache-control": "no-store" } };
 
-const getLive: Handler = ({ context }) => {
-  // Tools that manage local processes have no credentials, but need to know which process responds.
-  const headers = { "x-proa-pid": String(context.node.pid) };
-  return jsonResponse(context, { status: 200, headers }, { ok: true });
-};
-
-/** Whether a linearizable request could be served now. */
-const getReady: Handler = async ({ context }) => {
-  const reason = await unreadyReason(context);
-  if (reason === null) return jsonResponse(context, { status: 200 }, { ok: true });
-  const { node } = context;
-  // A removed node never becomes ready again, so it lists the other nodes.
-  const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
-  const init = { status: 503, headers: { "retry-after": "1" } };
-  return jsonResponse(context, init, { ok: false, reasons: [reason], ...elsewhere });
-};
-
-export const nodeHandlers = {
-  "GET /livez": getLive,
-  "GET /readyz": getReady,
-  ...jsonHandlers({
-    "GET /api/status": ({ context }) => spaceStatus(context),
-    async "GET /v1/nodes"(exchange) {
-      const { context } = exchange;
-      const nodes = await context.surveys.of({ name: context.space, id: context.group }).collect();
-      await reauthorize(exchange);
-      return jsonResponse(context, noStore, { asked: context.node.id, nodes } satisfies Json<"nodes">);
-    },
-    "GET /v1/machine": async (exchange, { query }) =>
-      jsonResponse(exchange.context, noStore, await describeMachine(exchange, query)),
-    async "GET /metrics"(exchange) {
-      const { contentType, text } = await scrapeMetrics(exchange, exchange.request.headers.get("accept"));
-      const headers = { ...noStore.headers, "content-type": contentType };
-      return bytesResponse(exchange.context, { status: 200, headers }, new TextEncoder().encode(text));
-    },
-  }),
-};
+export const nodeHandlers = routeHandlers({
+  "GET /livez"({ context }) {
+    // Tools that manage local processes have no credentials, but need to know which process responds.
+    const headers = { "x-proa-pid": String(context.node.pid) };
+    return jsonResponse(context, { status: 200, headers }, { ok: true });
+  },
+  /** Whether a linearizable request could be served now. */
+  async "GET /readyz"({ context }) {
+    const reason = await unreadyReason(context);
+    if (reason === null) return { ok: true } as const;
+    const { node } = context;
+    // A removed node never becomes ready again, so it lists the other nodes.
+    const elsewhere = node.view(context.group).removed ? { elsewhere: otherEndpoints(node) } : {};
+    const init = { status: 503, headers: { "retry-after": "1" } };
+    return jsonResponse(context, init, { ok: false, reasons: [reason], ...elsewhere });
+  },
+  "GET /api/status": ({ context }) => spaceStatus(context),
+  async "GET /v1/nodes"(exchange) {
+    const { context } = exchange;
+    const nodes = await context.surveys.of({ name: context.space, id: context.group }).collect();
+    await reauthorize(exchange);
+    return jsonResponse(context, noStore, { asked: context.node.id, nodes } satisfies Json<"nodes">);
+  },
+  "GET /v1/machine": async (exchange, { query }) =>
+    jsonResponse(exchange.context, noStore, await describeMachine(exchange, query)),
+  async "GET /metrics"(exchange) {
+    const { contentType, text } = await scrapeMetrics(exchange, exchange.request.headers.get("accept"));
+    const headers = { ...noStore.headers, "content-type": contentType };
+    return bytesResponse(exchange.context, { status: 200, headers }, new TextEncoder().encode(text));
+  },
+});
 
 /** How long a write may take before the disk counts as stalled. Milliseconds. */
 const syncMsMax = 1500;
@@ -58,9 +51,12 @@ const syncMsMax = 1500;
  * With `sync=true` the node measures its disk by writing a small file. Unknown values are null. For users without the
  * role root, the host's details are null too, and only the cluster's view of the node remains.
  */
-async function describeMachine({ context, caller }: Exchange, query: Query): Promise<Json<"machine">> {
+async function describeMachine(
+  { context, caller }: Exchange,
+  query: Query<"GET /v1/machine">,
+): Promise<Json<"machine">> {
   const isRoot = context.access.authorizeNeed(caller, "root") === null;
-  const measuresSync = isRoot && choiceParameter(query, "sync", ["true", "false"]) === "true";
+  const measuresSync = isRoot && query.sync === true;
   const { node, clock } = context;
   const machine = isRoot ? context.machine : null;
   const start = isRoot ? context.start : null;

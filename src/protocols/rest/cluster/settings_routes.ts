@@ -11,11 +11,12 @@ import {
 import { changeSettings, readSettings } from "../../../service/cluster/settings.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { settingBounds, settingNames, type Settings, settingsJson, writeSet } from "../../../wire/mod.ts";
-import type { Handler } from "../request/exchange.ts";
+import type { Exchange } from "../request/exchange.ts";
 import { jsonResponse } from "../request/responses.ts";
-import { parseQuery } from "../request/target.ts";
 import { afterChange } from "../../../service/call.ts";
 import { durationMs } from "../../../lib/duration.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
 
 const invalid = invalidRequestTo(
   "change settings",
@@ -24,16 +25,16 @@ const invalid = invalidRequestTo(
 
 const bodyBytesMax = 64 * 1024;
 
-export const getSettings: Handler = async (exchange) => {
-  parseQuery(exchange.target.query, []);
+export const settingsHandlers = routeHandlers({ "GET /v1/settings": getSettings, "PATCH /v1/settings": patchSettings });
+
+async function getSettings(exchange: Exchange): Promise<ServerResponse> {
   const settings = settingsJson(await readSettings(exchange));
   return jsonResponse(exchange.context, { status: 200 }, { ...settings, ...readBackupSettings(exchange) });
-};
+}
 
 /** Responds with all settings after the change. */
-export const patchSettings: Handler = async (exchange) => {
+async function patchSettings(exchange: Exchange): Promise<ServerResponse> {
   const { context, request, deadline } = exchange;
-  parseQuery(exchange.target.query, []);
   const bodyRequest = { action: "change settings", what: "the body", bytesMax: bodyBytesMax, deadline };
   const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
   if (!isRecord(body)) throw invalid("the body is not a JSON object");
@@ -43,8 +44,8 @@ export const patchSettings: Handler = async (exchange) => {
   if (changesStore) writeSet(new ByteWriter(), settings); // checks the bounds before either part is applied
   await (backup === null ? changeSettings(exchange, settings) : changeBackupSettings(exchange, backup));
   if (backup !== null && changesStore) await afterChange(changeSettings(exchange, settings));
-  return afterChange(Promise.resolve(getSettings(exchange)));
-};
+  return afterChange(getSettings(exchange));
+}
 
 function settingsOf(body: Readonly<Record<string, unknown>>): Partial<Settings> {
   const settings: { -readonly [Name in keyof Settings]?: number } = {};

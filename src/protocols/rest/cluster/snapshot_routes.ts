@@ -3,27 +3,28 @@ import { appendDigestHeader, newAppendedDigest } from "../../../client/backup_do
 import { ServerResponse } from "../../../net/http/response.ts";
 import { openBackup, rejectNewlyMissing } from "../../../service/backup/backup_stream.ts";
 import { openSnapshot } from "../../../service/cluster/snapshots.ts";
-import type { Handler } from "../request/exchange.ts";
+import type { Exchange } from "../request/exchange.ts";
 import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
-import { choiceParameter, parseQuery, parseTarget } from "../request/target.ts";
+import { parseTarget } from "../request/target.ts";
 import { recipientsIn } from "../../../service/backup/schedule.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { encrypt } from "../../../service/backup/encryption.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { Query } from "../../../api/types.ts";
 
 /** Keeps the header within the limits of proxies. The file itself lists all missing spaces. */
 const namesMax = 30;
 
-export const getSnapshot: Handler = async (exchange) => {
+export const snapshotHandlers = routeHandlers({ "GET /v1/snapshot": (exchange, { query }) => send(exchange, query) });
+
+async function send(exchange: Exchange, query: Query<"GET /v1/snapshot">): Promise<ServerResponse> {
   const { context, request, target } = exchange;
-  const query = parseQuery(target.query, ["consistency", "encryption"]);
-  const requested = choiceParameter(query, "consistency", ["linearizable", "stale"]) ?? null;
-  const consistency = requested ?? "linearizable";
-  const isPlain = choiceParameter(query, "encryption", ["none"]) === "none";
+  const { consistency = "linearizable", encryption } = query;
   // Every released `proa snapshot save` fetches `default` with exactly this combination and expects nothing else.
-  const isFromCli = requested !== null && request.headers.has("x-proa-timeout-ms");
+  const isFromCli = query.consistency !== undefined && request.headers.has("x-proa-timeout-ms");
   const namesSpace = parseTarget(request.url).path !== target.path;
   const snapshot = await (isFromCli || namesSpace ? openSnapshot : openBackup)(exchange, consistency);
-  const recipients = isPlain ? [] : recipientsIn(context.node.records);
+  const recipients = encryption === "none" ? [] : recipientsIn(context.node.records);
   if (isFromCli && recipients.length > 0) {
     snapshot.close();
     throw new ProaError(
@@ -56,7 +57,7 @@ export const getSnapshot: Handler = async (exchange) => {
     if ("missing" in snapshot) rejectNewlyMissing(snapshot, missing.length);
   };
   return new ServerResponse(appendsDigest ? withDigest(file, confirm) : file, { status: 200, headers });
-};
+}
 
 /** Appends a digest of `file`, unless `confirm` throws. A client can check it without the key of an encrypted file. */
 function withDigest(file: ReadableStream<Uint8Array>, confirm: () => void): ReadableStream<Uint8Array> {

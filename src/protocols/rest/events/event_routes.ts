@@ -2,44 +2,29 @@
 import { type EventKind, kindNames, kindsNamed } from "../../../events/mod.ts";
 import { invalidRequestTo } from "../../../lib/errors.ts";
 import { nearest } from "../../../lib/suggestion.ts";
-import { ServerResponse } from "../../../net/http/response.ts";
 import { streamGuard } from "../../../service/call.ts";
 import type { EventId } from "../../../service/cluster/event_streams.ts";
-import type { Handler } from "../request/exchange.ts";
-import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
-import { choiceParameter, integerParameter, parseQuery } from "../request/target.ts";
+import { eventStreamResponse } from "../request/responses.ts";
+import { routeHandlers } from "../request/handlers.ts";
 
 const example = "for example /v1/events?kinds=election,committed";
 const invalid = invalidRequestTo("follow events", example);
 
-/** More than a node keeps. */
-const lastMax = 1_000_000;
-
-export const getEvents: Handler = (exchange) => {
-  const { context, request, target } = exchange;
-  const query = parseQuery(target.query, ["kinds", "last", "follow"]);
-  const subscription = {
-    kinds: parseKinds(query.get("kinds")),
-    lastSeen: parseLastEventId(request.headers.get("last-event-id")),
-    last: integerParameter(query, "last", lastMax),
-    follows: choiceParameter(query, "follow", ["true", "false"]) !== "false",
-    guard: streamGuard(exchange, "user"),
-  };
-  const headers = {
-    ...viewHeaders(context),
-    "content-type": "text/event-stream",
-    "x-accel-buffering": "no",
-    "cache-control": "no-store",
-    ...chunkedHeaders,
-  };
-  return new ServerResponse(request.method === "HEAD" ? null : context.events.open(subscription), {
-    status: 200,
-    headers,
-  });
-};
+export const eventHandlers = routeHandlers({
+  "GET /v1/events"(exchange, { query: { kinds, last = null, follow = true } }) {
+    const subscription = {
+      kinds: parseKinds(kinds),
+      lastSeen: parseLastEventId(exchange.request.headers.get("last-event-id")),
+      last,
+      follows: follow,
+      guard: streamGuard(exchange, "user"),
+    };
+    return eventStreamResponse(exchange, () => exchange.context.events.open(subscription));
+  },
+});
 
 function parseKinds(list: string | undefined): ReadonlySet<EventKind> {
-  const names = list === undefined ? kindNames : list.replaceAll(/%2c/gi, ",").split(",");
+  const names = list === undefined ? kindNames : list.split(",");
   return new Set(
     names.flatMap((name) => {
       const named = kindsNamed(name);

@@ -1,4 +1,4 @@
-/** `POST /v1/batch`: runs many operations in order, each with its own result. */
+/** Batches, which run many operations in order with a result for each, and transactions. */
 import { batchOperation, type BatchResult, resultJson } from "../../../client/keys/batch_operations.ts";
 import type { Operation } from "../../../client/operation.ts";
 import { runsOf } from "../../../client/rpc/runs.ts";
@@ -8,29 +8,36 @@ import { isRecord } from "../../../lib/json.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import { submit } from "../../../service/call.ts";
 import { concatInSlices, mapInSlices, spend, weightOf } from "../../../service/slices.ts";
-import type { Exchange, Handler } from "../request/exchange.ts";
+import type { Exchange } from "../request/exchange.ts";
 import { viewHeaders, warnAbout } from "../request/responses.ts";
-import { parseQuery } from "../request/target.ts";
 import { receiveOperations, largeJsonResponse } from "./large_json.ts";
 import { txnOfJson, txnResultJson } from "./txn_json.ts";
 import { runTransaction } from "../../../service/keys/keys.ts";
 import { idempotent } from "./idempotency.ts";
+import { routeHandlers } from "../request/handlers.ts";
 
 const invalid = invalidRequestTo(
   "run the batch",
   'send {"ops":[{"op":"put","key":"a","value":"1"},{"op":"get","key":"a"},{"op":"del","key":"a"}]}',
 );
 
-export const postBatch: Handler = async (exchange) => {
+export const batchHandlers = routeHandlers({
+  "POST /v1/batch": runBatch,
+  async "POST /v1/txn"(exchange) {
+    const txn = txnOfJson(await receiveOperations(exchange, "run the transaction"));
+    return largeJsonResponse(exchange, await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
+  },
+});
+
+async function runBatch(exchange: Exchange): Promise<ServerResponse> {
   const { limits } = exchange.context;
-  parseQuery(exchange.target.query, []);
   const operations = await operationsOf(await receiveOperations(exchange, "run the batch"), exchange);
   const response: BatchResponse = { results: [], bytesLeft: limits.batchResponseBytesMax };
   for (const run of runsOf(operations)) await runOne(exchange, run, response);
   const body = await concatInSlices([Buffer.from('{"results":['), ...response.results, Buffer.from("]}\n")]);
   const headers = { ...viewHeaders(exchange.context), "content-type": "application/json" };
   return new ServerResponse(body, { status: 200, headers });
-};
+}
 
 interface BatchResponse {
   /** The JSON text of each result, with the comma before it. */
@@ -92,10 +99,3 @@ async function runOne(exchange: Exchange, run: readonly Item[], response: BatchR
     while (response.results.length < end) add(JSON.stringify(resultJson({ ok: false, error })));
   }
 }
-
-/** `POST /v1/txn`: comparisons, and one of two lists of operations in one revision. */
-export const postTxn: Handler = async (exchange) => {
-  parseQuery(exchange.target.query, []);
-  const txn = txnOfJson(await receiveOperations(exchange, "run the transaction"));
-  return largeJsonResponse(exchange, await txnResultJson(txn, await runTransaction(idempotent(exchange), txn)));
-};

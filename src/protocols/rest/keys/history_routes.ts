@@ -6,34 +6,28 @@ import { timesOf } from "../../../service/keys/times.ts";
 import { listVersions, type Page } from "../../../service/keys/keys.ts";
 import { mapInSlices } from "../../../service/slices.ts";
 import type { HistoryResponse, KeyState } from "../../../wire/mod.ts";
-import type { Handler } from "../request/exchange.ts";
-import { bytesParameter, choiceParameter, integerParameter, parseQuery, revisionParameter } from "../request/target.ts";
-import { revisionAtParameter } from "./at_parameter.ts";
+import { resolveAt } from "./at_parameter.ts";
 import { largeJsonResponse } from "./large_json.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { Json } from "../../../api/types.ts";
 
-const limitMax = 0xffff_ffff;
-
-export const getHistory: Handler = async (exchange) => {
-  const query = parseQuery(exchange.target.query, ["key", "below", "at", "limit", "consistency"]);
-  const key = bytesParameter(query, "key");
-  if (key === null) {
-    throw invalidRequest("read the history", "no key is given", "?key=K in the query");
-  }
-  const limit = integerParameter(query, "limit", limitMax);
-  const consistency = choiceParameter(query, "consistency", ["linearizable", "lease", "stale"]) ?? "linearizable";
-  const below = query.has("at")
-    ? (await revisionAtParameter(exchange, query, { replaces: "below", consistency })).revision + 1
-    : revisionParameter(query, "below");
-  const page = await listVersions(exchange, { key, below, limit, consistency });
-  const revisions = page.versions.map(({ modRevision }) => modRevision);
-  return largeJsonResponse(exchange, await historyPage(key, page, await timesOf(exchange, revisions, consistency)));
-};
+export const historyHandlers = routeHandlers({
+  async "GET /v1/history"(exchange, { query }) {
+    const { key, limit = null, consistency = "linearizable" } = query;
+    if (key === undefined) throw invalidRequest("read the history", "no key is given", "?key=K in the query");
+    const below =
+      query.at === undefined ? (query.below ?? null) : (await resolveAt(exchange, query, "below")).revision + 1;
+    const page = await listVersions(exchange, { key, below, limit, consistency });
+    const revisions = page.versions.map(({ modRevision }) => modRevision);
+    return largeJsonResponse(exchange, await historyPage(key, page, await timesOf(exchange, revisions, consistency)));
+  },
+});
 
 async function historyPage(
   key: Uint8Array,
   page: Page<HistoryResponse>,
   times: readonly (number | null)[],
-): Promise<Record<string, unknown>> {
+): Promise<Json<"history">> {
   const { revision, compactedRevision, applied, more, versions } = page;
   const oldest = versions.at(-1);
   return {
@@ -50,7 +44,7 @@ async function historyPage(
   };
 }
 
-function versionJson(state: KeyState): Record<string, unknown> {
+function versionJson(state: KeyState): Json<"history">["versions"][number] {
   if (state.version === 0) return { mod_revision: state.modRevision, deleted: true };
   return {
     mod_revision: state.modRevision,

@@ -3,7 +3,6 @@ import { invalidRequest, ProaError } from "../../../lib/errors.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
-import type { Consistency } from "../../../store/groups/mod.ts";
 import { writeKey } from "../../../service/keys/conditional_write.ts";
 import { deleteKeys, listKeys, readKey } from "../../../service/keys/keys.ts";
 import {
@@ -14,78 +13,36 @@ import {
   readGrantedLease,
   validateTtl,
 } from "../../../wire/mod.ts";
-import type { Exchange, Handler } from "../request/exchange.ts";
-import { bytesResponse, emptyResponse, jsonResponse, warnAbout } from "../request/responses.ts";
-import {
-  bytesParameter,
-  choiceParameter,
-  decodedBytes,
-  integerParameter,
-  isFoldable,
-  parseQuery,
-  type Query,
-  revisionParameter,
-} from "../request/target.ts";
-import { revisionAtParameter } from "./at_parameter.ts";
+import type { Exchange } from "../request/exchange.ts";
+import { bytesResponse, emptyResponse, warnAbout } from "../request/responses.ts";
+import { resolveAt } from "./at_parameter.ts";
 import { conditionOf, isListed, readConditions, tagOfRevision } from "./conditions.ts";
 import { rangePage } from "./kv_json.ts";
 import { largeJsonResponse } from "./large_json.ts";
 import { ttlOfText } from "./lease_routes.ts";
 import { idempotent } from "./idempotency.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { Query, Json } from "../../../api/types.ts";
 
-/** The path prefix of a key. */
-const keyPathPrefix = "/v1/kv/";
+export const kvHandlers = routeHandlers({
+  "GET /v1/kv/{key}": (exchange, { name, query }) => getKey(exchange, name, query),
+  "PUT /v1/kv/{key}": (exchange, { name, query }) => putKey(exchange, name, query),
+  "DELETE /v1/kv/{key}": (exchange, { name }) => deleteKey(exchange, name),
+  "GET /v1/kv": (exchange, { query }) =>
+    hasKey(query) ? getKey(exchange, query.key, query) : listRange(exchange, query),
+  "PUT /v1/kv"(exchange, { query }) {
+    if (hasKey(query)) return putKey(exchange, query.key, query);
+    throw invalidRequest("put", "no key is given", "PUT /v1/kv/{key}, or ?key= in the query");
+  },
+  "DELETE /v1/kv": (exchange, { query }) =>
+    hasKey(query) ? deleteKey(exchange, query.key) : deleteRange(exchange, query),
+});
 
-const consistencies = ["linearizable", "lease", "stale"] as const;
-const booleans = ["true", "false"] as const;
-const putParameters = ["lease", "ttl", "large"];
-const rangeParameters = ["prefix", "start", "end"];
-const limitMax = 0xffff_ffff;
-
-/** `GET|PUT|DELETE /v1/kv/{key}`: the key is in the path. */
-export const getKeyInPath: Handler = (exchange) =>
-  getKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, ["consistency", "revision", "at"]));
-export const putKeyInPath: Handler = (exchange) =>
-  putKey(exchange, keyInPath(exchange), parseQuery(exchange.target.query, putParameters));
-export const deleteKeyInPath: Handler = (exchange) => deleteKey(exchange, keyInPath(exchange, []));
-
-/** `GET /v1/kv`: one key with `?key=`, else a range. */
-export const getInQuery: Handler = (exchange) => {
-  const query = parseQuery(exchange.target.query, [
-    "key",
-    ...rangeParameters,
-    "limit",
-    "keys_only",
-    "consistency",
-    "revision",
-    "at",
-  ]);
-  const key = keyInQuery(query);
-  return key === null ? listRange(exchange, query) : getKey(exchange, key, query);
-};
-
-/** `PUT /v1/kv?key=`. */
-export const putInQuery: Handler = (exchange) => {
-  const query = parseQuery(exchange.target.query, ["key", ...putParameters]);
-  const key = bytesParameter(query, "key");
-  if (key === null) throw invalidRequest("put", "no key is given", "PUT /v1/kv/{key}, or ?key= in the query");
-  return putKey(exchange, key, query);
-};
-
-/** `DELETE /v1/kv`: one key with `?key=`, else a range. */
-export const deleteInQuery: Handler = (exchange) => {
-  const query = parseQuery(exchange.target.query, ["key", ...rangeParameters]);
-  const key = keyInQuery(query);
-  return key === null ? deleteRange(exchange, query) : deleteKey(exchange, key);
-};
-
-async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
+async function getKey(exchange: Exchange, key: Uint8Array, query: Query<"GET /v1/kv/{key}">): Promise<ServerResponse> {
   const conditions = readConditions(exchange.request.headers, "get");
-
-  const consistency = consistencyOf(query);
-  const revision = query.has("at")
-    ? (await revisionAtParameter(exchange, query, { replaces: "revision", consistency })).revision
-    : revisionParameter(query, "revision");
+  const { consistency = "linearizable" } = query;
+  const revision =
+    query.at === undefined ? (query.revision ?? null) : (await resolveAt(exchange, query, "revision")).revision;
   const state = await readKey(exchange, { key, revision, consistency });
   if (state === null) {
     const atRevision = revision === null ? "" : ` at revision ${revision}`;
@@ -109,11 +66,15 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
   return bytesResponse(context, { status: 200, headers }, state.value);
 }
 
-async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promise<ServerResponse> {
+async function putKey(
+  exchange: Exchange,
+  key: Uint8Array,
+  query: Query<"PUT /v1/kv/{key}">,
+): Promise<Json<"writeResult">> {
   const { context, request, deadline } = exchange;
   const leaseOptions = leaseOptionsOf(exchange, query);
   const condition = conditionOf(exchange, "put");
-  const hasLargeValue = choiceParameter(query, "large", booleans) === "true";
+  const hasLargeValue = query.large === true;
   const bytesMax = (hasLargeValue ? commandHardLimits : context.limits).valueBytesMax;
   const value = await context.bodies.receive(request, { action: "put", what: "the value", bytesMax, deadline });
   const result = requireApplied(
@@ -124,17 +85,17 @@ async function putKey(exchange: Exchange, key: Uint8Array, query: Query): Promis
       condition,
     ),
   );
-  const revisions = { revision: result.revision, mod_revision: result.modRevision };
   const lease = "ttlMs" in leaseOptions ? { lease: readGrantedLease(result).id } : {};
-  return jsonResponse(context, { status: 200 }, { ...revisions, ...lease });
+  return { revision: result.revision, mod_revision: result.modRevision, ...lease };
 }
 
 /** The lease that the key is attached to. */
-function leaseOptionsOf(exchange: Exchange, query: Query): { readonly lease?: number } | { readonly ttlMs: number } {
-  const lease = integerParameter(query, "lease", Number.MAX_SAFE_INTEGER);
-  const ttl = query.get("ttl");
-  if (ttl === undefined) return lease === null ? {} : { lease };
-  if (lease !== null)
+function leaseOptionsOf(
+  exchange: Exchange,
+  { lease, ttl }: Query<"PUT /v1/kv">,
+): { readonly lease?: number } | { readonly ttlMs: number } {
+  if (ttl === undefined) return lease === undefined ? {} : { lease };
+  if (lease !== undefined)
     throw invalidRequest("put", "lease and ttl are mutually exclusive", "ttl grants a lease of its own");
   const ttlMs = ttlOfText("put", ttl, warnAbout(exchange));
   const ttlError = validateTtl("put", ttlMs);
@@ -142,22 +103,20 @@ function leaseOptionsOf(exchange: Exchange, query: Query): { readonly lease?: nu
   return { ttlMs };
 }
 
-async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<ServerResponse> {
+async function deleteKey(exchange: Exchange, key: Uint8Array): Promise<Json<"deleteResult">> {
   const condition = conditionOf(exchange, "delete");
   const { revision, changed } = requireApplied(
     "delete",
     await writeKey(idempotent(exchange), { kind: "delete", key }, condition),
   );
-  return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
+  return { revision, deleted: changed };
 }
 
-async function listRange(exchange: Exchange, query: Query): Promise<ServerResponse> {
+async function listRange(exchange: Exchange, query: Query<"GET /v1/kv">): Promise<ServerResponse> {
   const range = rangeOf(query, "list") ?? { start: new Uint8Array(0), end: null };
-  const limit = integerParameter(query, "limit", limitMax);
-  const keysOnly = choiceParameter(query, "keys_only", booleans) === "true";
-  const consistency = consistencyOf(query);
-  const at = query.has("at") ? await revisionAtParameter(exchange, query, { replaces: "revision", consistency }) : null;
-  const revision = at?.revision ?? revisionParameter(query, "revision");
+  const { limit = null, keys_only: keysOnly = false, consistency = "linearizable" } = query;
+  const at = query.at === undefined ? null : await resolveAt(exchange, query, "revision");
+  const revision = at?.revision ?? query.revision ?? null;
   const page = await listKeys(exchange, { ...range, limit, keysOnly, revision, consistency });
   const json = await rangePage(page, { applied: page.applied, keysOnly });
   return largeJsonResponse(
@@ -166,21 +125,17 @@ async function listRange(exchange: Exchange, query: Query): Promise<ServerRespon
   );
 }
 
-async function deleteRange(exchange: Exchange, query: Query): Promise<ServerResponse> {
+async function deleteRange(exchange: Exchange, query: Query<"DELETE /v1/kv">): Promise<Json<"deleteResult">> {
   const range = rangeOf(query, "delete");
   if (range === null)
     throw invalidRequest("delete", "neither a key nor a range is given", "?key=K, ?prefix=P, or ?start=A&end=B");
-  if (query.get("prefix") === "") throw invalidRequest("delete", "the prefix is empty", "to delete every key: ?start=");
+  if (query.prefix?.length === 0) throw invalidRequest("delete", "the prefix is empty", "to delete every key: ?start=");
   if (exchange.request.headers.has("if-match") || exchange.request.headers.has("if-none-match")) {
     throw invalidRequest("delete", "a range has no revision to match", "omit If-Match and If-None-Match");
   }
 
   const { revision, changed } = requireApplied("delete", await deleteKeys(idempotent(exchange), range));
-  return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
-}
-
-function consistencyOf(query: Query): Consistency {
-  return choiceParameter(query, "consistency", consistencies) ?? "linearizable";
+  return { revision, deleted: changed };
 }
 
 /** Returns the result of a successful write. Throws the error of a failed write. */
@@ -200,33 +155,19 @@ function preconditionFailed(action: string, reason: string, revision: number): P
   });
 }
 
-function keyInPath({ target }: Exchange, known?: readonly string[]): Uint8Array {
-  if (known !== undefined) parseQuery(target.query, known);
-  const text = target.path.slice(keyPathPrefix.length);
-  const inQuery = "the segments . and .. are removed by URL normalization: use /v1/kv?key=";
-  if (text === "") throw invalidRequest("read the request", "the path names no key", inQuery);
-  if (isFoldable(text))
-    throw invalidRequest("read the request", "the path has a segment . or .., or a backslash", inQuery);
-  return decodedBytes(text, "the key");
-}
-
-/** The key of `?key=`, which excludes a range; null without it. */
-function keyInQuery(query: Query): Uint8Array | null {
-  const key = bytesParameter(query, "key");
-  if (key === null) return null;
-  const other = [...rangeParameters, "limit", "keys_only"].find((name) => query.has(name));
+/** Whether the query names one key. Throws INVALID_REQUEST if it also has a parameter of a range. */
+function hasKey<Q extends { readonly key?: Uint8Array }>(query: Q): query is Q & { readonly key: Uint8Array } {
+  if (query.key === undefined) return false;
+  const other = ["prefix", "start", "end", "limit", "keys_only"].find((name) => name in query);
   if (other !== undefined) throw invalidRequest("read the request", `key and ${other} are mutually exclusive`);
-  return key;
+  return true;
 }
 
-function rangeOf(query: Query, action: string): KeyRange | null {
-  const prefix = bytesParameter(query, "prefix");
-  const start = bytesParameter(query, "start");
-  const end = bytesParameter(query, "end");
-  if (prefix !== null) {
-    if (start !== null || end !== null) throw invalidRequest(action, "prefix cannot be combined with start and end");
+function rangeOf({ prefix, start, end }: Query<"DELETE /v1/kv">, action: string): KeyRange | null {
+  if (prefix !== undefined) {
+    if ((start ?? end) !== undefined) throw invalidRequest(action, "prefix cannot be combined with start and end");
     return { start: prefix, end: prefixEnd(prefix) };
   }
   if (end?.length === 0) throw invalidRequest(action, "the end is empty", "omit it for a range without an upper end");
-  return start === null && end === null ? null : { start: start ?? new Uint8Array(0), end };
+  return (start ?? end) === undefined ? null : { start: start ?? new Uint8Array(0), end: end ?? null };
 }

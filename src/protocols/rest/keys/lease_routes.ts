@@ -4,7 +4,6 @@ import { durationMs, type Warn } from "../../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../../lib/errors.ts";
 import { isRecord } from "../../../lib/json.ts";
 import { successor } from "../../../lib/key_order.ts";
-import type { ServerResponse } from "../../../net/http/response.ts";
 import { changeLease, listLeases, readLease } from "../../../service/keys/leases.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import {
@@ -17,10 +16,10 @@ import {
   type LeaseView,
   readGrantedLease,
 } from "../../../wire/mod.ts";
-import type { Exchange, Handler } from "../request/exchange.ts";
-import { jsonResponse, warnAbout } from "../request/responses.ts";
-import { bytesParameter, integerParameter, parseQuery } from "../request/target.ts";
+import { warnAbout } from "../request/responses.ts";
 import { idempotent } from "./idempotency.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { Json } from "../../../api/types.ts";
 
 const invalid = invalidRequestTo(
   "grant a lease",
@@ -28,55 +27,29 @@ const invalid = invalidRequestTo(
 );
 
 const bodyBytesMax = 64 * 1024;
-const leasePath = /^\/v1\/leases\/([^/]*)(\/keep-alive)?$/;
 
-/** `POST /v1/leases`. */
-export const postLeases: Handler = async (exchange) => {
-  const { context, request, target, deadline } = exchange;
-  parseQuery(target.query, []);
-  const bodyRequest = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
-  const command = grantOf(
-    jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest),
-    warnAbout(exchange),
-  );
-  const result = await changeLease(idempotent(exchange), "grant a lease", command);
-  return grantResponse(exchange, result);
-};
-
-/** `POST /v1/leases/{id}/keep-alive`. */
-export const postKeepAlive: Handler = async (exchange) => {
-  parseQuery(exchange.target.query, []);
-  const id = idInPath(exchange);
-  return grantResponse(exchange, await changeLease(idempotent(exchange), `renew lease ${id}`, { kind: "renew", id }));
-};
-
-/** `DELETE /v1/leases/{id}`. */
-export const deleteLease: Handler = async (exchange) => {
-  parseQuery(exchange.target.query, []);
-  const id = idInPath(exchange);
-  const { revision, changed } = await changeLease(idempotent(exchange), `revoke lease ${id}`, { kind: "revoke", id });
-  return jsonResponse(exchange.context, { status: 200 }, { revision, deleted: changed });
-};
-
-/** `GET /v1/leases`. */
-export const getLeases: Handler = async (exchange) => {
-  const query = parseQuery(exchange.target.query, ["after", "limit"]);
-  const after = integerParameter(query, "after", Number.MAX_SAFE_INTEGER) ?? 0;
-  const limit = integerParameter(query, "limit", leasesPageMax) ?? leasesPageMax;
-  const page = leasesJson(await listLeases(exchange, { after, limit }));
-  return jsonResponse(exchange.context, { status: 200 }, page);
-};
-
-/** `GET /v1/leases/{id}`. */
-export const getLease: Handler = async (exchange) => {
-  const query = parseQuery(exchange.target.query, ["start", "limit"]);
-  const id = idInPath(exchange);
-  const start = bytesParameter(query, "start") ?? new Uint8Array(0);
-  const limit = integerParameter(query, "limit", leasesPageMax) ?? leasesPageMax;
-  const page = await readLease(exchange, { id, limit, start }, leaseJson);
-  if (page === null) throw leaseNotFound(`show lease ${id}`, id);
-  return jsonResponse(exchange.context, { status: 200 }, page);
-};
+export const leaseHandlers = routeHandlers({
+  async "POST /v1/leases"(exchange) {
+    const { context, request, deadline } = exchange;
+    const bodyRequest = { action: "grant a lease", what: "the body", bytesMax: bodyBytesMax, deadline };
+    const body = jsonOfBody(await context.bodies.receive(request, bodyRequest), bodyRequest);
+    const command = grantOf(body, warnAbout(exchange));
+    return grantJson(await changeLease(idempotent(exchange), "grant a lease", command));
+  },
+  "POST /v1/leases/{id}/keep-alive": async (exchange, { name: id }) =>
+    grantJson(await changeLease(idempotent(exchange), `renew lease ${id}`, { kind: "renew", id })),
+  async "DELETE /v1/leases/{id}"(exchange, { name: id }) {
+    const { revision, changed } = await changeLease(idempotent(exchange), `revoke lease ${id}`, { kind: "revoke", id });
+    return { revision, deleted: changed };
+  },
+  "GET /v1/leases": async (exchange, { query: { after = 0, limit = leasesPageMax } }) =>
+    leasesJson(await listLeases(exchange, { after, limit })),
+  async "GET /v1/leases/{id}"(exchange, { name: id, query: { start = new Uint8Array(0), limit = leasesPageMax } }) {
+    const page = await readLease(exchange, { id, limit, start }, leaseJson);
+    if (page === null) throw leaseNotFound(`show lease ${id}`, id);
+    return page;
+  },
+});
 
 /** Parses a TTL. Throws INVALID_REQUEST if it is not a duration. The command checks its bounds. */
 export function ttlOfText(action: string, text: string, warn: Warn): number {
@@ -96,23 +69,12 @@ function grantOf(body: unknown, warn: Warn): LeaseCommand {
   return { kind: "grant", id, ttlMs: ttlOfText("grant a lease", ttl, warn) };
 }
 
-function grantResponse({ context }: Exchange, result: CommandResult): ServerResponse {
+function grantJson(result: CommandResult): Json<"grantResult"> {
   const { id, ttlMs } = readGrantedLease(result);
-  return jsonResponse(context, { status: 200 }, { id, ttl_ms: ttlMs, revision: result.revision });
+  return { id, ttl_ms: ttlMs, revision: result.revision };
 }
 
-function idInPath({ target }: Exchange): number {
-  const text = leasePath.exec(target.path)?.[1] ?? "";
-  const id = /^\d{1,16}$/.test(text) ? Number(text) : 0;
-  if (id > 0 && Number.isSafeInteger(id)) return id;
-  throw invalidRequest(
-    "read the request",
-    `${JSON.stringify(text)} is not the id of a lease`,
-    "ids are positive integers: GET /v1/leases lists them",
-  );
-}
-
-function leasesJson({ revision, count, leases, more }: LeasesResponse): Record<string, unknown> {
+function leasesJson({ revision, count, leases, more }: LeasesResponse): Json<"leasesPage"> {
   const last = leases.at(-1);
   return {
     revision,
@@ -124,7 +86,7 @@ function leasesJson({ revision, count, leases, more }: LeasesResponse): Record<s
 }
 
 /** Copies everything it needs. */
-function leaseJson({ revision, lease, keys, more }: LeaseResponse): Record<string, unknown> | null {
+function leaseJson({ revision, lease, keys, more }: LeaseResponse): Json<"leasePage"> | null {
   const last = keys.at(-1);
   if (lease === null) return null;
   return {
@@ -136,6 +98,6 @@ function leaseJson({ revision, lease, keys, more }: LeaseResponse): Record<strin
   };
 }
 
-function viewJson({ id, ttlMs, remainingMs, bound, keyCount }: LeaseView): Record<string, unknown> {
+function viewJson({ id, ttlMs, remainingMs, bound, keyCount }: LeaseView): Json<"leasesPage">["leases"][number] {
   return { id, ttl_ms: ttlMs, remaining_ms: remainingMs, bound, key_count: keyCount };
 }

@@ -1,6 +1,5 @@
 /** Transaction requests and results as JSON (docs/reference/http.md). */
 import { leaseField, requiredBytes, optionalBytes, rangeOf } from "../../../client/keys/batch_operations.ts";
-import { jsonBytes } from "../../../lib/key_text.ts";
 import { assert } from "../../../lib/assert.ts";
 import { ByteReader } from "../../../lib/byte_reader.ts";
 import { ByteWriter } from "../../../lib/byte_writer.ts";
@@ -27,12 +26,15 @@ import {
 } from "../../../wire/mod.ts";
 import { rangePage } from "./kv_json.ts";
 import { fieldsOfComparison, fieldsOfTxnOp } from "../../../api/operation_fields.ts";
+import { versionJson } from "../../../client/watch/event_json.ts";
+import type { Json } from "../../../api/types.ts";
 
 const invalid = invalidRequestTo(
   "run the transaction",
   'for example {"compare":[{"key":"a","is":"=","value":"1"}],"then":[{"op":"put","key":"a","value":"2"}],"else":[{"op":"get","key":"a"}]}',
 );
 
+type OperationJson = Json<"txnResult">["results"][number];
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The transaction that the body of a request describes. Throws INVALID_REQUEST. */
@@ -129,10 +131,10 @@ function checkNames(label: string, fields: Fields, known: readonly string[]): vo
 export async function txnResultJson(
   txn: Txn,
   { revision, body }: { readonly revision: number; readonly body: Uint8Array },
-): Promise<Record<string, unknown>> {
+): Promise<Json<"txnResult">> {
   const { succeeded, operations } = readTxnResult(body);
   const cursor = new CommandCursor(succeeded ? txn.then : txn.else);
-  const results: Record<string, unknown>[] = [];
+  const results: OperationJson[] = [];
   for (const result of operations) {
     assert(cursor.next(), "results and operations differ in number");
     results.push(await operationJson(cursor, result));
@@ -140,7 +142,7 @@ export async function txnResultJson(
   return { succeeded, revision, results };
 }
 
-async function operationJson(operation: CommandCursor, result: TxnOperationResult): Promise<Record<string, unknown>> {
+async function operationJson(operation: CommandCursor, result: TxnOperationResult): Promise<OperationJson> {
   switch (result.kind) {
     case "put":
       return { op: "put", mod_revision: result.modRevision };
@@ -151,24 +153,13 @@ async function operationJson(operation: CommandCursor, result: TxnOperationResul
     case "query": {
       const query = decodeQuery(operation.body());
       const reader = new ByteReader(result.answer);
-      if (query.kind === "get") return getJson(reader);
+      if (query.kind === "get") {
+        const { state } = readGetResponse(reader);
+        return state === null ? { op: "get", found: false } : { op: "get", found: true, ...versionJson(state) };
+      }
       const keysOnly = query.kind === "range" && query.keysOnly;
       const { kvs, more, next } = await rangePage(readRangeResponse(reader), { applied: 0, keysOnly });
       return { op: "range", kvs, more, ...(next !== undefined && { next }) };
     }
   }
-}
-
-function getJson(reader: ByteReader): Record<string, unknown> {
-  const { state } = readGetResponse(reader);
-  if (state === null) return { op: "get", found: false };
-  return {
-    op: "get",
-    found: true,
-    ...jsonBytes("value", state.value),
-    create_revision: state.createRevision,
-    mod_revision: state.modRevision,
-    version: state.version,
-    lease: state.lease,
-  };
 }

@@ -71,6 +71,21 @@ export function bytesResponse(
   });
 }
 
+/** Server-sent events. `open` is not called for HEAD. */
+export function eventStreamResponse(
+  { context, request }: { readonly context: Responder; readonly request: ServerRequest },
+  open: () => ReadableStream<Uint8Array<ArrayBuffer>>,
+): ServerResponse {
+  const headers = {
+    ...viewHeaders(context),
+    "content-type": "text/event-stream",
+    "x-accel-buffering": "no",
+    "cache-control": "no-store",
+    ...chunkedHeaders,
+  };
+  return new ServerResponse(request.method === "HEAD" ? null : open(), { status: 200, headers });
+}
+
 /** For a response without a body. */
 export function emptyResponse(from: Responder, { status, headers }: ResponseOptions): ServerResponse {
   return new ServerResponse(null, { status, headers: { ...viewHeaders(from), ...headers } });

@@ -10,7 +10,7 @@ import { misdirected } from "../../../service/routing/peer_http.ts";
 import type { NamedSpace } from "../../../service/spaces/served_spaces.ts";
 import type { Exchange, Route } from "../request/exchange.ts";
 import { errorResponse } from "../request/responses.ts";
-import { decodedBytes } from "../request/target.ts";
+import { decodedBytes } from "../../../api/parameters.ts";
 
 /** A request target, relative to the space that its path names. */
 export interface SpaceTarget {

@@ -1,6 +1,5 @@
 /** `/v1/spaces`: the spaces, their hosts and their usage (docs/operating/spaces.md). */
-import { jsonHandlers } from "../request/json_handler.ts";
-import { choiceParameter } from "../request/target.ts";
+import { routeHandlers } from "../request/handlers.ts";
 import { catchUp, afterChange } from "../../../service/call.ts";
 import { createSpace, changeSpace, removeSpace, noSuchSpace } from "../../../service/spaces/space_changes.ts";
 import { apiRoutes } from "../../../api/routes.ts";
@@ -11,9 +10,9 @@ import type { Exchange } from "../request/exchange.ts";
 import type { Json } from "../../../api/types.ts";
 import { fetchRemoteStatuses } from "../../../service/spaces/remote_status.ts";
 
-export const spaceHandlers = jsonHandlers({
+export const spaceHandlers = routeHandlers({
   async "GET /v1/spaces"(exchange, { query }) {
-    const isStale = choiceParameter(query, "consistency", ["linearizable", "stale"]) === "stale";
+    const isStale = query.consistency === "stale";
     if (!isStale) await catchUp(exchange);
     const byName = exchange.context.node.spaces.list.toSorted((a, b) => (a.name < b.name ? -1 : 1));
     return { spaces: await describeSpaces(exchange, [initialSpace, ...byName], isStale) };

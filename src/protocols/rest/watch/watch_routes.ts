@@ -3,9 +3,9 @@
  */
 import { futureRevisionError } from "../../../client/call_errors.ts";
 import { eventJson } from "../../../client/watch/event_json.ts";
-import { invalidRequestTo, ProaError } from "../../../lib/errors.ts";
+import { ProaError } from "../../../lib/errors.ts";
 import { prefixEnd, successor } from "../../../lib/key_order.ts";
-import { ServerResponse } from "../../../net/http/response.ts";
+import type { ServerResponse } from "../../../net/http/response.ts";
 import { ensureAllowed, newestRevision } from "../../../service/call.ts";
 import { watchChanges } from "../../../service/watch/watch_changes.ts";
 import {
@@ -16,27 +16,21 @@ import {
   type KeyRange,
   readChangesResponse,
 } from "../../../wire/mod.ts";
-import type { Exchange, Handler, RequestHeaders } from "../request/exchange.ts";
-import { chunkedHeaders, viewHeaders } from "../request/responses.ts";
-import { bytesParameter, choiceParameter, parseQuery, type Query } from "../request/target.ts";
+import type { Exchange, RequestHeaders } from "../request/exchange.ts";
+import { eventStreamResponse } from "../request/responses.ts";
 import { WatchState } from "./watch_state.ts";
+import { routeHandlers } from "../request/handlers.ts";
+import type { Query } from "../../../api/types.ts";
+import { invalidWatch, watchRevisionOf } from "../../../api/parameters.ts";
 
-const invalid = invalidRequestTo("watch", "for example /v1/watch?prefix=config/&from=42");
+type WatchQuery = Query<"GET /v1/watch">;
 
-const parameters = ["key", "prefix", "start", "end", "from", "initial", "previous", "only", "progress"];
-const booleans = ["true", "false"] as const;
-const kinds = ["put", "delete"] as const;
+export const watchHandlers = routeHandlers({ "GET /v1/watch": (exchange, { query }) => openWatch(exchange, query) });
 
-export const getWatch: Handler = async (exchange) => {
-  const { context, request, target } = exchange;
-  const query = parseQuery(target.query, parameters);
-  const selection = {
-    kind: "changes",
-    ...rangeOf(query),
-    previous: choiceParameter(query, "previous", booleans) === "true",
-    only: choiceParameter(query, "only", kinds),
-  } as const;
-  const withProgress = choiceParameter(query, "progress", booleans) === "true";
+async function openWatch(exchange: Exchange, query: WatchQuery): Promise<ServerResponse> {
+  const { context, request } = exchange;
+  const { previous = false, only = null, progress: withProgress = false } = query;
+  const selection = { kind: "changes", ...rangeOf(query), previous, only } as const;
   const state = await stateOf(exchange, query, selection);
   const from = state === null ? fromOf(query, request.headers) : state.revision + 1;
   const isAhead = from === null || from > context.node.view(context.group).revision + 1;
@@ -49,23 +43,16 @@ export const getWatch: Handler = async (exchange) => {
   );
   const watch = new Watch({ ...selection, from: position }, { withProgress, state }, exchange);
   if (request.method !== "HEAD") await watch.begin(); // so a watch that cannot start gets an ordinary error response
-  const headers = {
-    ...viewHeaders(context),
-    "content-type": "text/event-stream",
-    "x-accel-buffering": "no",
-    "cache-control": "no-store",
-    ...chunkedHeaders,
-  };
-  return new ServerResponse(request.method === "HEAD" ? null : watch.stream(), { status: 200, headers });
-};
+  return eventStreamResponse(exchange, () => watch.stream());
+}
 
 /**
  * The initial state that precedes the changes; null if there is none, as for a client that reconnects after receiving
  * it.
  */
-async function stateOf(exchange: Exchange, query: Query, selection: KeyRange & Pick<ChangesQuery, "only">) {
-  if (choiceParameter(query, "initial", booleans) !== "true") return null;
-  if (query.has("from")) throw invalid("from and initial are mutually exclusive");
+async function stateOf(exchange: Exchange, query: WatchQuery, selection: KeyRange & Pick<ChangesQuery, "only">) {
+  if (query.initial !== true) return null;
+  if (query.from !== undefined) throw invalidWatch("from and initial are mutually exclusive");
   if (exchange.request.headers.has("last-event-id")) return null;
   const { start, end } = selection.only === "delete" ? noKeys : selection; // existing keys count as puts
   return WatchState.begin(exchange, { start, end });
@@ -190,33 +177,21 @@ function jsonOf({ key, state, previous }: Change): Readonly<Record<string, unkno
   return eventJson({ key, modRevision: state.modRevision, now: state.version === 0 ? null : state, previous });
 }
 
-function rangeOf(query: Query): KeyRange {
-  const key = bytesParameter(query, "key");
-  const prefix = bytesParameter(query, "prefix");
-  const start = bytesParameter(query, "start");
-  const end = bytesParameter(query, "end");
-  const selectorCount = [key !== null, prefix !== null, start !== null || end !== null].filter(Boolean).length;
-  if (selectorCount > 1) throw invalid("key, prefix, and start with end are mutually exclusive");
-  if (key?.length === 0) throw invalid("the key is empty");
-  if (end?.length === 0) throw invalid("the end is empty: omit it for a range without an upper end");
-  if (key !== null) return { start: key, end: successor(key) };
-  if (prefix !== null) return { start: prefix, end: prefixEnd(prefix) };
-  return { start: start ?? new Uint8Array(0), end };
+function rangeOf({ key, prefix, start, end }: WatchQuery): KeyRange {
+  const selectorCount = [key, prefix, start ?? end].filter(Boolean).length;
+  if (selectorCount > 1) throw invalidWatch("key, prefix, and start with end are mutually exclusive");
+  if (key?.length === 0) throw invalidWatch("the key is empty");
+  if (end?.length === 0) throw invalidWatch("the end is empty: omit it for a range without an upper end");
+  if (key !== undefined) return { start: key, end: successor(key) };
+  if (prefix !== undefined) return { start: prefix, end: prefixEnd(prefix) };
+  return { start: start ?? new Uint8Array(0), end: end ?? null };
 }
 
 /**
  * The first revision to send: the one after the client's last event, or else the one in the query. Null means from now
  * on.
  */
-function fromOf(query: Query, headers: RequestHeaders): number | null {
+function fromOf({ from }: WatchQuery, headers: RequestHeaders): number | null {
   const lastEventId = headers.get("last-event-id");
-  if (lastEventId !== null) return revisionOf(lastEventId, "Last-Event-ID") + 1;
-  const from = query.get("from");
-  return from === undefined ? null : revisionOf(from, "the query parameter from");
-}
-
-function revisionOf(text: string, label: string): number {
-  const revision = /^\d{1,16}$/.test(text) ? Number(text) : NaN;
-  if (Number.isSafeInteger(revision)) return revision;
-  throw invalid(`${label} is ${JSON.stringify(text)}, not a revision`);
+  return lastEventId === null ? (from ?? null) : watchRevisionOf(lastEventId, "Last-Event-ID") + 1;
 }

@@ -1,50 +1,61 @@
-/** Handlers that take and return JSON. The route table types them, and supplies the checks of their input. */
+/** The handlers of routes. The route table types them, and supplies the checks of their input. */
 import * as requests from "../../../api/requests.ts";
 import type { z } from "zod";
 import { type RouteName, apiRoutes } from "../../../api/routes.ts";
-import { type Query, parseQuery, decodedBytes } from "./target.ts";
-import type { RequestBody, ResponseBody } from "../../../api/types.ts";
+import { parseQuery } from "./target.ts";
+import type { RequestBody, ResponseBody, PathValue, Query } from "../../../api/types.ts";
 import { ServerResponse } from "../../../net/http/response.ts";
 import type { Exchange, Handler } from "./exchange.ts";
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { jsonResponse } from "./responses.ts";
 import { jsonOfBody } from "../../../service/request_bodies.ts";
 import { invalidRequest } from "../../../lib/errors.ts";
-import { utf8Text } from "../../../lib/key_text.ts";
+import { placeholders } from "../../../api/parameters.ts";
 
 export interface HandlerInput<R extends RouteName> {
-  /** The decoded placeholder of the path. */
-  readonly name: string;
-  readonly query: Query;
-  readonly body: RequestBody<R>;
+  /** The placeholder of the path. */
+  readonly name: PathValue<R>;
+  readonly query: Query<R>;
+  /** Undefined if the row has `parsesBody`. */
+  readonly body: (typeof apiRoutes)[R] extends { parsesBody: true } ? undefined : RequestBody<R>;
 }
 
 type Result<R extends RouteName> = ResponseBody<R> | ServerResponse;
 
-type JsonHandlers<Name extends RouteName> = {
+type RouteHandlers<Name extends RouteName> = {
   readonly [R in Name]: (exchange: Exchange, input: HandlerInput<R>) => Result<R> | Promise<Result<R>>;
 };
 
-/** Wraps each handler, so that it receives validated input and its result is sent with status 200. */
-export function jsonHandlers<Name extends RouteName>(handlers: JsonHandlers<Name>): Record<Name, Handler> {
+/** Wraps each handler, so that it receives validated input. A result other than a response is sent as JSON with status 200. */
+export function routeHandlers<Name extends RouteName>(handlers: RouteHandlers<Name>): Record<Name, Handler> {
   const wrapped = Object.entries(handlers).map(([key, value]): [string, Handler] => {
     const name = key as RouteName;
-    const handler = value as (exchange: Exchange, input: HandlerInput<RouteName>) => unknown;
+    const handler = value as (exchange: Exchange, input: object) => unknown;
     const route: RouteDefinition = apiRoutes[name];
-    const placeholderAt = name.indexOf("{") - name.indexOf("/");
+    const { query: parameters = {}, action = "" } = route;
+    const placeholderOf = placeholderParser(name);
     const wrapper: Handler = async (exchange) => {
       const { context, request, target, deadline } = exchange;
-      const query = parseQuery(target.query, Object.keys(route.query ?? {}));
-      const { action = "", bodyBytesMax: bytesMax = context.limits.jsonBytesMax } = route;
-      const bodyRequest = { action, what: "the body", bytesMax, deadline };
-      const body = route.body && parseBody(name, await context.bodies.receive(request, bodyRequest));
-      const input = { name: placeholderAt < 0 ? "" : nameOf(target.path.slice(placeholderAt)), query, body };
-      const result = await handler(exchange, input);
+      const query = route.ignoresQuery === true ? {} : parseQuery(target.query, parameters);
+      let body: unknown;
+      if (route.body !== undefined && route.parsesBody !== true) {
+        const bytesMax = route.bodyBytesMax ?? context.limits.jsonBytesMax;
+        body = parseBody(name, await context.bodies.receive(request, { action, what: "the body", bytesMax, deadline }));
+      }
+      const result = await handler(exchange, { name: placeholderOf?.(target.path), query, body });
       return result instanceof ServerResponse ? result : jsonResponse(context, { status: 200 }, result);
     };
     return [name, wrapper];
   });
   return Object.fromEntries(wrapped) as Record<Name, Handler>;
+}
+
+/** Reads the placeholder from a path that matches the route. Undefined if the route has none. */
+function placeholderParser(route: RouteName): ((path: string) => unknown) | undefined {
+  const [, before = "", name, after = ""] = / (.*)\{(\w+)\}(.*)/.exec(route) ?? [];
+  if (name === undefined) return undefined;
+  const { parse } = placeholders[name as keyof typeof placeholders];
+  return (path) => parse(path.slice(before.length, path.length - after.length));
 }
 
 /** Validates a request body. An empty body counts as `{}`. Throws INVALID_REQUEST, with an example. */
@@ -60,10 +71,4 @@ export function parseBody<R extends RouteName>(name: R, bytes: Uint8Array): Requ
   );
   const reason = value === undefined ? "it is not JSON" : issues.slice(0, 3).join("; ");
   throw invalidRequest(action, `the body is invalid: ${reason}`, example && `send ${example}`);
-}
-
-function nameOf(encoded: string): string {
-  const name = utf8Text(decodedBytes(encoded, "the name"));
-  if (name !== null && name !== "") return name;
-  throw invalidRequest("read the request", "the path does not end in a name");
 }
