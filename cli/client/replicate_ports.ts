@@ -1,6 +1,6 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
-import { etcdPortError, etcdPortReason, exchange } from "../../src/client/http/exchange.ts";
+import { etcdPortError, exchange } from "../../src/client/http/exchange.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
@@ -19,21 +19,19 @@ const probeTimeoutMsMax = 5000;
 export async function withPortDiagnosis(error: unknown): Promise<unknown> {
   if (!(error instanceof ProaError) || !["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code))
     return error;
-  const etcdLine = error.tried.find((line) => line.endsWith(`: ${etcdPortReason}`));
-  if (etcdLine !== undefined) {
-    const { hint } = etcdPortError(etcdLine.slice(0, etcdLine.indexOf(": ")));
-    return error.with({ reason: undefined, hint });
-  }
-  const endpoints = new Set(error.tried.flatMap((line) => /^(\S+:\d+): /.exec(line)?.[1] ?? []));
+  const etcdPort = error.attempts.find(({ cause }) => cause === "etcd_port");
+  if (etcdPort !== undefined) return error.with({ reason: undefined, hint: etcdPortError(etcdPort.endpoint).hint });
+  const endpoints = new Set(error.attempts.map(({ endpoint }) => endpoint));
   // These are service ports; the offset port may belong to another program.
   for (const defaultEndpoint of defaultEndpoints) endpoints.delete(defaultEndpoint);
   const found = (await Promise.all([...endpoints].map(probeServicePort))).flatMap((service) => service ?? []);
   const [first] = found;
   if (first === undefined) return error;
-  const reason = `${first.replicate} is the peer port of node ${first.id}, which is for peer traffic only`;
+  const { action, message } = error;
+  const problem = `${first.replicate} is the peer port of node ${first.id}, which is for peer traffic only`;
   return error.with({
     reason: undefined,
-    message: `${error.message.replace(/: (?:no endpoint responds|no node responds|timed out)$/, "")}: ${reason}`,
+    message: action === undefined ? `${message}: ${problem}` : { action, problem },
     hint: `use the client port: --endpoints ${found.map(({ service }) => service).join(",")}`,
   });
 }
@@ -46,7 +44,8 @@ interface NodePorts {
 
 /** The node whose replicate port is `endpoint`, if its service port is at the default offset. */
 async function probeServicePort(endpoint: string): Promise<NodePorts | null> {
-  const [, host = "", portText = ""] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
+  const [, host, portText] = /^(.+):(\d+)$/.exec(endpoint) ?? [];
+  if (host === undefined) return null; // a path behind a reverse proxy
   const port = Number(portText);
   const service = `${host}:${port + servicePortOffset}`;
   if (port + servicePortOffset > 65_535) return null;

@@ -1,9 +1,10 @@
 /** Queries the status of every node of a cluster concurrently. */
 import type { Survey } from "../../src/api/cluster_view.ts";
+import { failureOfError } from "../../src/api/endpoints.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
-import type { ProaError } from "../../src/lib/errors.ts";
+import type { AttemptCause, ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { otherCluster } from "../../src/client/cluster_choice.ts";
 
@@ -44,8 +45,8 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
     reports.set(`${report.cluster_id}/${report.node_id}`, report);
     endpointOf.set(report, endpoint);
   }
-  const silent = all.flatMap(({ endpoint, report, reason, isDown = false, tlsError }) =>
-    report === null ? [{ endpoint, reason, isDown, ...(tlsError && { rejection: tlsError }) }] : [],
+  const silent = all.flatMap(({ endpoint, report, cause, reason, isDown = false, tlsError }) =>
+    report === null ? [{ endpoint, cause, reason, isDown, ...(tlsError && { rejection: tlsError }) }] : [],
   );
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
 }
@@ -70,7 +71,7 @@ function withoutOtherClusters({ clusters }: HttpClient, replies: readonly Reply[
   for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report.cluster_id);
   return replies.map((reply) => {
     const failure = reply.report === null ? null : clusters?.failureOf(reply.endpoint);
-    return failure ? { ...reply, report: null, reason: failure.reason } : reply;
+    return failure ? { ...reply, report: null, cause: failure.cause, reason: failure.reason } : reply;
   });
 }
 
@@ -78,6 +79,7 @@ export interface Reply {
   readonly endpoint: string;
   readonly report: NodeReport | null;
   /** Why there is no report. */
+  readonly cause?: AttemptCause | undefined;
   readonly reason: string;
   readonly isDown?: boolean;
   /** The error if the certificates of the node and the client do not match. */
@@ -96,6 +98,7 @@ function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string
     return {
       endpoint,
       report: null,
+      cause: result.cause,
       reason: result.reason,
       isDown: result.sent === "no",
       tlsError: result.rejection?.code === "TLS_FAILED" ? result.rejection : undefined,
@@ -104,5 +107,6 @@ function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string
   const { status, body } = result.response;
   const report = parseNodeReport(body);
   const rejection = status === 401 || status === 403 ? parseServerError(body, status) : null;
-  return { endpoint, report, reason: report === null ? `HTTP ${status}` : "", rejection };
+  const cause = rejection === null ? "rejected" : failureOfError(rejection).cause;
+  return { endpoint, report, cause, reason: report === null ? `HTTP ${status}` : "", rejection };
 }

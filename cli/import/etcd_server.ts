@@ -14,8 +14,7 @@ import {
   WatchResponse,
   writeMessage,
 } from "../../src/protocols/etcd/mod.ts";
-import { GrpcClient, type GrpcClientOptions, GrpcError } from "./grpc_client.ts";
-import { grpcCodes } from "../../src/net/http2/mod.ts";
+import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../src/net/http2/mod.ts";
 import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";

@@ -2,7 +2,8 @@
 import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
 import { type Alarm, stopsNode } from "../lib/alarms.ts";
 import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "./cluster_health.ts";
-import type { EndpointFailure } from "./endpoints.ts";
+import type { Attempt } from "../lib/errors.ts";
+import { attemptOf, type EndpointFailure } from "./endpoints.ts";
 
 export { leaderOf } from "./cluster_health.ts";
 
@@ -13,9 +14,9 @@ export interface Survey {
   readonly silent: readonly (EndpointFailure & { readonly endpoint: string })[];
 }
 
-/** One line for each endpoint without a report, in the format of error messages. */
-export function silentLines(silent: Survey["silent"]): readonly string[] {
-  return silent.map(({ endpoint, reason }) => `${endpoint}: ${reason}`);
+/** The endpoints without a report, as facts of an error. */
+export function attemptsOf(silent: Survey["silent"]): readonly Attempt[] {
+  return silent.map((failure) => attemptOf(failure.endpoint, failure));
 }
 
 /** One line with the role of each node that responded. */

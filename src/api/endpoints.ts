@@ -1,5 +1,5 @@
 /** Parses service endpoints: `host:port`, with brackets around an IPv6 address. Does not resolve names. */
-import type { ProaError } from "../lib/errors.ts";
+import type { Attempt, AttemptCause, ProaError } from "../lib/errors.ts";
 
 /** The endpoints of a local cluster on the default ports. */
 export const defaultEndpoints: readonly string[] = ["127.0.0.1:5001", "127.0.0.1:5002", "127.0.0.1:5003"];
@@ -93,15 +93,30 @@ function invalid(reason: string | null): EndpointParseResult {
 
 /** Why an endpoint did not serve a request. */
 export interface EndpointFailure {
+  /** Default: `connection_failed`. */
+  readonly cause?: AttemptCause | undefined;
   readonly reason: string;
   /** The connection was refused, or the host is unknown. */
   readonly isDown?: boolean;
+  /** The endpoint has not responded in the current search. */
   readonly isTimeout?: boolean | undefined;
-  readonly isLeaderless?: boolean;
   /** The error that explains the failure, if the node or its certificate gave one. */
   readonly rejection?: ProaError | undefined;
   /** A retry would fail in the same way. */
   readonly isPermanent?: boolean;
   /** The node that rejected the client knows a leader, and so the current users. */
   readonly knowsLeader?: boolean;
+}
+
+/** The failure of an endpoint that responded with `error`. */
+export function failureOfError(error: ProaError): EndpointFailure {
+  const { code, exit, reason, message } = error;
+  if (code === "TLS_FAILED" || reason === "certificate_refused" || reason === "certificate_revoked")
+    return { cause: "certificate", reason: message };
+  return { cause: exit === 8 || reason === "token_unconfirmed" ? "denied" : "rejected", reason: message };
+}
+
+/** The failure as a fact of an error. */
+export function attemptOf(endpoint: string, { cause = "connection_failed", reason }: EndpointFailure): Attempt {
+  return { endpoint, cause, message: reason };
 }

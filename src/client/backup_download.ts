@@ -7,7 +7,7 @@ import { requestOf } from "../api/build_request.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
 import type { HttpClient } from "./http/client.ts";
-import { classifyFetchFailure } from "./http/fetch_failure.ts";
+import { classifyFetchFailure } from "../runtime/fetch_failure.ts";
 
 export interface Transfer {
   /** The sender, for error messages. */

@@ -1,5 +1,5 @@
 /** The errors that the client library creates itself, and the server errors that it retries. */
-import { ProaError, type ErrorCode } from "../lib/errors.ts";
+import { type Attempt, type ErrorCode, type ErrorDetail, proa, ProaError } from "../lib/errors.ts";
 import type { Operation } from "./operation.ts";
 import type { Discovery } from "./discovery.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
@@ -18,41 +18,49 @@ export const transientCodes: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /** The failure of an endpoint that serves plain HTTP but no WebSocket. */
-export const upgradeFailed: EndpointFailure = { reason: "HTTP works, but the WebSocket upgrade failed" };
-export const leaderUnknown: EndpointFailure = { reason: "it knows no leader", isLeaderless: true };
+export const upgradeFailed: EndpointFailure = {
+  cause: "no_websocket",
+  reason: "HTTP works, but the WebSocket upgrade failed",
+};
+export const leaderUnknown: EndpointFailure = { cause: "no_leader", reason: "it knows no leader" };
 
-const statusHint = "see which nodes serve: proa cluster status";
+const statusHint = ["see which nodes serve: ", proa`cluster status`];
 
-export function unreachable(operationName: string, tried: string): ProaError {
-  return new ProaError("UNREACHABLE", `Cannot ${operationName}: no node responds`, {
-    hint: statusHint,
-    tried: [tried],
-  });
+/** The error of a client that has been connected to the cluster. */
+export function unreachable(action: string, attempts: readonly Attempt[]): ProaError {
+  return new ProaError("UNREACHABLE", { action, problem: "no node responds" }, { hint: statusHint, attempts });
 }
 
-export function noAvailableNodeError(operationName: string, discovery: Discovery): ProaError {
-  const { failures, tried, rejection } = discovery;
+/** The error of a command that has reached no endpoint at all. */
+export function noEndpointError(action: string, attempts: readonly Attempt[]): ProaError {
+  const hint = "start a cluster with proa demo, or specify its client ports with --endpoints host:port,…";
+  return new ProaError(
+    "UNREACHABLE",
+    { action, problem: "no endpoint responds" },
+    { reason: "no_endpoint", hint, attempts },
+  );
+}
+
+export function noAvailableNodeError(action: string, discovery: Discovery): ProaError {
+  const { attempts, rejection } = discovery;
   if (rejection !== null && discovery.noneIsWorking) return rejection;
-  if ([...failures.values()].includes(upgradeFailed)) {
+  if (attempts.some(({ cause }) => cause === "no_websocket")) {
     const hint = "a reverse proxy must forward the Upgrade and Connection headers: see docs/guides/contexts.md";
-    return new ProaError("UNREACHABLE", `Cannot ${operationName}: no WebSocket connection`, { hint, tried });
+    return new ProaError("UNREACHABLE", `Cannot ${action}: no WebSocket connection`, { hint, attempts });
   }
-  const [code, reason] = [...failures.values()].includes(leaderUnknown)
-    ? (["NO_LEADER", "no node knows a leader"] as const)
-    : (["UNREACHABLE", "no node responds"] as const);
-  return new ProaError(code, `Cannot ${operationName}: ${reason}`, { hint: statusHint, tried });
+  if (!attempts.some(({ cause }) => cause === "no_leader")) return unreachable(action, attempts);
+  return new ProaError("NO_LEADER", `Cannot ${action}: no node knows a leader`, { hint: statusHint, attempts });
 }
 
-export function unknownOutcome(operationName: string, tried: readonly string[], cause?: unknown): ProaError {
+export function unknownOutcome(operationName: string, detail: ErrorDetail): ProaError {
   const text = `The outcome is unknown: ${operationName} was sent, and no response arrived`;
-  const detail = { hint: "read before you write again", tried, ...(cause === undefined ? {} : { cause }) };
-  return new ProaError("OUTCOME_UNKNOWN", text, detail);
+  return new ProaError("OUTCOME_UNKNOWN", text, { hint: "read before you write again", ...detail });
 }
 
 /** The node executed the operation, but its response cannot be decoded. */
-export function corruptResponseError({ kind, operationName }: Operation<unknown>, tried: string): ProaError {
+export function corruptResponseError({ kind, operationName }: Operation<unknown>, attempt: Attempt): ProaError {
   const applied = kind === "write" ? "unknown" : "no";
-  return new ProaError("INTERNAL", `Cannot read the response to ${operationName}`, { applied, tried: [tried] });
+  return new ProaError("INTERNAL", `Cannot read the response to ${operationName}`, { applied, attempts: [attempt] });
 }
 
 /** The error for a watch that starts at a revision that the store has not reached. */

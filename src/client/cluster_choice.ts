@@ -5,7 +5,7 @@ import type { EndpointFailure } from "../api/endpoints.ts";
 /** Identifies the cluster in every HTTP response. Nodes up to 0.2.0 omit it. */
 export const clusterHeader = "x-proa-cluster";
 
-export const otherCluster: EndpointFailure = { reason: "it belongs to another cluster" };
+export const otherCluster: EndpointFailure = { cause: "other_cluster", reason: "it belongs to another cluster" };
 
 export class ClusterChoice {
   /** Whether all endpoints have had a chance to respond. */

@@ -3,9 +3,9 @@
  * failure of each endpoint, and the measured latency. The transport decides what one round sends.
  */
 import type { Timers } from "../lib/deadlines.ts";
-import type { ProaError } from "../lib/errors.ts";
+import type { Attempt, ProaError } from "../lib/errors.ts";
 import { backoffMs, pause } from "./retry.ts";
-import type { EndpointFailure } from "../api/endpoints.ts";
+import { attemptOf, type EndpointFailure } from "../api/endpoints.ts";
 
 export interface Search<T> {
   /** The time limit for one endpoint in the first round. It doubles with each round. */
@@ -66,7 +66,7 @@ export class Discovery {
     const others = failures.filter((failure) => !holds(failure));
     const rejections = failures.filter(({ isPermanent }) => isPermanent === true);
     const isOutweighed = others.length < rejections.length || rejections.some(({ knowsLeader }) => knowsLeader);
-    return others.every(({ isLeaderless }) => isLeaderless === true && isOutweighed);
+    return others.every(({ cause }) => cause === "no_leader" && isOutweighed);
   }
 
   /** The error of the last endpoint that gave one. */
@@ -74,8 +74,8 @@ export class Discovery {
     return [...this.failures.values()].findLast(({ rejection }) => rejection !== undefined)?.rejection ?? null;
   }
 
-  /** One line for each failed endpoint, for error messages. */
-  get tried(): readonly string[] {
-    return [...this.failures].map(([endpoint, { reason }]) => `${endpoint}: ${reason}`);
+  /** The last failure of each endpoint. */
+  get attempts(): readonly Attempt[] {
+    return [...this.failures].map(([endpoint, failure]) => attemptOf(endpoint, failure));
   }
 }

@@ -24,6 +24,7 @@ export function invalidCall(message: string): NotAppliedError {
 
 /** Converts `error` to one of the two classes, keeping `cause`. */
 export function outcomeError(error: ProaError): NotAppliedError | UnknownOutcomeError {
-  const { code, message, applied, detail } = error;
+  const { code, action, problem, applied, detail } = error;
+  const message = action === undefined ? problem : { action, problem };
   return applied === "no" ? new NotAppliedError(code, message, detail) : new UnknownOutcomeError(code, message, detail);
 }

@@ -4,7 +4,8 @@
  * (rule C2).
  */
 import type { Timers } from "../lib/deadlines.ts";
-import type { ProaError } from "../lib/errors.ts";
+import { attemptOf, type EndpointFailure, failureOfError } from "../api/endpoints.ts";
+import type { Attempt, ProaError } from "../lib/errors.ts";
 import type { Platform } from "../runtime/platform.ts";
 import { isError } from "../lib/system_errors.ts";
 import { otherHistoryText } from "./history_pin.ts";
@@ -14,7 +15,7 @@ export type RequestKind = "read" | "write" | "identified";
 
 /** How one attempt failed. */
 export type Failure =
-  | { readonly kind: "notSent" | "lost"; readonly reason: string }
+  | ({ readonly kind: "notSent" | "lost" } & EndpointFailure)
   /** `isTransient`: the request was not applied, and may succeed later or on another node. */
   | { readonly kind: "refused"; readonly error: ProaError; readonly isTransient: boolean };
 
@@ -29,8 +30,8 @@ const lostAttemptsMax = 8;
 /** The failed attempts of one request. */
 export class Attempts {
   count = 0;
-  /** One line for each attempt that may have been applied. */
-  readonly lost: string[] = [];
+  /** The attempts that may have been applied. */
+  readonly lost: Attempt[] = [];
   private history: string | null = null;
 
   /** Whether an earlier attempt may have been applied. Only a result under the same id settles that. */
@@ -39,9 +40,9 @@ export class Attempts {
   }
 
   /** Call it before each attempt. A write that one cluster may have applied is not repeated in its successor. */
-  mayContinueIn(history: string): boolean {
+  mayContinueIn(endpoint: string, history: string): boolean {
     if (!this.isUncertain || this.history === null) this.history = history;
-    if (history !== this.history) this.addLoss(otherHistoryText);
+    if (history !== this.history) this.addLoss(endpoint, { cause: "other_cluster", reason: otherHistoryText });
     return history === this.history;
   }
 
@@ -52,16 +53,16 @@ export class Attempts {
       const isLost = kind === "identified" && failure.error.code === "OUTCOME_UNKNOWN";
       if (!isLost && failure.isTransient) return "retry";
       if (!isLost && !this.isUncertain) return "fail";
-      this.addLoss(`${endpoint}: ${failure.error.message}`);
+      this.addLoss(endpoint, failureOfError(failure.error));
       return isLost ? "retry" : "unknown"; // rejecting this attempt says nothing about earlier ones
     }
     if (failure.kind === "notSent" || kind === "read") return "retry";
-    this.addLoss(`${endpoint}: ${failure.reason}`);
+    this.addLoss(endpoint, failure);
     return kind === "identified" ? "retry" : "unknown";
   }
 
-  private addLoss(line: string): void {
-    this.lost[Math.min(this.lost.length, lostAttemptsMax - 1)] = line;
+  private addLoss(endpoint: string, failure: EndpointFailure): void {
+    this.lost[Math.min(this.lost.length, lostAttemptsMax - 1)] = attemptOf(endpoint, failure);
   }
 }
 

@@ -94,14 +94,17 @@ export const errorReasons = [
   "address_taken",
   "auth_disabled",
   "backups_encrypted",
+  "certificate_refused",
   "certificate_revoked",
   "duplicate_key",
   "future_time",
   "member_data_lost",
   "no_endpoint",
   "open_peer_port",
+  "peer_certificate_refused",
   "times_unsupported",
   "tls_required",
+  "token_unconfirmed",
   "unknown_route",
   "unreadable_file",
   "other_history",
@@ -191,11 +194,20 @@ export interface ErrorDetail {
   readonly cause?: unknown;
 }
 
+/** The two parts of the message "Cannot <action>: <problem>", for callers that replace one of them. */
+export interface Cannot {
+  readonly action: string;
+  readonly problem: string;
+}
+
 /** An error with a code, for the user. `message` says what failed and why, without a full stop. */
 export class ProaError extends Error {
   override readonly name: string = "ProaError";
   readonly code: ErrorCode;
   readonly exit: number;
+  /** The parts of the message, if it was given in parts. Otherwise the whole message is the problem. */
+  readonly action: string | undefined;
+  readonly problem: string;
   readonly reason: ErrorReason | undefined;
   readonly subject: number | string | undefined;
   /** The text of {@link hintParts}. */
@@ -209,8 +221,14 @@ export class ProaError extends Error {
   readonly requestId: string | undefined;
   readonly passing: boolean;
 
-  constructor(code: ErrorCode, message: string, detail: ErrorDetail = {}) {
-    super(message, detail.cause === undefined ? undefined : { cause: detail.cause });
+  constructor(code: ErrorCode, message: string | Cannot, detail: ErrorDetail = {}) {
+    const { action, problem } = typeof message === "string" ? { action: undefined, problem: message } : message;
+    super(
+      action === undefined ? problem : `Cannot ${action}: ${problem}`,
+      detail.cause === undefined ? undefined : { cause: detail.cause },
+    );
+    this.action = action;
+    this.problem = problem;
     this.code = code;
     this.exit = detail.final === true && exitOfCode[code] === 3 ? 2 : exitOfCode[code];
     this.reason = detail.reason;
@@ -235,8 +253,9 @@ export class ProaError extends Error {
   }
 
   /** A copy with other details, or with another code or message. An error that wraps another keeps its facts this way. */
-  with(changes: ErrorDetail & { readonly code?: ErrorCode; readonly message?: string }): ProaError {
-    const { code = this.code, message = this.message } = changes;
+  with(changes: ErrorDetail & { readonly code?: ErrorCode; readonly message?: string | Cannot }): ProaError {
+    const { action, problem } = this;
+    const { code = this.code, message = action === undefined ? problem : { action, problem } } = changes;
     const tried = changes.attempts === undefined ? this.tried : undefined;
     const final = code === this.code && this.exit === 2;
     return new ProaError(code, message, { ...this.detail, tried, final, cause: this, ...changes });
@@ -285,7 +304,7 @@ export function attemptText({ endpoint, message }: Attempt): string {
 
 /** The error for an invalid request: "Cannot <action>: <reason>". */
 export function invalidRequest(action: string, reason: string, hint?: Hint): ProaError {
-  return new ProaError("INVALID_REQUEST", `Cannot ${action}: ${reason}`, { hint });
+  return new ProaError("INVALID_REQUEST", { action, problem: reason }, { hint });
 }
 
 /** Binds {@link invalidRequest} to one action. `hint` shows a valid request. */

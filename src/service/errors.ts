@@ -1,5 +1,5 @@
 /** Turns the outcomes of a node into the errors that clients receive. */
-import { ProaError } from "../lib/errors.ts";
+import { type AttemptCause, type ErrorDetail, proa, ProaError } from "../lib/errors.ts";
 import type { NodeService, Rejection, RejectionReason, TransferOutcome } from "../store/groups/mod.ts";
 import type { NodeId } from "../raft/mod.ts";
 import type { WaitOutcome } from "./access/freshness.ts";
@@ -59,8 +59,20 @@ export function otherEndpoints(node: NodeAddresses): readonly string[] {
 /** Why a held request could not be routed. */
 export type HeldReason =
   | { readonly kind: "refused"; readonly reason: RejectionReason }
-  /** `detail` the connection to the leader failed. */
-  | { readonly kind: "unreachable"; readonly leader: NodeId; readonly detail: string };
+  /** `detail` says how the connection to the leader failed. */
+  | {
+      readonly kind: "unreachable";
+      readonly leader: NodeId;
+      readonly detail: string;
+      readonly cause?: AttemptCause | undefined;
+    };
+
+/** The facts of an error for a request that this node could not pass on. */
+export function forwardingDetail(cause: AttemptCause | undefined): ErrorDetail {
+  if (cause !== "certificate") return { hint: proa`cluster status` };
+  const hint = ["this is not an outage: check the certificates of the nodes with ", proa`doctor`];
+  return { reason: "peer_certificate_refused", hint };
+}
 
 /** The error for a request that timed out while it waited for a leader. */
 export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number): ProaError {
@@ -68,7 +80,7 @@ export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number
   const hint = "proa cluster status";
   if (held.kind === "unreachable") {
     const reason = `the leader, node ${held.leader}, could not be reached within ${timeoutMs} ms (${held.detail})`;
-    return new ProaError("NO_LEADER", `${action}: ${reason}`, { hint });
+    return new ProaError("NO_LEADER", `${action}: ${reason}`, forwardingDetail(held.cause));
   }
   if (held.reason === "overloaded") {
     return new ProaError("OVERLOADED", `${action}: the cluster was overloaded for ${timeoutMs} ms`, {

@@ -81,9 +81,13 @@ test("a peer port is detected by probing the corresponding client port", async (
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
   const failure = (asked: number, code: ErrorCode = "UNREACHABLE", reason = "no endpoint responds"): ProaError =>
-    new ProaError(code, `Cannot get a: ${reason}`, {
-      tried: [`127.0.0.1:${asked}: connection lost`],
-    });
+    new ProaError(
+      code,
+      { action: "get a", problem: reason },
+      {
+        attempts: [{ endpoint: `127.0.0.1:${asked}`, cause: "connection_lost", message: "connection lost" }],
+      },
+    );
   const explained = await withPortDiagnosis(failure(port - 1000));
   expect(explained).toMatchObject({
     code: "UNREACHABLE",

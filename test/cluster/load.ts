@@ -1,6 +1,6 @@
 /** Clients that write all the time and remember what they were promised. */
 import { pause } from "../../src/client/retry.ts";
-import { classifyFetchFailure } from "../../src/client/http/fetch_failure.ts";
+import { classifyFetchFailure } from "../../src/runtime/fetch_failure.ts";
 import { systemPlatform } from "../../src/runtime/platform.ts";
 import { until } from "../helpers/until.ts";
 import type { Cluster } from "./cluster.ts";

@@ -110,8 +110,16 @@ test("a request is reported as not sent if connecting times out", async () => {
   await withConnection(
     `127.0.0.1:${address.port}`,
     async (connection) => {
-      expect(await ask(connection)).toEqual({ kind: "notSent", reason: "no connection within 50 ms" });
-      expect(await ask(connection, request(20))).toEqual({ kind: "notSent", reason: "no connection in time" });
+      expect(await ask(connection)).toEqual({
+        kind: "notSent",
+        cause: "timeout",
+        reason: "no connection within 50 ms",
+      });
+      expect(await ask(connection, request(20))).toEqual({
+        kind: "notSent",
+        cause: "timeout",
+        reason: "no connection in time",
+      });
     },
     50,
   );
@@ -126,7 +134,7 @@ test("in-flight requests are lost when the connection closes, and the next reque
     },
     async (server, connection) => {
       const unanswered = ask(connection, request(5000, Uint8Array.of(1)));
-      const lost = { kind: "lost", reason: "the connection was closed: broken" } as const;
+      const lost = { kind: "lost", cause: "connection_lost", reason: "the connection was closed: broken" } as const;
       expect(await ask(connection, request(5000, Uint8Array.of(0)))).toEqual(lost);
       expect(await unanswered).toEqual(lost);
       expect((await ask(connection, request(5000, Uint8Array.of(2)))).kind).toBe("done");
@@ -145,9 +153,10 @@ test("the connection is closed if the node sends nothing before a request times 
       const other = ask(connection, request(60_000, Uint8Array.of(1)));
       expect(await ask(connection, request(50, Uint8Array.of(1)))).toEqual({
         kind: "lost",
+        cause: "timeout",
         reason: "no response in time",
       });
-      expect(await other).toEqual({ kind: "lost", reason: "no response in time" });
+      expect(await other).toEqual({ kind: "lost", cause: "timeout", reason: "no response in time" });
       expect((await ask(connection, request(5000, Uint8Array.of(2)))).kind).toBe("done");
       expect(server.opened).toBe(2);
     },
@@ -179,7 +188,11 @@ test("the connection is closed if the server uses another protocol", () =>
       socket.send(Uint8Array.of(9, 9, 9));
     },
     async (_server, connection) => {
-      expect(await ask(connection)).toEqual({ kind: "lost", reason: "the node sent unknown version 9" });
+      expect(await ask(connection)).toEqual({
+        kind: "lost",
+        cause: "not_proa",
+        reason: "the node sent unknown version 9",
+      });
     },
   ));
 

@@ -121,7 +121,11 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   { from: /^src\/raft_app\/codec\.ts$/, to: /^node:buffer$/, because: "a Buffer arrives as a Buffer" },
   { from: /^src\/lib\/checksum\.ts$/, to: /^node:zlib$/, because: "CRC-32 in native code" },
-  { from: /^src\/(client|service)\//, to: /^src\/runtime\/platform\.ts$/, because: "the default platform" },
+  {
+    from: /^src\/(client|service)\//,
+    to: /^src\/runtime\/(platform|fetch_failure)\.ts$/,
+    because: "the default platform and its errors",
+  },
   { from: /^src\/(storage|demo)\//, to: /^src\/runtime\/runtime\.ts$/, because: "the port's error class is a value" },
   { from: /^src\/driver\//, to: /^src\/wire\/membership_codec\.ts$/, because: "configurations are log entries" },
   {

@@ -1,11 +1,11 @@
 /** Routes the requests of `proa bench` to the leader or evenly to all nodes. Repeats discovery after a failure. */
-import { leaderOf, silentLines } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, leaderOf } from "../../../src/api/cluster_view.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { type Attempt, ProaError } from "../../../src/lib/errors.ts";
 
 /** The timeout of a discovery, and its interval during failures. Milliseconds. */
 const discoveryTimeoutMs = 1000;
@@ -36,9 +36,9 @@ export class Route {
     { spread, space, deadline }: { readonly spread: boolean; readonly space: string | null; readonly deadline: number },
   ): Promise<Route> {
     for (;;) {
-      const { view, tried } = await discover(endpoints, space);
+      const { view, attempts } = await discover(endpoints, space);
       if (view !== null) return new Route(endpoints, spread, space, view);
-      if (performance.now() + discoveryIntervalMs >= deadline) throw noLeaderError(tried);
+      if (performance.now() + discoveryIntervalMs >= deadline) throw noLeaderError(attempts);
       await sleep(discoveryIntervalMs);
     }
   }
@@ -76,25 +76,25 @@ export class Route {
 async function discover(
   endpoints: readonly string[],
   space: string | null,
-): Promise<{ view: Topology | null; tried: readonly string[] }> {
+): Promise<{ view: Topology | null; attempts: readonly Attempt[] }> {
   const deadline = performance.now() + 2 * discoveryTimeoutMs;
   const client = new HttpClient({ endpoints, deadline, space });
   const { reports, silent } = await survey(client, endpoints);
   const leader = leaderOf(reports);
-  const tried = silentLines(silent);
-  if (leader === null) return { view: null, tried };
+  const attempts = attemptsOf(silent);
+  if (leader === null) return { view: null, attempts };
   const service = leader.servers.find(({ id }) => id === leader.node_id)?.service;
-  if (service === undefined) return { view: null, tried };
+  if (service === undefined) return { view: null, attempts };
   const respondingIds = new Set(reports.map(({ node_id }) => node_id));
   const nodes = leader.servers.filter(({ id }) => respondingIds.has(id)).map((server) => server.service);
-  return { view: { nodes, leader: service }, tried };
+  return { view: { nodes, leader: service }, attempts };
 }
 
-function noLeaderError(tried: readonly string[]): ProaError {
+function noLeaderError(attempts: readonly Attempt[]): ProaError {
   return new ProaError("NO_LEADER", "Cannot run proa bench: no leader is reachable", {
     reason: "no_endpoint",
     hint: "start a cluster with proa demo, specify one with --endpoints, or use a temporary one: proa bench --local 3",
-    tried,
+    attempts,
   });
 }
 

@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { clientOf, adminOf } from "../../client/client.ts";
 import { ClusterEvents, type EventServer } from "../../client/cluster_events.ts";
-import { silentLines, type Survey } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { survey } from "../../client/survey.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -87,7 +87,7 @@ async function readAll(cluster: ClusterEvents, context: Context): Promise<void> 
   // Throws the underlying error, such as a missing password.
   await clientOf(context).read({ method: "GET", path: "/v1/events?follow=false&last=1", operationName: "show events" });
   throw new ProaError("UNREACHABLE", "Cannot show events: no node reported any", {
-    tried: silentLines(surveyResult.silent),
+    attempts: attemptsOf(surveyResult.silent),
   });
 }
 

@@ -1,6 +1,6 @@
 /** `proa cluster status`. */
 import { clientOf } from "../../client/client.ts";
-import { clusterView, silentLines } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
 import type { ClusterView, Health, NodeRow, Survey } from "../../../src/api/cluster_view.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -9,6 +9,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
+import { noEndpointError } from "../../../src/client/call_errors.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export interface StatusRequest {
@@ -121,9 +122,5 @@ function humanize(name: string): string {
 }
 
 function unreachableError({ silent }: Survey, check: boolean): ProaError {
-  return new ProaError(check ? "CHECK_FAILED" : "UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
-    reason: "no_endpoint",
-    hint: "start a cluster with proa demo, or specify its client ports with --endpoints host:port,…",
-    tried: silentLines(silent),
-  });
+  return noEndpointError("reach the cluster", attemptsOf(silent)).with(check ? { code: "CHECK_FAILED" } : {});
 }

@@ -1,6 +1,6 @@
 /** Collects the input of the checks from all nodes. Responses that miss the deadline count as unknown. */
 import { clientOf } from "../../client/client.ts";
-import { clusterView, leaderOf, silentLines, type Survey } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, clusterView, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
@@ -9,7 +9,7 @@ import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { noEndpointError } from "../../../src/client/call_errors.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import {
   type AskMachine,
@@ -111,9 +111,7 @@ async function rejectWrongConnection({ silent }: Survey): Promise<void> {
   );
   const rejection = rejections.find((found) => found !== null);
   if (rejection !== undefined) throw rejection;
-  const error = new ProaError("UNREACHABLE", "Cannot reach the cluster: no endpoint responds", {
-    tried: silentLines(silent),
-  });
+  const error = noEndpointError("reach the cluster", attemptsOf(silent));
   const explained = await withPortDiagnosis(error);
   if (explained !== error) throw explained;
 }

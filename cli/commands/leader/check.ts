@@ -11,6 +11,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { knownLeader } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
+import { attemptOf } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
@@ -25,10 +26,12 @@ export async function checkLeader(node: number | undefined, context: Context): P
   const isOtherLeader =
     leader !== null && leader !== node && !matching.some(({ report }) => report?.node_id === leader);
   if (matching.length === 0 && (node === undefined || !isOtherLeader)) {
-    const reason = node === undefined ? "no local node responds" : "it does not respond";
-    throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${reason}`, {
+    const problem = node === undefined ? "no local node responds" : "it does not respond";
+    throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${problem}`, {
       hint: "start it, or specify its client port with --endpoints, or its id with --node",
-      tried: replies.flatMap(({ endpoint, report, reason }) => (report === null ? [`${endpoint}: ${reason}`] : [])),
+      attempts: replies.flatMap(({ endpoint, report, cause, reason }) =>
+        report === null ? [attemptOf(endpoint, { cause, reason })] : [],
+      ),
     });
   }
   for (const { endpoint, report } of matching) {

@@ -2,11 +2,12 @@
 import { clientOf, adminOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { knownLeader, roleLines, silentLines, type KnownLeader, type Survey } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, knownLeader, roleLines, type KnownLeader, type Survey } from "../../../src/api/cluster_view.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { noEndpointError } from "../../../src/client/call_errors.ts";
+import { attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 
 export interface ShowRequest {
@@ -28,18 +29,13 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     context.output.result(found, () => `leader ${found.leader}   term ${found.term}   ${found.service ?? "–"}\n`);
     return;
   }
-  throw new ProaError(
-    reports.length === 0 ? "UNREACHABLE" : "NO_LEADER",
-    `Cannot show the leader: ${reports.length === 0 ? "no endpoint responds" : "no node knows one"}`,
-    {
-      reason: reports.length === 0 ? "no_endpoint" : undefined,
-      hint:
-        reports.length === 0
-          ? "start a cluster with proa demo, or specify its client ports with --endpoints"
-          : "wait for it: proa wait leader",
-      tried: [...silentLines(silent), ...roleLines(reports)],
-    },
-  );
+  const attempts = attemptsOf(silent);
+  if (reports.length === 0) throw noEndpointError("show the leader", attempts);
+  throw new ProaError("NO_LEADER", "Cannot show the leader: no node knows one", {
+    hint: ["wait for it: ", proa`wait leader`],
+    attempts,
+    tried: [...attempts.map(attemptText), ...roleLines(reports)],
+  });
 }
 
 export async function transfer(request: { readonly to: MemberReference | undefined }, context: Context): Promise<void> {

@@ -3,8 +3,10 @@ import { ClusterChoice, clusterHeader, otherCluster } from "../../../src/client/
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
 import type { Security } from "../../../src/client/security.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { silentLines } from "../../../src/api/cluster_view.ts";
+import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
+import { attemptsOf } from "../../../src/api/cluster_view.ts";
+import { attemptOf } from "../../../src/api/endpoints.ts";
+import { unreachable } from "../../../src/client/call_errors.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import { Members } from "./members.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
@@ -48,14 +50,9 @@ export class Forwarder {
     const { reports, silent } = await survey(new HttpClient({ ...connection, deadline, clusters }), endpoints);
     const [first] = reports;
     if (first === undefined) {
-      const rejections = await Promise.all(endpoints.map((at) => connection.security.explain(at, probeTimeoutMs)));
-      throw (
-        rejections.find((rejection) => rejection !== null) ??
-        new ProaError("UNREACHABLE", "Cannot open the dashboard: no node responds", {
-          hint: "diagnose the connection with: proa doctor",
-          tried: silentLines(silent),
-        })
-      );
+      const hint = ["diagnose the connection with: ", proa`doctor`];
+      const rejection = silent.find((failure) => failure.rejection !== undefined)?.rejection;
+      throw rejection ?? unreachable("open the dashboard", attemptsOf(silent)).with({ hint });
     }
     const members = new Members(first.cluster_id, endpoints, (some) =>
       queryAll(new HttpClient({ ...connection, deadline: systemPlatform.clock.now() + surveyTimeoutMs }), some),
@@ -73,22 +70,20 @@ export class Forwarder {
     }
     if (members.endpointsOf(null).length === 0) await members.refresh();
     const isWrite = request.method !== "GET";
-    const tried: string[] = [];
-    let hasMetOtherCluster = false;
+    const attempts: Attempt[] = [];
     for (const endpoint of members.endpointsOf(id)) {
       // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
       const probe = isWrite ? await this.ask(endpoint, { method: "GET", path: "/livez" }, probeTimeoutMs) : null;
       const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
       if (result.kind === "answered") return result.response;
       members.markFailed(endpoint);
-      hasMetOtherCluster ||= result.reason === otherCluster.reason;
       if (isWrite && result !== probe && result.sent !== "no")
         throw new ProaError("OUTCOME_UNKNOWN", "The outcome is unknown: the request was sent, and no response arrived");
-      tried.push(`${endpoint}: ${result.rejection?.message ?? result.reason}`);
+      attempts.push(attemptOf(endpoint, { ...result, reason: result.rejection?.message ?? result.reason }));
     }
-    if (hasMetOtherCluster) await members.refresh();
+    if (attempts.some(({ cause }) => cause === "other_cluster")) await members.refresh();
     if (members.isReplaced) throw this.replacedError();
-    throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { tried });
+    throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { attempts });
   }
 
   /** The session is for one cluster, so that no change that was prepared in the page reaches other data. */
@@ -105,6 +100,6 @@ export class Forwarder {
     const result = await exchange(endpoint, request, limits, this.connection);
     const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
     if (cluster === null || cluster === this.members.clusterId) return result;
-    return { kind: "failed", sent: "maybe", reason: otherCluster.reason };
+    return { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason };
   }
 }

@@ -1,12 +1,13 @@
 /** The subcommands of `proa wait`, which poll the cluster. */
 import { clientOf, adminOf } from "../../client/client.ts";
-import { hasQuorumSupport, leaderOf, roleLines, silentLines } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, hasQuorumSupport, leaderOf, roleLines } from "../../../src/api/cluster_view.ts";
+import { attemptOf } from "../../../src/api/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { surveyAll } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
 
 export async function waitForLeader(context: Context): Promise<void> {
@@ -16,7 +17,7 @@ export async function waitForLeader(context: Context): Promise<void> {
     const leader = leaderOf(reports);
     if (leader !== null && hasQuorumSupport(leader, reports))
       return { done: { leader: leader.node_id, term: leader.term } };
-    return { seen: [...roleLines(reports), ...silentLines(silent)] };
+    return { seen: roleLines(reports), attempts: attemptsOf(silent) };
   });
   context.output.confirmation(found, `leader ${found.leader}, term ${found.term}`);
 }
@@ -25,13 +26,15 @@ export async function waitUntilReady(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a node that is ready", async () => {
     const results = await client.queryEach(endpointsOf(context), { method: "GET", path: "/readyz" }, readyTimeoutMs);
-    const replies = results.map(({ endpoint, ...result }) => {
-      if (result.kind === "failed") return { endpoint, ready: false, reason: result.reason };
-      return { endpoint, ready: result.response.status === 200, reason: reasonsOf(result.response.body) };
-    });
-    const ready = replies.find((reply) => reply.ready);
+    const ready = results.find((result) => result.kind === "answered" && result.response.status === 200);
     if (ready !== undefined) return { done: { ready: true, endpoint: ready.endpoint } };
-    return { seen: replies.map(({ endpoint, reason }) => `${endpoint}: ${reason}`) };
+    const attempts = results.map(({ endpoint, ...result }) =>
+      attemptOf(
+        endpoint,
+        result.kind === "failed" ? result : { cause: "rejected", reason: reasonsOf(result.response.body) },
+      ),
+    );
+    return { seen: [], attempts };
   });
   context.output.confirmation(found, `ready ${found.endpoint}`);
 }
@@ -46,7 +49,7 @@ export async function waitForMembers(wanted: readonly MemberReference[], context
         if (error instanceof ProaError && error.exit !== 8) return error;
         throw error;
       });
-    if (ids instanceof ProaError) return { seen: [ids.message] };
+    if (ids instanceof ProaError) return { seen: [ids.message], attempts: ids.attempts };
     const { reports, silent } = await surveyAll(client, endpointsOf(context));
     const leader = leaderOf(reports);
     const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };
@@ -55,7 +58,7 @@ export async function waitForMembers(wanted: readonly MemberReference[], context
       leader === null
         ? []
         : [`node ${leader.node_id} leads ${voters.join(",")}, leaving ${outgoing.join(",") || "none"}`];
-    return { seen: [...seen, ...silentLines(silent)] };
+    return { seen, attempts: attemptsOf(silent) };
   });
   context.output.confirmation(found, `voters ${found.voters.join(",")}`);
 }
@@ -68,20 +71,27 @@ const pollIntervalMs = { first: 20, longest: 250 };
 /** The minimum remaining time for another poll, in milliseconds. With less, the nodes could not respond. */
 const remainingMsMin = 40;
 
-type PollResult<T> = { readonly done: T } | { readonly seen: readonly string[] };
+/** The state of the nodes that responded, and the failures of the other endpoints. */
+interface Observation {
+  readonly seen: readonly string[];
+  readonly attempts: readonly Attempt[];
+}
+
+type PollResult<T> = { readonly done: T } | Observation;
 
 /** Polls until the condition holds. Throws WAIT_TIMEOUT at the deadline, with the last observed state. */
 async function poll<T>(context: Context, awaited: string, check: () => Promise<PollResult<T>>): Promise<T> {
-  let seen: readonly string[] = [];
+  let last: Observation | undefined;
   for (let pause = pollIntervalMs.first; ; pause = Math.min(2 * pause, pollIntervalMs.longest)) {
     const result = await check();
     if ("done" in result) return result.done;
     const remainingMs = context.deadline - performance.now();
-    if (remainingMs > 0 || seen.length === 0) ({ seen } = result); // ignore a poll that the deadline cut short
+    if (remainingMs > 0 || last === undefined) last = result; // ignore a poll that the deadline cut short
     if (remainingMs < remainingMsMin) {
       throw new ProaError("WAIT_TIMEOUT", `Timed out waiting for ${awaited}`, {
-        hint: "see proa cluster status, or wait longer with --timeout 1m",
-        tried: seen,
+        hint: ["see ", proa`cluster status`, ", or wait longer with --timeout 1m"],
+        attempts: last.attempts,
+        tried: [...last.seen, ...last.attempts.map(attemptText)],
       });
     }
     await sleep(Math.min(pause, remainingMs / 2));

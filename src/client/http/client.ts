@@ -2,7 +2,9 @@
  * The HTTP client of one-shot commands, built on discovery.ts and retry.ts. Each round tries the configured endpoints in
  * order. A write goes only to a node that reports that it is ready.
  */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
+import { withWaitedTime } from "../../lib/released_texts.ts";
+import { noEndpointError, unknownOutcome } from "../call_errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import { Discovery } from "../discovery.ts";
 import { Attempts, attemptTimeoutMs, type Failure, nodeTimeoutMsMax, type RequestKind, pause } from "../retry.ts";
@@ -16,9 +18,9 @@ import type { RouteInput, ResponseBody } from "../../api/types.ts";
 import { requestOf } from "../../api/build_request.ts";
 import { jsonBody } from "./response_fields.ts";
 import { type Platform, systemPlatform, randomHex } from "../../runtime/platform.ts";
-import type { EndpointFailure } from "../../api/endpoints.ts";
+import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 
-const noTimeLeft: EndpointFailure = { reason: "no time left to send the request" };
+const noTimeLeft: EndpointFailure = { cause: "timeout", reason: "no time left to send the request" };
 
 export interface HttpClientOptions {
   /** At least one `host:port`. Endpoints are tried in this order. */
@@ -150,7 +152,7 @@ export class HttpClient {
         results = await Promise.all(
           endpoints.map(async (endpoint) => ({ ...(await this.ask(endpoint, request, limitMs)), endpoint })),
         );
-        const isSlow = results.some((result) => result.kind === "failed" && result.isTimeout === true);
+        const isSlow = results.some((result) => result.kind === "failed" && result.cause === "timeout");
         const hasResponse = this.network.travelMs > 0 || results.some(({ kind }) => kind === "answered");
         return isSlow && !hasResponse ? null : results;
       },
@@ -190,23 +192,15 @@ export class HttpClient {
   }
 
   /** The error if no endpoint accepted the request in time: the last rejection, a timeout, or UNREACHABLE. */
-  private finalError({ operationName }: ClientRequest, { failures, tried, rejection }: Discovery): ProaError {
+  private finalError({ operationName }: ClientRequest, { failures, attempts, rejection }: Discovery): ProaError {
     if (rejection) {
       const final = [...failures.values()].every((failure) => failure.rejection?.code === "REMOVED"); // permanent
-      return rejection.with({ applied: "no", tried, final });
+      return rejection.with({ applied: "no", attempts, final });
     }
     const areAllDown = failures.size > 0 && [...failures.values()].every(({ isDown }) => isDown);
-    if (this.remainingMs() === 0 && !areAllDown) {
-      return new ProaError("READ_TIMEOUT", `Cannot ${operationName}: timed out`, {
-        hint: "allow more time, such as --timeout 1m, or look for a slow node: proa cluster status",
-        tried,
-      });
-    }
-    return new ProaError("UNREACHABLE", `Cannot ${operationName}: no endpoint responds`, {
-      reason: "no_endpoint",
-      hint: "start a cluster with proa demo, or specify its client ports with --endpoints host:port,…",
-      tried,
-    });
+    if (this.remainingMs() > 0 || areAllDown) return noEndpointError(operationName, attempts);
+    const hint = ["allow more time, such as --timeout 1m, or look for a slow node: ", proa`cluster status`];
+    return new ProaError("READ_TIMEOUT", { action: operationName, problem: "timed out" }, { hint, attempts });
   }
 
   remainingMs(): number {
@@ -231,7 +225,7 @@ export class HttpClient {
       remainingMs: (rounds) => (rounds > 1 && discovery.allFailedPermanently ? 0 : this.remainingMs()),
     });
     if (response !== null) return response;
-    throw state.attempts.isUncertain ? unknownOutcome(state) : this.finalError(request, discovery);
+    throw state.attempts.isUncertain ? uncertainError(state) : this.finalError(request, discovery);
   }
 
   /** Before the first request, asks all endpoints for their cluster. An endpoint that hangs delays this only briefly. */
@@ -306,7 +300,8 @@ export class HttpClient {
     const { rejectionMs } = state;
     if (this.remainingMs() < (rejectionMs === null ? sendMsMin : retryMsMin + 2 * rejectionMs)) return noTimeLeft;
     const cluster = response.headers.get(clusterHeader);
-    if (cluster !== null && !state.attempts.mayContinueIn(cluster)) throw unknownOutcome({ ...state, id: null });
+    if (cluster !== null && !state.attempts.mayContinueIn(endpoint, cluster))
+      throw uncertainError({ ...state, id: null });
     if (state.kind === "identified") state.id ??= newRequestId(response, this.platform);
     return null;
   }
@@ -327,7 +322,7 @@ export class HttpClient {
     const graceMs = kind === "identified" && state.rejectionMs !== null ? probeAttemptMs : 0;
     const result = await this.ask(endpoint, withTimeout(withId(state), timeoutMs), timeoutMs + graceMs);
     if (result.kind === "failed") {
-      requireRetry(state, endpoint, { kind: result.sent === "no" ? "notSent" : "lost", reason: result.reason });
+      requireRetry(state, endpoint, { ...result, kind: result.sent === "no" ? "notSent" : "lost" });
       return endpointFailureOf(result);
     }
     const foreign = kind === "read" ? this.foreignFailure(endpoint) : null;
@@ -346,9 +341,7 @@ export class HttpClient {
     if (isTransient) state.rejectionMs = Math.max(state.rejectionMs ?? 0, tookMs);
     // The node reports how long it held this attempt, but the caller has waited since the first one.
     const waitedMs = Math.round(this.platform.clock.now() - state.startedAt);
-    return rejectionFailure(
-      error.with({ message: error.message.replace(/(?<= within )\d+(?= ms)/, String(waitedMs)) }),
-    );
+    return rejectionFailure(error.with({ message: withWaitedTime(error.message, waitedMs) }));
   }
 }
 
@@ -356,7 +349,7 @@ export class HttpClient {
 function requireRetry(state: RequestState, endpoint: string, failure: Failure): void {
   const verdict = state.attempts.after(state.kind, endpoint, failure);
   if (verdict === "retry") return;
-  throw verdict === "fail" && failure.kind === "refused" ? failure.error : unknownOutcome(state);
+  throw verdict === "fail" && failure.kind === "refused" ? failure.error : uncertainError(state);
 }
 
 /** The `once` option of a write with this request id. */
@@ -388,14 +381,14 @@ function errorOf(response: HttpResponse): ProaError | null {
     "INTERNAL",
     `Cannot read the response of ${response.endpoint}: HTTP ${response.status} without an error`,
     {
-      hint: "compare proa version with the version that proa cluster status --json shows",
+      hint: ["compare proa version with the version that ", proa`cluster status --json`, " shows"],
       applied: "unknown",
     },
   );
 }
 
 function rejectionFailure(rejection: ProaError): EndpointFailure {
-  return { reason: rejection.message, rejection, isPermanent: rejection.code === "REMOVED" };
+  return { ...failureOfError(rejection), rejection, isPermanent: rejection.code === "REMOVED" };
 }
 
 function notReady({ operationName }: ClientRequest, response: HttpResponse): ProaError {
@@ -404,19 +397,13 @@ function notReady({ operationName }: ClientRequest, response: HttpResponse): Pro
   const reason = (Array.isArray(reasons) ? reasons.map(String).join(", ") : "") || "the node is not ready";
   const message = `Cannot ${operationName}: ${reason}`;
   if (Array.isArray(elsewhere)) return new ProaError("REMOVED", message, { hint: `ask ${elsewhere.join(",")}` });
-  return new ProaError("NO_LEADER", message, { hint: "see which nodes are missing: proa cluster status" });
+  return new ProaError("NO_LEADER", message, { hint: ["see which nodes are missing: ", proa`cluster status`] });
 }
 
-function unknownOutcome({ request: { operationName }, attempts: { lost: tried }, id }: RequestState): ProaError {
-  const message = `The outcome is unknown: ${operationName} was sent, and no response arrived`;
-  if (id === null)
-    return new ProaError("OUTCOME_UNKNOWN", message, {
-      hint: "check the outcome before you retry: proa kv get, proa cluster status",
-      tried,
-    });
-  return new ProaError("OUTCOME_UNKNOWN", message, {
-    hint: `repeat it with --request-id ${id}: then it takes effect at most once`,
-    tried,
-    requestId: id,
-  });
+function uncertainError({ request, attempts, id }: RequestState): ProaError {
+  const hint =
+    id === null
+      ? ["check the outcome before you retry: ", proa`kv get`, ", ", proa`cluster status`]
+      : `repeat it with --request-id ${id}: then it takes effect at most once`;
+  return unknownOutcome(request.operationName, { hint, attempts: attempts.lost, requestId: id ?? undefined });
 }

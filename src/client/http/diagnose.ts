@@ -4,7 +4,7 @@ import { upgradeFailed } from "../call_errors.ts";
 import { exchange, endpointFailureOf, type Sender } from "./exchange.ts";
 import { withSpacesUpgradeError, pathInSpace } from "../../api/space_path.ts";
 import { parseServerError } from "./server_error.ts";
-import type { EndpointFailure } from "../../api/endpoints.ts";
+import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 
 /** The client's TLS settings, credentials and space. */
 interface DiagnoseOptions extends Sender {
@@ -22,12 +22,12 @@ export async function diagnose(
   const path = pathInSpace("/api/status", space);
   const result = await exchange(endpoint, { method: "GET", path }, limits, sender).catch((error: unknown) => {
     if (!(error instanceof ProaError)) throw error;
-    return { kind: "failed", sent: "no", reason: error.message, rejection: error } as const; // unreadable certificate files
+    return { kind: "failed", sent: "no", cause: "certificate", reason: error.message, rejection: error } as const; // unreadable certificate files
   });
   if (result.kind === "failed") return endpointFailureOf(result);
   const { status, headers, body } = result.response;
   const error = [401, 403, 404].includes(status) ? parseServerError(body, status) : null;
-  if (error === null) return status === 200 ? upgradeFailed : { reason: `HTTP ${status}` };
+  if (error === null) return status === 200 ? upgradeFailed : { cause: "rejected", reason: `HTTP ${status}` };
   const rejection = withSpacesUpgradeError(error, { endpoint, path });
-  return { reason: error.message, rejection, isPermanent: true, knowsLeader: Boolean(headers.get("x-proa-leader")) };
+  return { ...failureOfError(error), rejection, isPermanent: true, knowsLeader: Boolean(headers.get("x-proa-leader")) };
 }

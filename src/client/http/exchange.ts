@@ -2,7 +2,7 @@
 import { ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import { processSecurity, type Security } from "../security.ts";
-import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "./fetch_failure.ts";
+import { classifyFetchFailure, mayBeCertificate, type FetchFailure } from "../../runtime/fetch_failure.ts";
 import { type Platform, systemPlatform } from "../../runtime/platform.ts";
 import type { EndpointFailure } from "../../api/endpoints.ts";
 
@@ -51,8 +51,7 @@ export interface Sender {
   readonly closing?: AbortSignal;
 }
 
-/** The reason for the failure of an endpoint that belongs to etcd, or is the `--etcd-port` of a node. */
-export const etcdPortReason = "this port serves the etcd API";
+const etcdPortReason = "this port serves the etcd API";
 
 /** The time allowed for diagnosing a TLS failure on a fast network. */
 const diagnosisMsMin = 1500;
@@ -97,10 +96,17 @@ export async function exchange(
       const version = { tls, method: "GET", headers: {}, signal: controller.signal };
       // The etcd API has no route that could have applied the request.
       if (await servesEtcd(body, () => platform.fetch(`http://${endpoint}/version`, version)))
-        return { kind: "failed", sent: "no", reason: etcdPortReason, rejection: etcdPortError(endpoint) };
+        return {
+          kind: "failed",
+          sent: "no",
+          cause: "etcd_port",
+          reason: etcdPortReason,
+          rejection: etcdPortError(endpoint),
+        };
       return {
         kind: "failed",
         sent: "maybe",
+        cause: "not_proa",
         reason: `not a proa node${response.ok ? "" : `: HTTP ${response.status}`}`,
       };
     }
@@ -114,7 +120,7 @@ export async function exchange(
     // The diagnosis repeats the handshake, so it may take as long as the failed attempt.
     const diagnosisMs = diagnosisMsMin + 2 * (clock.now() - startedAt);
     const rejection = mayBeCertificate(error) ? await security.explain(endpoint, diagnosisMs) : null;
-    return { kind: "failed", ...failure, ...(rejection === null ? {} : { rejection }) };
+    return { kind: "failed", ...failure, ...(rejection === null ? {} : { cause: "certificate", rejection }) };
   } finally {
     closing?.removeEventListener("abort", abort);
     cancelHeadersTimer();
@@ -122,7 +128,7 @@ export async function exchange(
   }
 }
 
-/** The error for such an endpoint. Waiting does not help, so a call fails at once. */
+/** The error for an endpoint of etcd, or the `--etcd-port` of a node. Waiting does not help, so a call fails at once. */
 export function etcdPortError(endpoint: string): ProaError {
   const host = endpoint.replace(/:\d+(?:\/.*)?$/, "");
   return new ProaError("UNREACHABLE", `Cannot use ${endpoint}: ${etcdPortReason}`, {
@@ -142,11 +148,11 @@ async function servesEtcd(body: Uint8Array, fetchVersion: () => ReturnType<Platf
 /** Converts a failed exchange to a {@link EndpointFailure}. */
 export function endpointFailureOf({
   sent,
+  cause,
   reason,
-  isTimeout,
   rejection,
 }: Extract<Exchange, { kind: "failed" }>): EndpointFailure {
   return rejection === undefined
-    ? { reason, isDown: sent === "no", isTimeout }
-    : { reason, rejection, isPermanent: true };
+    ? { cause, reason, isDown: sent === "no", isTimeout: cause === "timeout" }
+    : { cause, reason, rejection, isPermanent: true };
 }

@@ -1,6 +1,6 @@
 /** Renews one lease until stopped. If renewals fail, reports the lease as lost before the store can expire it. */
 import type { Timers } from "../../lib/deadlines.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { attemptText, ProaError } from "../../lib/errors.ts";
 import type { LeaseValidity } from "./validity.ts";
 import { isOtherHistory, otherHistoryText } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -27,8 +27,8 @@ export class KeepAlive {
   private cancelRenewal: (() => void) | null = null;
   private cancelLoss: (() => void) | null = null;
   private ended = false;
-  /** Why the cluster denied a renewal since the last confirmed one, such as an expired token; empty if it did not. */
-  private denial = "";
+  /** Why the cluster denied a renewal since the last confirmed one, such as an expired token. */
+  private denial: { readonly text: string; readonly error: ProaError } | null = null;
 
   /** Starts renewing a lease that has already been granted. */
   constructor(options: KeepAliveOptions) {
@@ -48,10 +48,11 @@ export class KeepAlive {
   check(): boolean {
     const { timers, validity } = this.options;
     const now = timers.now();
-    if (now >= validity.lostAt)
-      this.lose(
-        `no renewal of its lease was confirmed for ${Math.round(validity.unconfirmedMs(now))} ms${this.denial}`,
-      );
+    if (now >= validity.lostAt) {
+      const denial = this.denial === null ? "" : ` (${this.denial.text})`;
+      const unconfirmedMs = Math.round(validity.unconfirmedMs(now));
+      this.lose(`no renewal of its lease was confirmed for ${unconfirmedMs} ms${denial}`, this.denial?.error);
+    }
     return !this.ended;
   }
 
@@ -86,8 +87,8 @@ export class KeepAlive {
       await this.options.renew(timeoutMs);
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
-      const denied = [error.message, ...error.tried].find((text) => error.exit === 8 || text.includes("token"));
-      if (denied !== undefined) this.denial = ` (${denied})`;
+      const text = denialIn(error);
+      if (text !== undefined) this.denial = { text, error };
       if (error.code === "LEASE_NOT_FOUND") this.lose("its lease has ended");
       else if (error.code === "NO_SPACE") this.lose("its space was removed");
       else if (isOtherHistory(error)) this.lose(otherHistoryText, error);
@@ -95,13 +96,38 @@ export class KeepAlive {
       return;
     }
     if (this.ended) return;
-    this.denial = "";
+    this.denial = null;
     validity.confirm(sentAt);
     if (!this.check()) return; // the response was delayed while this process was suspended
     this.watchForLoss();
     this.options.onRenewed();
     this.renewAt(validity.renewAt);
   }
+}
+
+/** Describes the refused certificate or the rejected credential behind a failed renewal, if there is one. */
+function denialIn(error: ProaError): string | undefined {
+  const denial = [error, error.cause].find(
+    (each) => each instanceof ProaError && (each.exit === 8 || each.reason === "token_unconfirmed"),
+  );
+  if (denial instanceof ProaError) return denial.message;
+  return error.attempts.filter(({ cause }) => cause === "denied" || cause === "certificate").map(attemptText)[0];
+}
+
+/** The error for the arguments of `onLost`, with the facts of the failed renewal. */
+export function lossError(
+  code: "LEASE_LOST" | "LOCK_LOST",
+  action: string,
+  problem: string,
+  cause?: ProaError,
+): ProaError {
+  const { reason, attempts = [], hint } = cause?.detail ?? {};
+  const isDenied = cause?.exit === 8;
+  return new ProaError(
+    code,
+    { action, problem },
+    { applied: "unknown", reason, attempts, tried: [], cause, ...(isDenied && { hint }) },
+  );
 }
 
 /** Whether a revocation failed only because the lease does not exist any more. */

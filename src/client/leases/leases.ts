@@ -1,12 +1,11 @@
 /** The client library's lease API, with automatic renewal. */
-import { ProaError } from "../../lib/errors.ts";
 import { successor } from "../../lib/key_order.ts";
 import { leasesPageMax, type GrantedLease, type LeaseView } from "../../wire/mod.ts";
 import type { CallOptions, DeleteResult, OperationRunner } from "../calls.ts";
 import { bytesOf, type Bytes } from "../keys/key_value.ts";
 import { invalidCall } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
-import { hasLeaseEnded, KeepAlive } from "./keep_alive.ts";
+import { hasLeaseEnded, KeepAlive, lossError } from "./keep_alive.ts";
 import {
   grantOperation,
   leaseQueryOperation,
@@ -154,8 +153,7 @@ export class KeptLease {
       timers: clock,
       renew: (timeoutMs) => client.run(renewOperation(id), { timeoutMs }),
       onRenewed: () => onRenewed?.(granted),
-      onLost: (reason) =>
-        this.loss.abort(new ProaError("LEASE_LOST", `Cannot keep lease ${id}: ${reason}`, { applied: "unknown" })),
+      onLost: (reason, cause) => this.loss.abort(lossError("LEASE_LOST", `keep lease ${id}`, reason, cause)),
     });
     onRenewed?.(granted);
   }

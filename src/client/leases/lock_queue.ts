@@ -2,7 +2,6 @@
  * The queue of a lock: keys under the lock's prefix, ordered by creation, each on a lease that its owner renews. The
  * first keys hold the lock. Every other owner watches for the deletion of an earlier key.
  */
-import { ProaError } from "../../lib/errors.ts";
 import { defaultRevisionBump } from "../../wire/mod.ts";
 import { transientCodes } from "../call_errors.ts";
 import type { OperationRunner, RangeOptions, WatchOptions, WatchSelection } from "../calls.ts";
@@ -12,7 +11,7 @@ import type { Selection } from "../keys/selection.ts";
 import { NotAppliedError } from "../outcomes.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import type { WatchedRevision } from "../watch/watch.ts";
-import { hasLeaseEnded, KeepAlive } from "./keep_alive.ts";
+import { hasLeaseEnded, KeepAlive, lossError } from "./keep_alive.ts";
 import { describeHolders, lockOf, type LockState } from "./lock_entries.ts";
 import { lockKeyOf, readLockKeys } from "./lock_listing.ts";
 import { grantOperation, renewOperation, revokeOperation } from "./operations.ts";
@@ -89,7 +88,8 @@ export class LockWaiter {
       timers: clock,
       renew: (timeoutMs) => client.run(renewOperation(lease), { timeoutMs }),
       onRenewed: () => this.onRenewed(),
-      onLost: (reason, cause) => this.loss.abort(lockLost(name, reason, cause)),
+      onLost: (reason, cause) =>
+        this.loss.abort(lossError("LOCK_LOST", `hold the lock ${name} any longer`, reason, cause)),
     });
     closing.addEventListener("abort", this.onClosing);
     this.closing = closing;
@@ -245,11 +245,4 @@ export function isTransient(error: unknown): boolean {
 
 function lastOf(predecessors: readonly KeyValue[]): KeyValue {
   return predecessors.reduce((last, item) => (item.createRevision > last.createRevision ? item : last));
-}
-
-function lockLost(name: string, reason: string, cause?: ProaError): ProaError {
-  return new ProaError("LOCK_LOST", `Cannot hold the lock ${name} any longer: ${reason}`, {
-    applied: "unknown",
-    reason: cause?.reason,
-  });
 }

@@ -38,7 +38,8 @@ export class WaitLimit {
   reasonFor(error: unknown): unknown {
     if (this.callerSignal?.aborted === true) return this.callerSignal.reason;
     if (!(error instanceof UnknownOutcomeError)) return error;
-    return new NotAppliedError("NO_QUORUM", error.message, { tried: error.tried, cause: error });
+    const { message, reason, attempts, tried } = error;
+    return new NotAppliedError("NO_QUORUM", message, { reason, attempts, tried, cause: error });
   }
 
   /** Whether the timeout has ended the wait. */

@@ -4,13 +4,14 @@
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines, type Timers } from "../../lib/deadlines.ts";
-import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { type AttemptCause, CorruptError, ProaError } from "../../lib/errors.ts";
 import { authorizationHeaders, processAuthorization } from "../credentials.ts";
 import type { ClientMaterial } from "../../net/tls/credentials.ts";
 import { decodeError, decodeResponse, writeRequestHeader, type RpcRequest, type RpcResponse } from "../../wire/mod.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { processSecurity, type Security } from "../security.ts";
 import { transientCodes } from "../call_errors.ts";
+import { type EndpointFailure, failureOfError } from "../../api/endpoints.ts";
 import type { Failure } from "../retry.ts";
 import { type Platform, type ClientSocket, systemPlatform } from "../../runtime/platform.ts";
 
@@ -24,9 +25,17 @@ export type RpcOutcome =
   /** The node returned an error; `response.status` is not "ok". */
   | { readonly kind: "refused"; readonly response: RpcResponse; readonly error: ProaError }
   /** The request was never sent, so it is not applied and may be retried elsewhere. */
-  | { readonly kind: "notSent"; readonly reason: string }
+  | ({ readonly kind: "notSent" } & Interruption)
   /** The request was sent and no response arrived, so it may or may not be applied. */
-  | { readonly kind: "lost"; readonly reason: string };
+  | ({ readonly kind: "lost" } & Interruption);
+
+/** Why a request got no response. */
+export interface Interruption {
+  readonly cause?: AttemptCause | undefined;
+  readonly reason: string;
+  /** The owner of the connection dropped it, which says nothing about the node. */
+  readonly isAbandoned?: true;
+}
 
 export interface RpcConnectionOptions {
   /** `host:port` of a service port. */
@@ -53,6 +62,8 @@ export interface RpcConnectionOptions {
 
 /** A timer that is this late shows that the process was stalled, so responses may be waiting unread. Milliseconds. */
 export const stallMs = 250;
+
+export const noResponse = { cause: "timeout", reason: "no response in time" } as const;
 
 interface Call {
   readonly requestId: number;
@@ -133,7 +144,7 @@ export class RpcConnection {
   /** Closes the connection permanently. Sent requests end as `lost`, the others as `notSent`. */
   close(): void {
     this.closed = true;
-    this.disconnect("the connection was closed");
+    this.disconnect({ reason: "the connection was closed" });
     this.deadlines.clear(); // its timer would keep the process alive
   }
 
@@ -159,7 +170,7 @@ export class RpcConnection {
   private failPending(error: unknown): void {
     this.isResolvingTls = false;
     if (!(error instanceof ProaError)) throw error;
-    this.disconnect(error.message);
+    this.disconnect(failureOfError(error));
   }
 
   private open(tls: ClientMaterial | null): void {
@@ -172,7 +183,8 @@ export class RpcConnection {
     socket.binaryType = "arraybuffer";
     this.socket = socket;
     this.cancelConnectTimer = timers.at(timers.now() + connectTimeoutMs, () => {
-      if (this.socket === socket) this.disconnect(`no connection within ${connectTimeoutMs} ms`);
+      if (this.socket === socket)
+        this.disconnect({ cause: "timeout", reason: `no connection within ${connectTimeoutMs} ms` });
     });
     socket.onopen = () => {
       if (this.socket === socket) this.onOpen(socket);
@@ -181,7 +193,7 @@ export class RpcConnection {
       if (this.socket === socket) this.onMessage(event.data);
     };
     socket.onclose = (event) => {
-      if (this.socket === socket) this.disconnect(closeReason(event, this.cancelConnectTimer === null));
+      if (this.socket === socket) this.disconnect(closeFailure(event, this.cancelConnectTimer === null));
     };
   }
 
@@ -201,7 +213,7 @@ export class RpcConnection {
     this.silentSince = Infinity;
     const outcome = decode(data);
     if (typeof outcome === "string") {
-      this.disconnect(outcome);
+      this.disconnect({ cause: "not_proa", reason: outcome });
       return;
     }
     const call = this.calls.get(outcome.response.requestId);
@@ -210,19 +222,19 @@ export class RpcConnection {
 
   private onTimeout(call: Call): void {
     if (call.unsent !== null) {
-      this.finish(call, { kind: "notSent", reason: "no connection in time" });
+      this.finish(call, { kind: "notSent", cause: "timeout", reason: "no connection in time" });
       return;
     }
-    this.finish(call, { kind: "lost", reason: "no response in time" });
+    this.finish(call, { kind: "lost", ...noResponse });
     // A node responds within the request's timeout. If nothing has arrived since the request, the connection is dead.
     const { timers, silenceMsMin = 0 } = this.options;
     if (timers.now() - call.deadline > stallMs) return;
     if (this.lastHeardAt < call.sentAt) this.silentSince = Math.min(this.silentSince, call.sentAt);
-    if (timers.now() - this.silentSince >= silenceMsMin) this.disconnect("no response in time");
+    if (timers.now() - this.silentSince >= silenceMsMin) this.disconnect(noResponse);
   }
 
   /** Drops the socket and ends every request; the next one connects again. */
-  disconnect(reason: string): void {
+  disconnect(interruption: Interruption): void {
     const { socket } = this;
     this.socket = null;
     this.silentSince = Infinity;
@@ -230,7 +242,7 @@ export class RpcConnection {
     this.cancelConnectTimer = null;
     socket?.close();
     for (const call of [...this.calls.values()]) {
-      this.finish(call, { kind: call.unsent === null ? "lost" : "notSent", reason });
+      this.finish(call, { kind: call.unsent === null ? "lost" : "notSent", ...interruption });
     }
   }
 
@@ -254,6 +266,11 @@ export function failureOf(outcome: Exclude<RpcOutcome, { kind: "done" }>): Failu
   return { kind: "refused", error, isTransient: error.applied === "no" && transientCodes.has(error.code) };
 }
 
+/** The same failure, as discovery records it. */
+export function endpointFailureIn(outcome: Exclude<RpcOutcome, { kind: "done" }>): EndpointFailure {
+  return outcome.kind === "refused" ? failureOfError(outcome.error) : outcome;
+}
+
 /** The decoded response, or a string that says why it cannot be decoded. */
 function decode(data: unknown): Extract<RpcOutcome, { response: RpcResponse }> | string {
   if (!(data instanceof ArrayBuffer)) return "the node sent text instead of bytes";
@@ -268,7 +285,8 @@ function decode(data: unknown): Extract<RpcOutcome, { response: RpcResponse }> |
   }
 }
 
-function closeReason({ reason }: { readonly reason: string }, wasOpen: boolean): string {
-  if (!wasOpen) return "no connection";
-  return reason === "" ? "the connection broke" : `the connection was closed: ${reason}`;
+function closeFailure({ reason }: { readonly reason: string }, wasOpen: boolean): Interruption {
+  if (!wasOpen) return { cause: "connection_failed", reason: "no connection" };
+  const text = reason === "" ? "the connection broke" : `the connection was closed: ${reason}`;
+  return { cause: "connection_lost", reason: text };
 }

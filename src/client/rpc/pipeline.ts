@@ -2,7 +2,7 @@
 import { ByteReader } from "../../lib/byte_reader.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
 import { Deadlines } from "../../lib/deadlines.ts";
-import { CorruptError, ProaError } from "../../lib/errors.ts";
+import { attemptText, CorruptError, ProaError } from "../../lib/errors.ts";
 import { RingQueue } from "../../lib/ring_queue.ts";
 import { defaultCommandLimits, onceStatusError, readResult, type RpcResponse, type RequestId } from "../../wire/mod.ts";
 import {
@@ -14,7 +14,8 @@ import {
 } from "../call_errors.ts";
 import type { Operation, Consistency } from "../operation.ts";
 import { outcomeError } from "../outcomes.ts";
-import { failureOf, type RpcOutcome } from "./connection.ts";
+import { attemptOf, failureOfError } from "../../api/endpoints.ts";
+import { endpointFailureIn, failureOf, type RpcOutcome } from "./connection.ts";
 import { Frame, frameBytesMax, type Call, type Expiry } from "./frame.ts";
 import type { ClientClock, Route, EndpointRouter } from "./router.ts";
 import { attemptTimeoutMs, backoffMs, nodeTimeoutMsMax, abortReason } from "../retry.ts";
@@ -106,12 +107,7 @@ export class CallPipeline {
     for (const call of this.deadlines.clear().flatMap(({ calls }) => calls)) {
       const { operationName, kind } = call.operation;
       const mayHaveBeenSent = call.phase === "sent" && kind === "write";
-      this.fail(
-        call,
-        mayHaveBeenSent
-          ? unknownOutcome(operationName, attemptLines(call, "the client was closed"))
-          : closedError(operationName),
-      );
+      this.fail(call, mayHaveBeenSent ? interruptedWrite(call, "the client was closed") : closedError(operationName));
     }
     this.queue.clear();
   }
@@ -152,9 +148,8 @@ export class CallPipeline {
     return new Frame({
       onRoute: (frame, route) => this.send(frame, route),
       onRejected: (frame, error) => {
-        this.failAll(frame, ({ operationName }) =>
-          frame.attempts.isUncertain ? unknownOutcome(operationName, [...frame.attempts.lost, error.message]) : error,
-        );
+        for (const call of frame.calls)
+          this.fail(call, frame.attempts.isUncertain ? interruptedWrite(call, error.message, error) : error);
       },
     });
   }
@@ -166,8 +161,7 @@ export class CallPipeline {
   private send(frame: Frame, { endpoint, connection, history }: Route): void {
     const { router } = this.options;
     const { writer } = this;
-    if (!frame.attempts.mayContinueIn(history))
-      return this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, frame.attempts.lost));
+    if (!frame.attempts.mayContinueIn(endpoint, history)) return this.failAsUnknown(frame);
     for (const call of frame.calls)
       if (call.pin?.allows(history) === false) this.fail(call, otherHistoryError(call.operation.operationName));
     if (!frame.isWaiting) return;
@@ -203,14 +197,13 @@ export class CallPipeline {
     const error =
       outcome.kind === "refused"
         ? outcome.error
-        : unreachable(frame.first.operationName, `${endpoint}: ${outcome.reason}`);
+        : unreachable(frame.first.operationName, [attemptOf(endpoint, outcome)]);
     const isOverloaded = error.code === "OVERLOADED";
     const isBatch = frame.calls.length > 1;
-    if (outcome.kind !== "refused") router.onFailure(endpoint, { reason: outcome.reason });
-    else if (decision === "retry" && !isOverloaded) router.onFailure(endpoint, { reason: error.message });
+    if (outcome.kind !== "refused" || (decision === "retry" && !isOverloaded))
+      router.onFailure(endpoint, endpointFailureIn(outcome));
 
-    if (decision === "unknown")
-      this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, frame.attempts.lost));
+    if (decision === "unknown") this.failAsUnknown(frame);
     else if (decision === "fail") {
       const isOneInvalid = isBatch && outcome.kind === "refused" && outcome.response.status === "invalid";
       if (isOneInvalid) this.split(frame);
@@ -230,10 +223,9 @@ export class CallPipeline {
       const sessionError = onceStatusError(result.status);
       if (sessionError === null) this.settle(frame, new ByteReader(result.body ?? new Uint8Array()));
       else if (frame.attempts.isUncertain) {
-        const tried = [...frame.attempts.lost, `${endpoint}: ${sessionError.message}`];
-        this.failAll(frame, ({ operationName }) =>
-          sessionError.applied === "no" ? unknownOutcome(operationName, tried) : sessionError,
-        );
+        frame.attempts.lost.push(attemptOf(endpoint, failureOfError(sessionError)));
+        if (sessionError.applied === "no") this.failAsUnknown(frame);
+        else this.failAll(frame, () => sessionError);
       } else {
         // No earlier attempt can have been applied. The session was too old, or belonged to another cluster.
         frame.id = this.ids?.renewed(appliedIndex) ?? null;
@@ -242,7 +234,9 @@ export class CallPipeline {
       }
     } catch (error) {
       if (!(error instanceof CorruptError)) throw error;
-      this.failAll(frame, (operation) => corruptResponseError(operation, `${endpoint}: ${error.message}`));
+      this.failAll(frame, (operation) =>
+        corruptResponseError(operation, { endpoint, cause: "not_proa", message: error.message }),
+      );
     }
   }
 
@@ -300,20 +294,19 @@ export class CallPipeline {
     for (const call of frame.calls) this.fail(call, errorOf(call.operation));
   }
 
+  private failAsUnknown(frame: Frame): void {
+    this.failAll(frame, ({ operationName }) => unknownOutcome(operationName, { attempts: frame.attempts.lost }));
+  }
+
   private expire(call: Call): void {
     const { operation, rejection } = call;
-    if (this.mayHaveBeenSent(call)) {
-      this.fail(call, unknownOutcome(operation.operationName, attemptLines(call, "no response in time")));
-    } else this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery));
+    if (this.mayHaveBeenSent(call)) this.fail(call, interruptedWrite(call, "no response in time"));
+    else this.fail(call, rejection ?? noAvailableNodeError(operation.operationName, this.options.router.discovery));
   }
 
   private abort(call: Call, signal: AbortSignal): void {
-    if (this.mayHaveBeenSent(call)) {
-      this.fail(
-        call,
-        unknownOutcome(call.operation.operationName, attemptLines(call, "it was aborted"), signal.reason),
-      );
-    } else if (this.end(call)) call.reject(abortReason(signal, "call"));
+    if (this.mayHaveBeenSent(call)) this.fail(call, interruptedWrite(call, "it was aborted", signal.reason));
+    else if (this.end(call)) call.reject(abortReason(signal, "call"));
   }
 
   /** Whether `call` is a write that may still take effect. Called before it ends without a response. */
@@ -354,9 +347,16 @@ function onAbort(signal: AbortSignal, abort: () => void): () => void {
   return () => signal.removeEventListener("abort", abort);
 }
 
-/** The lost attempts of `call`, followed by `last`, for an error message. */
-function attemptLines({ frame }: Call, last: string): readonly string[] {
-  return [...(frame?.attempts.lost ?? []), last];
+/** The error of a write that was sent. `why` says what ended the wait for its outcome. */
+function interruptedWrite({ operation, frame }: Call, why: string, cause?: unknown): ProaError {
+  const attempts = [...(frame?.attempts.lost ?? [])];
+  const reason = cause instanceof ProaError ? cause.reason : undefined;
+  return unknownOutcome(operation.operationName, {
+    reason,
+    attempts,
+    tried: [...attempts.map(attemptText), why],
+    cause,
+  });
 }
 
 /** A new session starts after this many entries, because the store is more likely to have forgotten an old one. */

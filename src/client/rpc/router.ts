@@ -10,7 +10,7 @@ import { nodeTimeoutMsMax, pause } from "../retry.ts";
 import { diagnose } from "../http/diagnose.ts";
 import { parseNodeReport, type NodeReport } from "../../api/node_status.ts";
 import type { Security } from "../security.ts";
-import { RpcConnection, type RpcOutcome } from "./connection.ts";
+import { endpointFailureIn, noResponse, RpcConnection, type RpcOutcome } from "./connection.ts";
 import { leaderUnknown, upgradeFailed } from "../call_errors.ts";
 import { type ClusterChoice, otherCluster } from "../cluster_choice.ts";
 import type { Platform } from "../../runtime/platform.ts";
@@ -146,7 +146,7 @@ export class EndpointRouter {
     // Earlier verdicts may be outdated. Until an endpoint responds in this search, it counts as silent.
     for (const [endpoint, failure] of failures)
       if (failure !== leaderUnknown && failure !== upgradeFailed)
-        failures.set(endpoint, { reason: failure.reason, isTimeout: true });
+        failures.set(endpoint, { cause: failure.cause, reason: failure.reason, isTimeout: true });
     const found = await this.discovery.search({
       attemptMs: roundTimeoutMs.first,
       round: (attemptMs) =>
@@ -257,7 +257,7 @@ export class EndpointRouter {
       ...(authorization !== undefined && { authorization }),
     });
     this.probes.add(connection);
-    if (!failures.has(endpoint)) failures.set(endpoint, { reason: "no response in time", isTimeout: true });
+    if (!failures.has(endpoint)) failures.set(endpoint, { ...noResponse, isTimeout: true });
     const startedAt = clock.now();
     const outcome = await new Promise<RpcOutcome>((resolve) => connection.request(statusRequest, resolve));
     if (!this.probes.has(connection)) return; // the search is over
@@ -283,16 +283,16 @@ export class EndpointRouter {
   private parseProbe(endpoint: string, outcome: RpcOutcome): NodeReport | EndpointFailure {
     if (outcome.kind === "refused" && outcome.error.code === "UNAUTHORIZED") {
       const { error: rejection, response } = outcome;
-      return { reason: rejection.message, rejection, isPermanent: true, knowsLeader: response.leader !== null };
+      return { ...endpointFailureIn(outcome), rejection, isPermanent: true, knowsLeader: response.leader !== null };
     }
-    if (outcome.kind !== "done") return { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason };
+    if (outcome.kind !== "done") return endpointFailureIn(outcome);
     const report = parseNodeReport(outcome.response.body);
-    if (report === null) return { reason: "its status cannot be read" };
+    if (report === null) return { cause: "not_proa", reason: "its status cannot be read" };
     const { clusters } = this.options;
     clusters.record(endpoint, report.cluster_id);
     if (report.role === "leader" && clusters.isChosen(report.cluster_id)) this.learned.clear();
     this.learned.set(endpoint, report);
-    if (report.removed) return { reason: "it has left the cluster", isDown: true };
+    if (report.removed) return { cause: "rejected", reason: "it has left the cluster", isDown: true };
     return report.leader === null ? leaderUnknown : report;
   }
 }

@@ -13,7 +13,7 @@ import { futureRevisionError, transientCodes } from "../call_errors.ts";
 import { KeyValue } from "../keys/key_value.ts";
 import { NotAppliedError, outcomeError } from "../outcomes.ts";
 import { Attempts, backoffMs, nodeTimeoutMsMax, pause, abortReason } from "../retry.ts";
-import { failureOf, type RpcOutcome } from "../rpc/connection.ts";
+import { endpointFailureIn, failureOf, type RpcOutcome } from "../rpc/connection.ts";
 import type { ClientClock, Route, EndpointRouter } from "../rpc/router.ts";
 import { type HistoryPin, otherHistoryError } from "../history_pin.ts";
 import { mark } from "../../lib/simulation.ts";
@@ -146,7 +146,7 @@ async function fetchChanges(
     if (outcome.kind !== "refused" && clock.now() - startedAt >= travelMs) timeouts++;
     const decision = attempts.after("read", endpoint, failureOf(outcome));
     if (outcome.kind === "refused" && decision !== "retry") throw outcomeError(outcome.error);
-    router.onFailure(endpoint, { reason: outcome.kind === "refused" ? outcome.error.message : outcome.reason });
+    router.onFailure(endpoint, endpointFailureIn(outcome));
     await pause(clock, backoffMs(attempts.count), request);
   }
 }

@@ -114,7 +114,7 @@ function verificationError(
 ): ProaError | null {
   const { name, from, until, issuer, alternativeNames } = certificateDetails(certificate);
   const trustError = (reason: string, hint: string): ProaError =>
-    tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { hint });
+    tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { reason: "certificate_refused", hint });
   const now = Date.now();
   if (now > until.getTime())
     return trustError(`expired ${formatInstant(until)}`, "issue a new certificate for this node: proa cert node");

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import type { Server } from "node:net";
 import { fingerprintOf, isSameSecret, type JoinToken, proofOf } from "../../auth/join_token.ts";
-import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
+import { classifyFetchFailure } from "../../runtime/fetch_failure.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { joinOffer } from "../../api/responses.ts";
 import { ProaError } from "../../lib/errors.ts";

@@ -28,6 +28,7 @@ const newToken = "get a new token with POST /v1/auth/token, or: proa auth token 
 /** Not a denial, so that the client tries another member. */
 export const unconfirmedToken = (): ProaError =>
   new ProaError("NO_LEADER", "Cannot check whether the token is still in use: most members do not respond", {
+    reason: "token_unconfirmed",
     hint: "try another node, or see which nodes are missing: proa cluster status",
   });
 

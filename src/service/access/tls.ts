@@ -66,6 +66,6 @@ export function noCertificate(): ProaError {
   );
 }
 
-export function clientRejected(text: string, hint: string, reason?: ErrorReason): ProaError {
+export function clientRejected(text: string, hint: string, reason: ErrorReason = "certificate_refused"): ProaError {
   return new ProaError("UNAUTHORIZED", `Cannot serve this client: ${text}`, { hint, reason });
 }

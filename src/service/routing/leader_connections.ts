@@ -1,6 +1,7 @@
 /** The connections over which requests are forwarded to leaders. Each is opened on first use. */
-import { RpcConnection, type RpcOutcome } from "../../client/rpc/connection.ts";
-import type { Security } from "../../client/security.ts";
+import { diagnose } from "../../client/http/diagnose.ts";
+import { type Interruption, RpcConnection, type RpcOutcome } from "../../client/rpc/connection.ts";
+import { plainHttp, type Security } from "../../client/security.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { RpcRequest } from "../../wire/mod.ts";
@@ -20,7 +21,8 @@ const backgroundConnectMs = 20_000;
 /** All clients share a connection, so it is dropped only after this silence. Less than the timeout of a ping. */
 const silenceMsMin = 900;
 
-const leaderChanged = "the leader has changed";
+/** How long the diagnosis of a failed TLS connection may take, and how long its result is used. Milliseconds. */
+const diagnosisMs = 1000;
 
 /** Lets a forwarding connection use the descriptors reserved for peers. It grants no permission. */
 export const peerHeader = "x-proa-peer";
@@ -46,6 +48,8 @@ export class LeaderConnections {
   private readonly connections = new Map<string, RpcConnection>();
   /** Connections to nodes that are too distant for {@link promptConnectMs}, by endpoint. Used only while they are open. */
   private readonly slowConnections = new Map<string, RpcConnection>();
+  /** By endpoint: when a failed connection was last diagnosed, and the certificate problem that was found. */
+  private readonly diagnoses = new Map<string, { startedAt: number; refusal: Interruption | null }>();
   private closed = false;
 
   constructor({ node, clock, platform, links, security, access }: LeaderConnectionsOptions) {
@@ -74,7 +78,7 @@ export class LeaderConnections {
       this.forward(id, this.statusRequest(timeoutMs), (outcome) => {
         if ("response" in outcome) resolve(outcome.kind === "done" ? null : outcome.error.message);
         // Deferred, because the connection is still ending its other requests.
-        else if (outcome.reason === leaderChanged) this.clock.defer(() => resolve(this.ping(id, timeoutMs)));
+        else if (outcome.isAbandoned === true) this.clock.defer(() => resolve(this.ping(id, timeoutMs)));
         else resolve(outcome.reason);
       });
     });
@@ -87,7 +91,8 @@ export class LeaderConnections {
 
   /** The next request connects again, and so resolves the node's name again. */
   disconnect(id: NodeId): void {
-    for (const connection of this.connectionsTo(id)) connection.disconnect(leaderChanged);
+    for (const connection of this.connectionsTo(id))
+      connection.disconnect({ reason: "the leader has changed", isAbandoned: true });
   }
 
   close(): void {
@@ -100,7 +105,7 @@ export class LeaderConnections {
     const distant = this.slowConnections.get(endpoint);
     if (connection.isOpen) {
       // Nothing tests an unused connection, so it could still lead to the old address of a node that has moved.
-      if (distant?.isOpen === true && distant.inFlight === 0) distant.disconnect("it is not needed");
+      if (distant?.isOpen === true && distant.inFlight === 0) distant.disconnect({ reason: "it is not needed" });
       return connection.request(request, done);
     }
     if (distant?.isOpen === true) return distant.request(request, done);
@@ -109,8 +114,25 @@ export class LeaderConnections {
       // A node that is down refuses the connection at once, and needs no second attempt.
       const wasSlow = this.clock.now() - startedAt >= Math.min(promptConnectMs, request.timeoutMs) / 2;
       if (outcome.kind === "notSent" && wasSlow && !this.closed) this.connectInBackground(endpoint);
-      done(outcome);
+      const isUnexplained = outcome.kind === "notSent" && outcome.cause === "connection_failed";
+      done(isUnexplained ? { ...outcome, ...this.certificateRefusal(endpoint) } : outcome);
     });
+  }
+
+  /** A WebSocket does not report why it failed. A request in the background finds the cause for the next retries. */
+  private certificateRefusal(endpoint: string): Interruption | null {
+    const { clock, platform, security } = this;
+    if (security === plainHttp || this.closed) return null;
+    const last = this.diagnoses.get(endpoint) ?? { startedAt: -Infinity, refusal: null };
+    this.diagnoses.set(endpoint, last);
+    const ageMs = clock.now() - last.startedAt;
+    if (ageMs < diagnosisMs) return last.refusal;
+    if (ageMs > 2 * diagnosisMs) last.refusal = null;
+    last.startedAt = clock.now();
+    void diagnose(endpoint, { platform, security, authorization: null }, diagnosisMs).then(({ cause, reason }) => {
+      last.refusal = cause === "certificate" ? { cause, reason } : null;
+    });
+    return last.refusal;
   }
 
   /** Opens a connection with a status request. The router's retries use the connection once it is open. */

@@ -12,7 +12,7 @@ import { requestOf } from "../../api/build_request.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { parseJson, isRecord } from "../../lib/json.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
-import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
+import { classifyFetchFailure } from "../../runtime/fetch_failure.ts";
 import type { SingleRequest } from "../../runtime/fetch_once.ts";
 import type { Platform, FetchResponse } from "../../runtime/platform.ts";
 import { abortAt } from "../../lib/deadlines.ts";

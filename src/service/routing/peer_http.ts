@@ -1,11 +1,13 @@
 /** Forwards HTTP requests of clients to other nodes. The router decides which node gets them. */
-import { classifyFetchFailure } from "../../client/http/fetch_failure.ts";
+import { classifyFetchFailure } from "../../runtime/fetch_failure.ts";
 import { pathInSpace } from "../../api/space_path.ts";
 import { ProaError } from "../../lib/errors.ts";
 import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock, NodeService } from "../../store/groups/mod.ts";
 import type { GroupId, Server } from "../../raft/mod.ts";
 import type { Caller } from "../access/caller.ts";
+import { attemptOf } from "../../api/endpoints.ts";
+import { forwardingDetail } from "../errors.ts";
 import { spaceOf } from "../group.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import { type PeerApiOptions, PeerApi } from "./peer_api.ts";
@@ -91,12 +93,14 @@ export class PeerHttp extends PeerApi {
         }),
         action,
       );
-    } catch (cause) {
-      const { sent, reason } = classifyFetchFailure(cause);
+    } catch (error) {
+      const { sent, cause, reason } = classifyFetchFailure(error);
       const code = sent === "no" || method === "GET" || method === "HEAD" ? "NO_LEADER" : "OUTCOME_UNKNOWN";
       return new ProaError(code, `Cannot ${action}: the ${role}, node ${server.id}, did not respond (${reason})`, {
-        hint: "proa cluster status",
-        cause,
+        ...forwardingDetail(cause),
+        attempts: [attemptOf(server.service, { cause, reason })],
+        tried: [], // the message has the only attempt
+        cause: error,
       });
     } finally {
       cancel();

@@ -1,6 +1,6 @@
 /** Classification of request failures, from the error codes of each runtime and from real failures on the current runtime. */
 import { expect, test } from "bun:test";
-import { classifyFetchFailure } from "../../../src/client/http/fetch_failure.ts";
+import { classifyFetchFailure } from "../../../src/runtime/fetch_failure.ts";
 import { exchange } from "../../../src/client/http/exchange.ts";
 import { desertedEndpoint, foreignNode, ok, silentServer, withServers } from "../../client/foreign_server.ts";
 import type { Reaction, Received } from "../../client/foreign_server.ts";
@@ -43,9 +43,16 @@ const cases: readonly (readonly [name: string, error: unknown, sent: "no" | "may
   ["an unrecognized error counts as possibly sent", "odd", "maybe", "odd"],
 ];
 
+const causes: Readonly<Record<string, string>> = {
+  "connection refused": "connection_refused",
+  "host not found": "host_not_found",
+  "connection lost": "connection_lost",
+  "no response": "timeout",
+};
+
 for (const [name, error, sent, reason] of cases) {
   test(name, () => {
-    expect(classifyFetchFailure(error)).toEqual({ sent, reason, ...(reason === "no response" && { isTimeout: true }) });
+    expect(classifyFetchFailure(error)).toEqual({ sent, cause: causes[reason] ?? "connection_failed", reason });
   });
 }
 
@@ -57,7 +64,7 @@ const shortLimits = { headersTimeoutMs: 300, totalTimeoutMs: 600 };
 
 test("the current runtime reports a refused connection", async () => {
   const result = await exchange(await desertedEndpoint(), request, limits);
-  expect(result).toEqual({ kind: "failed", sent: "no", reason: "connection refused" });
+  expect(result).toEqual({ kind: "failed", sent: "no", cause: "connection_refused", reason: "connection refused" });
 });
 
 test("the current runtime reports a dropped connection", async () => {
@@ -65,6 +72,7 @@ test("the current runtime reports a dropped connection", async () => {
     expect(await exchange(node.endpoint, request, limits)).toEqual({
       kind: "failed",
       sent: "maybe",
+      cause: "connection_lost",
       reason: "connection lost",
     });
   });
@@ -75,8 +83,8 @@ test("the current runtime reports a missing response", async () => {
     expect(await exchange(server.endpoint, request, shortLimits)).toEqual({
       kind: "failed",
       sent: "maybe",
+      cause: "timeout",
       reason: "no response",
-      isTimeout: true,
     });
   });
 });
@@ -99,6 +107,7 @@ test("the current runtime can dial a port that browsers block", async () => {
   expect(await exchange("127.0.0.1:1", request, limits)).toEqual({
     kind: "failed",
     sent: "no",
+    cause: "connection_refused",
     reason: "connection refused",
   });
 });
