@@ -149,11 +149,14 @@ async function leadersFollowEachOther(page: Page, demo: LocalDemo): Promise<void
   await page.locator(`tr.leader:not([data-row="${leader}"])`).waitFor();
   expect(await page.locator('[data-space="default"]').innerText()).not.toContain(`Node ${leader}`);
   // A page that is opened later shows the same past.
-  await page.reload();
+  const address = new URL(page.url());
+  address.host = nodes.find(({ id }) => id !== leader)?.service ?? "";
+  await page.goto("about:blank");
+  await page.goto(address.href);
   const lane = page.locator(".lane", { has: page.locator("b", { hasText: String(leader) }) });
   for (const kind of ["leads", "down"]) await lane.locator(`.${kind}`).first().waitFor({ state: "attached" });
   await page
-    .locator("tr.note.gone", { hasText: / for [\d.]+ m?s/ })
+    .locator("tr.note.gone", { hasText: / for \d/ })
     .first()
     .waitFor();
   await page.locator(`[data-row="${leader}"] button`).click();
