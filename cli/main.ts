@@ -8,7 +8,7 @@ import { globalsInContext, usesContext, withContextHint } from "./client/context
 import { errorReport } from "./output/error_report.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
-import { err, out } from "./output/output.ts";
+import { err, out, warnings } from "./output/output.ts";
 import { withEndpointSourceHint } from "./client/endpoints.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
 import { withConnectionHint } from "./client/suggested_commands.ts";
@@ -29,6 +29,7 @@ export async function main(runtime: Runtime): Promise<never> {
   const argv = [...(isEtcd ? ["etcd"] : []), ...process.argv.slice(2)];
   const env = process.env;
   const wantsJson = (): boolean => asksForJson(argv) ?? ["json", "jsonl"].includes(env["PROA_OUTPUT"] ?? "");
+  warnings.asJson = wantsJson;
   const fail = (error: unknown): never => {
     const report = errorReport(error, wantsJson());
     err(report.text);

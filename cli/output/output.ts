@@ -36,11 +36,11 @@ export function err(text: string): void {
 }
 
 /** The warnings that were printed, and their format. Values are parsed before a command has its {@link Output}. */
-export const warnings = { printed: new Set<string>(), asJson: false };
+export const warnings = { printed: new Set<string>(), asJson: (): boolean => false };
 
 /** Warns once about a value that may not mean what the user intended, even with `--quiet`. */
 export function warn(warning: string): void {
-  if (!warnings.printed.has(warning)) err(warnings.asJson ? jsonLine({ warning }) : `proa: warning: ${warning}\n`);
+  if (!warnings.printed.has(warning)) err(warnings.asJson() ? jsonLine({ warning }) : `proa: warning: ${warning}\n`);
   warnings.printed.add(warning);
 }
 

@@ -1,6 +1,7 @@
 /** The schemas of request bodies. The service port validates a body with its schema before it calls the handler. */
 import { z } from "zod";
-import { ids, number, text, storeSettings, backupSettings, keyRange, access } from "./schema_parts.ts";
+import { ids, number, text, keyRange, access, settingFields } from "./schema_parts.ts";
+import type { SettingsChange } from "../lib/cluster_settings.ts";
 import { addressPattern } from "./server_list.ts";
 
 const address = text.regex(addressPattern, "expected host:port");
@@ -18,7 +19,7 @@ export const memberChange = z.union([
 export const transfer = z.strictObject({ to: z.int().positive().optional() });
 export const compaction = z.strictObject({ revision: z.int().positive() });
 export const level = z.strictObject({ level: z.int().positive() });
-export const settingsChange = z.strictObject({ ...storeSettings, ...backupSettings.shape }).partial();
+export const settingsChange = z.strictObject(settingFields("request")) as z.ZodType<SettingsChange>;
 export const demoCommand = z.strictObject({ command: text.max(200).describe("the arguments after proa demo") });
 
 export const spaceChange = z.strictObject({

@@ -1,6 +1,7 @@
 /** The schemas of responses. Only the OpenAPI document and joining nodes load them; other code uses their types. */
 import { z } from "zod";
-import { ids, number, text, backupSettings, storeSettings, access, keyRange } from "./schema_parts.ts";
+import type { SettingsJson } from "../lib/cluster_settings.ts";
+import { ids, number, text, access, keyRange, settingFields } from "./schema_parts.ts";
 import { statusOfCode } from "./http.ts";
 import { attemptCauses, errorReasons } from "../lib/errors.ts";
 import { alarmCauses, alarmKinds } from "../lib/alarms.ts";
@@ -48,7 +49,7 @@ export const demo = z.object({
 });
 export const demoResult = z.looseObject({});
 
-export const settings = z.object({ ...storeSettings, ...backupSettings.shape });
+export const settings = z.object(settingFields("response")) as z.ZodType as z.ZodType<SettingsJson>;
 
 export const backupStatus = z.object({
   state: z.enum(["off", "paused", "pending", "ok", "failing", "overdue"]),

@@ -9,6 +9,7 @@ import { checkFields, isCondition, shapes } from "./arguments.ts";
 import { outcomeError } from "./outcomes.ts";
 import { servicePortOffset } from "../api/server_list.ts";
 import { supportedLevel } from "../wire/mod.ts";
+import { mapSettings, readSetting, settingsJson } from "../lib/cluster_settings.ts";
 
 /** A member's id, name, host or address. */
 export type MemberReference = number | string;
@@ -196,7 +197,9 @@ export class Admin {
 
   /** Returns all settings after the change. */
   changeSettings(body: Json<"settingsChange">, options?: Options): Promise<Json<"settings">> {
-    return this.call("PATCH /v1/settings", { body }, "change settings", options);
+    // Compatibility (0.3.0): its nodes read fewer spellings, so valid values are sent in the form that nodes show.
+    const values = mapSettings(body, (value, row) => readSetting(value, row, console.warn) ?? undefined);
+    return this.call("PATCH /v1/settings", { body: { ...body, ...settingsJson(values) } }, "change settings", options);
   }
 
   /**

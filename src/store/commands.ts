@@ -44,6 +44,7 @@ import type { StoreState } from "./store_state.ts";
 import { applyTxn } from "./txn.ts";
 import { commandCost, encodingCost, copyCost, type WorkBudget, runWithinBudget, type Work } from "./work.ts";
 import { mark } from "../lib/simulation.ts";
+import { levelOfSettings } from "../lib/cluster_settings.ts";
 
 /** A mutable result, reused for each command. */
 export type MutableResult = { -readonly [Name in keyof CommandResult]: CommandResult[Name] };
@@ -117,7 +118,7 @@ function* applyCompoundCommand(
     }
     case "set":
       state.settings = { ...state.settings, ...decodeSettings(command.body()) };
-      if (state.settings.history_age > 0) raiseLevel(state, featureLevels.time);
+      raiseLevel(state, levelOfSettings(state.settings));
       finish(result, 0);
       break;
     case "time":

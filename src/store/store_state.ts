@@ -1,5 +1,5 @@
 /** The whole replicated state: what an image holds and the state hash covers. */
-import { type Settings, defaultSettings, settingNames, storedSettings } from "../wire/mod.ts";
+import { type Settings, defaultSettings, storedSettings } from "../wire/mod.ts";
 import { Rules } from "../auth/rules.ts";
 import { KeySpace } from "./key_space.ts";
 import { Records } from "./records.ts";
@@ -43,9 +43,9 @@ export class StoreState {
   /** The result outlives a released state, so no closure in this method may use `this`: they share one scope. */
   private digest(keys: StateHash, leases: readonly number[]): () => string {
     const { level, settings, rules, spaces, records } = this;
-    const stored = storedSettings(settings);
+    const stored = Object.values(storedSettings(settings)).map(Number);
     const times = this.keys.times.hashNumbers();
-    const first = [...settingNames.flatMap((name) => stored[name] ?? []), ...this.sessions.hashNumbers(), ...leases];
+    const first = [...stored, ...this.sessions.hashNumbers(), ...leases];
     const etcd = [...this.keys.leases.aliases.hashNumbers(), ...this.keys.compactedKeys.hashNumbers()];
     return () => {
       // State unknown to older builds is omitted while it is empty, so that they compute the same hash.

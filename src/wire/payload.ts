@@ -94,7 +94,7 @@ function validateCommand(cursor: CommandCursor, limits: CommandLimits): Validati
     case "query":
       return validateOperation(cursor, limits);
     case "set":
-      return validateSet(cursor.body(), limits);
+      return validateSettings(decodeSettings(cursor.body()), limits.level ?? 0);
     case "txn":
       return validateTxnBody(cursor.body(), limits);
     case "once": {
@@ -168,13 +168,6 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
     default:
       return validateQuery(decodeQuery(cursor.body()));
   }
-}
-
-function validateSet(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
-  const settings = decodeSettings(body);
-  const failure = validateSettings(settings);
-  if (failure !== null || settings.history_age === undefined || hasLevel(limits, featureLevels.time)) return failure;
-  return validationFailure("UPGRADE_NEEDED", "Cannot set history_age: the cluster has not agreed on feature level 6");
 }
 
 function validateSpaceChange(body: Uint8Array): ValidationFailure | null {

@@ -1,6 +1,6 @@
 /** At a terminal, a command that cannot be undone asks first, and changes nothing unless the answer is yes. */
 import { expect, test } from "bun:test";
-import { retentionQuestion } from "../../cli/commands/cluster/setting_text.ts";
+import { retentionQuestion } from "../../cli/commands/cluster/settings.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { proa, proaCommand } from "../cli/proa.ts";
 import { report } from "../cli/reports.ts";

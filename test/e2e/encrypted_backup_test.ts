@@ -24,6 +24,16 @@ test.skipIf(noAge !== null)(
     await a.fails('proa cluster set backup_recipients="$(tail -1 one.txt)"', 2, "is a secret key");
     await a.fails('proa cluster set backup_recipients="$(age-keygen -y one.txt)x"', 2, "not a valid public key");
     await a.ok('proa cluster set backup_recipients="$(age-keygen -y one.txt), $(age-keygen -y two.txt)"');
+    const listed = await a.ok("proa cluster set");
+    const keys = '"$(age-keygen -y one.txt)" "$(age-keygen -y two.txt)"';
+    await a.ok(
+      `printf '\\357\\273\\277# Ada, ops\\r\\n%s\\r\\n\\r\\n# was ssh-rsa,\\r\\n%s # new\\r\\n' ${keys} > recipients.txt`,
+    );
+    expect(await a.ok('proa cluster set backup_recipients="$(cat recipients.txt)"')).toBe(listed);
+    await a.fails('proa cluster set backup_recipients="# none"', 2, "specify from 1 to 16 recipients");
+    await a.fails('proa cluster set backup_recipients="$(cat one.txt)"', 2, "is a secret key");
+    await a.ok('proa backup save three --recipient "$(cat recipients.txt)" --recipient "$(age-keygen -y other.txt)"');
+    for (const name of ["one", "two", "other"]) await a.ok(`age -d -i ${name}.txt three > /dev/null`);
     await until("an encrypted backup", async () => /^file .*\.age$/m.test(await a.ok("proa backup status")));
     expect((await a.run("proa doctor")).stdout).not.toContain("not encrypted");
 

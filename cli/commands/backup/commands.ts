@@ -4,6 +4,9 @@ import { nodeSettingFlags } from "../../config/node_settings.ts";
 import { pathText } from "../../parser/home_path.ts";
 import { choice, integer, text, list } from "../../parser/values.ts";
 
+/** A line break joins the occurrences, so that a comment at the end of one does not hide the next. */
+const recipientTexts = Object.assign((value: string) => [value], { separator: "\n" });
+
 const identity = option(
   "file",
   list("\n", pathText),
@@ -33,9 +36,14 @@ const save = command({
     data: option("directory", pathText, "read the data directory of a stopped node instead of contacting the cluster"),
     config: option("file", text, "like --data, with the directory from the file that the node is started with"),
     all: flag("save each space to its own file in the directory FILE"),
-    recipient: option("keys", list(",", text), "encrypt to these public keys of age, or none", {
-      defaultText: "the cluster's setting backup_recipients",
-    }),
+    recipient: option(
+      "keys",
+      recipientTexts,
+      "encrypt to these public keys of age, as a list or the text of a recipients file, or none",
+      {
+        defaultText: "the cluster's setting backup_recipients",
+      },
+    ),
   },
   timeLimit: "step",
   examples: [

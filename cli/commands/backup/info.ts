@@ -8,10 +8,11 @@ import { sizeText, type SnapshotInfo, snapshotInfo } from "./metadata.ts";
 import type { Store } from "../../../src/store/mod.ts";
 import { CorruptError, ProaError } from "../../../src/lib/errors.ts";
 import type { BackupFile, RandomAccessFile, MissingSpace, SavedSnapshot } from "../../../src/storage/mod.ts";
-import { defaultSettings, defaultSpace, settingNames, settingsJson } from "../../../src/wire/mod.ts";
+import { defaultSpace } from "../../../src/wire/mod.ts";
 import { withLocalBackup, spaceFileIn } from "../../../src/recovery/backup_location.ts";
 import { backupAccessOf } from "./scheduled.ts";
 import type { BackupSource } from "../../../src/recovery/plain_file.ts";
+import { mapSettings, settingsJson, storedSettings } from "../../../src/lib/cluster_settings.ts";
 
 interface Description {
   readonly info: object;
@@ -100,12 +101,13 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
     missing: store === null ? recorded : missingSpaces(store, others, recorded),
     users: store === null ? null : [...store.rules.users.keys()],
     roles: store === null ? null : [...store.rules.roles.keys()],
-    settings: store === null ? null : settingsJson(store.settings),
+    settings: store === null ? null : settingsJson(storedSettings(store.settings)),
     digest,
   };
   const { spaces, missing, users, roles } = info;
-  const settings = info.settings ?? settingsJson(defaultSettings);
-  const changed = settingNames.filter((name) => name in settings && settings[name] !== defaultSettings[name]);
+  const changed = mapSettings(info.settings ?? {}, (value, row, name) =>
+    value === row.default ? undefined : `${name}=${value}`,
+  );
   const hasSpaces = missing.length > 0 || spaces.some(({ space }) => space !== defaultSpace);
   const rows: Description["rows"] = [
     ["cluster", `${info.cluster} (${info.cluster_id})`],
@@ -118,7 +120,7 @@ function describeBackup({ space: name, main, store, others, missing: recorded, d
     ...missing.map(({ space, reason }) => ["missing", `${space}: ${reason}`] as const),
     ["users", users?.join(", ") ?? (main.replica ? "" : "unknown: this build cannot decode the store")],
     ["roles", roles?.join(", ") ?? ""],
-    ["settings", changed.map((name) => `${name}=${settings[name]}`).join(" ")],
+    ["settings", Object.values(changed).join(" ")],
     ["digest", `${info.digest}, verified`],
   ];
   return { info, rows };

@@ -1,6 +1,7 @@
 /** The definitions of the `proa cluster` commands. */
 import { command, flag, option, optional, optionWithBare, required, rest, yesFlag } from "../../parser/command.ts";
 import { duration, list, text, memberList, member, integer, durationBetween } from "../../parser/values.ts";
+import { settingRows, settingText } from "../../../src/lib/cluster_settings.ts";
 
 const status = command({
   path: ["cluster", "status"],
@@ -144,14 +145,10 @@ const set = command({
   summary: "Show or change the cluster settings",
   description:
     "Without arguments, shows the settings, which are replicated to all nodes. " +
-    "history_revisions: how many past revisions to retain. history_bytes: how much memory old versions may take. " +
-    "The leader compacts the history when it exceeds either limit by 10%, 1,000 revisions or 4 MiB. history_age: a duration such as 7d, or none; " +
-    "younger revisions are retained beyond history_revisions, but not beyond history_bytes. " +
-    "request_answers, request_bytes: how many responses to requests with an id are stored, and how much memory they " +
-    "may take; a retry is recognized only while its response is stored. backup_to: an " +
-    "absolute directory or s3://BUCKET/PREFIX for scheduled backups, or none. backup_interval: the time between " +
-    "them (1h). backup_keep: how many to keep (24). backup_keep_daily, backup_keep_weekly: for how many days and weeks " +
-    "to keep one more (0). backup_recipients: the public keys of age that all backups are encrypted to, or none.",
+    "The leader compacts the history when it exceeds a limit by 10%, 1,000 revisions or 4 MiB. " +
+    [...settingRows]
+      .map(([name, row]) => `${name}: ${row.description} (default: ${settingText(row.default, row)}).`)
+      .join(" "),
   args: {
     settings: rest(text, "NAME=VALUE pairs"),
   },

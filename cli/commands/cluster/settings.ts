@@ -1,11 +1,26 @@
-/** `proa cluster set`. */
+/** `proa cluster set`. Everything about a single setting comes from its row in lib/cluster_settings.ts. */
+import {
+  type ClusterSetting,
+  mapSettings,
+  parseSettings,
+  readSetting,
+  settingDefaults,
+  settingProblem,
+  settingRows,
+  settingsJson,
+  settingText,
+} from "../../../src/lib/cluster_settings.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { sizeBytes, sizeText } from "../../../src/lib/size.ts";
+import { nearest } from "../../../src/lib/suggestion.ts";
+import { adminOf } from "../../client/client.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
-import { stdoutIsTerminal } from "../../output/output.ts";
-import { checkChanges, parseAssignment, unsetBackupSettings } from "./setting_changes.ts";
-import { retentionQuestion, settingText } from "./setting_text.ts";
-import { noteCommand } from "../../client/suggested_commands.ts";
-import { adminOf } from "../../client/client.ts";
+import { stdoutIsTerminal, warn } from "../../output/output.ts";
+
+type JsonSettings = Readonly<Record<string, unknown>>;
 
 /** Each assignment is NAME=VALUE. */
 export async function set(
@@ -15,23 +30,27 @@ export async function set(
 ): Promise<void> {
   const { output } = context;
   const admin = adminOf(context);
-  const changes = Object.fromEntries(assignments.map(parseAssignment));
+  const given = Object.fromEntries(assignments.map(parseAssignment));
+  const changes = { ...given, ...settingsJson(given) };
   const isChange = assignments.length > 0;
   if (isChange)
     await confirmAtTerminal(options, output, async () => {
       const question = retentionQuestion(await admin.settings().catch(failAs("change settings")), changes);
-      if (question !== null) await checkChanges(changes);
+      if (question === null) return null;
+      // These are the node's checks, so that no question precedes a rejection.
+      await (await import("../../../src/service/backup/settings.ts")).checkBackupSettings(parseSettings(changes, warn));
       return question;
     });
   const settings = isChange ? await admin.changeSettings(changes) : await admin.settings();
   // Scripts get sizes in bytes, and only the settings that are set.
   const listsAll = !isChange && stdoutIsTerminal() && output.mode === "table";
-  const lines = Object.entries(listsAll ? await withUnset(settings, context) : settings).map(
-    ([name, value]) => `${name}=${stdoutIsTerminal() ? settingText(name, value) : String(value)}`,
+  const shown = { ...(listsAll && (await visibleDefaults(context))), ...settings };
+  const lines = Object.entries({ ...shown, ...(stdoutIsTerminal() && mapSettings(shown, textOf)) }).map(
+    ([name, value]) => `${name}=${String(value)}\n`,
   );
-  output.result(settings, () => `${lines.join("\n")}\n`);
+  output.result(settings, () => lines.join(""));
   if ("history_age" in changes && settings.history_age !== undefined) {
-    const bytes = settingText("history_bytes", settings.history_bytes);
+    const bytes = sizeText(settings.history_bytes, "exact");
     output.note(
       `history is kept for at least ${settings.history_age}, as long as it fits in history_bytes (${bytes}) and in memory`,
     );
@@ -40,10 +59,43 @@ export async function set(
     noteCommand("the first backup starts now; see its result with proa backup status", context);
 }
 
+/** Throws USAGE. An unknown name with a number is left to the node, which may be newer, unless it looks mistyped. */
+function parseAssignment(text: string): readonly [string, number | string] {
+  const [, name = "", typed] = /^([^=]*)(?:=(.*))?$/s.exec(text) ?? [];
+  const invalid = (reason: string, hint = "the settings are described in: proa cluster set --help"): ProaError =>
+    new ProaError("USAGE", `Cannot set ${JSON.stringify(text)}: ${reason}`, { hint });
+  if (typed === undefined) throw invalid("expected NAME=VALUE, such as history_bytes=64MiB");
+  const row = settingRows.get(name);
+  const unknown = `there is no setting ${JSON.stringify(name)}`;
+  const intended = nearest(name.toLowerCase().replaceAll("-", "_"), [...settingRows.keys()]);
+  if (row === undefined && intended !== null)
+    throw invalid(unknown, `proa cluster set ${quoteWord(`${intended}=${typed}`)}`);
+  const value = row === undefined ? sizeBytes(typed) : readSetting(typed, row, warn);
+  if (value !== null && /^[a-z_]+$/.test(name)) return [name, value];
+  throw invalid((row && settingProblem(null, row, typed)) ?? unknown);
+}
+
+/** The question to ask before `changes` are applied; null if they lower no retention. */
+export function retentionQuestion(current: JsonSettings, changes: JsonSettings): string | null {
+  const lowered = mapSettings(changes, (value, row, name) => {
+    const [from, to] = [current[name] ?? "none", value].map((each) => readSetting(each, row, warn) ?? 0);
+    if (row.retains === undefined || Number(to) >= Number(from)) return undefined;
+    return { data: row.retains, step: `${name} from ${textOf(current[name], row)} to ${textOf(value, row)}` };
+  });
+  const steps = Object.values(lowered).map(({ step }) => step);
+  const data = [...new Set(Object.values(lowered).map((each) => each.data))].join(" and ");
+  return steps.length === 0 ? null : `Lower ${steps.join(" and ")}, and discard the ${data} beyond that?`;
+}
+
 /** The node omits the backup settings for other spaces and without the role root, so they are not known to be unset. */
-async function withUnset(settings: object, context: Context): Promise<object> {
+async function visibleDefaults(context: Context): Promise<JsonSettings> {
   const { enabled, roles } = await adminOf(context).auth();
   const seesBackups = (context.globals.space ?? "default") === "default" && (!enabled || roles.includes("root"));
-  const store = Object.entries(settings).filter(([name]) => !(name in unsetBackupSettings));
-  return { ...Object.fromEntries(store), history_age: "none", ...(seesBackups && unsetBackupSettings), ...settings };
+  return mapSettings(settingsJson(settingDefaults), (value, { id }) =>
+    seesBackups || id !== undefined ? value : undefined,
+  );
+}
+
+function textOf(json: unknown, row: ClusterSetting): string {
+  return typeof json === "number" ? settingText(json, row) : String(json);
 }

@@ -4,6 +4,7 @@ import { kebabCase } from "../../parser/command.ts";
 import { shortForms } from "../../parser/command_line.ts";
 import { groupSummaries } from "../../parser/help.ts";
 import { optionsOf, readOption, parsePartialLine, type ValueSlot, type PartialLine } from "./partial_line.ts";
+import { settingRows } from "../../../src/lib/cluster_settings.ts";
 
 export interface Suggestion {
   readonly text: string;
@@ -93,7 +94,7 @@ async function valuesOf(
       slot.words.map((text) => ({ text, description: "" })),
     );
   }
-  if (slot.name === "settings") return { ...startingWith(prefix, await settingWords()), isPartial: true };
+  if (slot.name === "settings") return { ...startingWith(prefix, settingWords()), isPartial: true };
   const kind = kindOf(slot, line.path);
   if (kind === null) return noCompletions;
   if (kind === "files" || kind === "directories" || kind === "programs") return { ...noCompletions, kind };
@@ -102,10 +103,9 @@ async function valuesOf(
   return { ...found, words: found.words.filter(({ text }) => text.startsWith(prefix) && !isOption(text)) };
 }
 
-/** `NAME=` for each setting of `proa cluster set`. The schemas are slow to load. */
-export async function settingWords(): Promise<readonly Suggestion[]> {
-  const { settingsChange } = await import("../../../src/api/requests.ts");
-  return Object.keys(settingsChange.shape).map((name) => ({ text: `${name}=`, description: "" }));
+/** `NAME=` for each setting of `proa cluster set`. */
+export function settingWords(): readonly Suggestion[] {
+  return [...settingRows].map(([name, { description }]) => ({ text: `${name}=`, description }));
 }
 
 /** The kind of value of each argument and option, by its placeholder in the help. */

@@ -48,7 +48,7 @@ export async function complete(line: string, options: CompletionOptions): Promis
   else if (command?.path[0] === "demo" || words.at(-1) === "--to")
     candidates = candidates.concat(options.nodes.map(String));
   else if (command?.path.join(" ") === "cluster set")
-    candidates = candidates.concat((await settingWords()).map(({ text }) => text));
+    candidates = candidates.concat(settingWords().map(({ text }) => text));
   else if (command?.path[0] === "kv" && subcommands.length === 0)
     candidates = candidates.concat(await keysFrom(currentWord, options));
   const matches = [...new Set(candidates)].filter((word) => word.startsWith(currentWord)).sort();

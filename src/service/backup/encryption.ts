@@ -2,6 +2,7 @@
 import { invalidRequestTo, ProaError } from "../../lib/errors.ts";
 import { errorCode } from "../../lib/system_errors.ts";
 import { Readable } from "node:stream";
+import { publicKeysIn } from "../../lib/cluster_settings.ts";
 
 type Bytes = ReadableStream<Uint8Array>;
 
@@ -9,13 +10,14 @@ const recipientsMax = 16;
 const identityHint = "give backup info or backup restore the file with the secret key: --identity FILE";
 const keyHint = "create a key with age-keygen -o identity.txt, which prints the public key";
 
-/** Splits a list of public keys. `none` is the empty list. Throws INVALID_REQUEST, without repeating a key. */
+/** Reads a list of public keys, or a recipients file. `none` is the empty list. Throws INVALID_REQUEST, without repeating a key. */
 export async function parseRecipients(text: string): Promise<readonly string[]> {
-  if (text.trim() === "none") return [];
+  const recipients = publicKeysIn(text);
+  const list = recipients.join();
+  if (list === "none") return [];
   const invalid = invalidRequestTo("encrypt backups", keyHint);
-  const recipients = [...new Set(text.split(/[\s,]+/).filter((word) => word !== ""))];
-  if (/AGE-SECRET-KEY/i.test(text)) throw invalid("a recipient is a secret key; specify its public key");
-  if (text.includes("ssh-")) throw invalid("SSH keys are not supported");
+  if (/AGE-SECRET-KEY/i.test(list)) throw invalid("a recipient is a secret key; specify its public key");
+  if (list.includes("ssh-")) throw invalid("SSH keys are not supported");
   if (recipients.length === 0 || recipients.length > recipientsMax)
     throw invalid(`specify from 1 to ${recipientsMax} recipients, or none`);
   const { Encrypter } = await import("age-encryption");

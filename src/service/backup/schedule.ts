@@ -10,7 +10,7 @@ export const recipientsRecord = "backup/recipients";
 export const resultRecord = "backup/result";
 
 /** Times are milliseconds since 1970. */
-const scheduleShape = z.object({
+export const scheduleShape = z.object({
   to: z.string(),
   intervalMs: z.number(),
   keep: z.number(),

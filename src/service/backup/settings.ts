@@ -1,7 +1,5 @@
 /** The cluster settings whose names begin with `backup_`. */
 import { isAbsolute } from "node:path";
-import type { z } from "zod";
-import { durationMs, durationText } from "../../lib/duration.ts";
 import { invalidRequest, invalidRequestTo } from "../../lib/errors.ts";
 import type { Call } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
@@ -15,62 +13,54 @@ import {
   scheduleRecord,
   recipientsIn,
   recipientsRecord,
+  scheduleShape,
 } from "./schedule.ts";
-import { backupSettings } from "../../api/schema_parts.ts";
 import type { ServiceContext } from "../context.ts";
 import { parseRecipients } from "./encryption.ts";
-import { type RecordChange, featureLevels } from "../../wire/mod.ts";
+import { type RecordChange } from "../../wire/mod.ts";
 import { agreeOnLevel } from "../cluster/level.ts";
+import {
+  clusterSettings,
+  levelOfSettings,
+  mapSettings,
+  settingDefaults,
+  settingsJson,
+  type SettingValues,
+} from "../../lib/cluster_settings.ts";
 
-export type BackupSettings = z.infer<typeof backupSettings>;
-
-export const backupSettingNames = backupSettings.keyof().options;
-
-const defaults = { intervalMs: 3_600_000, keep: 24, keepDaily: 0, keepWeekly: 0 };
 const action = "change settings";
 const invalid = invalidRequestTo(
   action,
   "proa cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24",
 );
 
-/** The backup settings in `body`; null if it has none. Throws INVALID_REQUEST. */
-export async function parseBackupSettings(body: Readonly<Record<string, unknown>>): Promise<BackupSettings | null> {
-  const { shape } = backupSettings;
-  for (const name of backupSettingNames)
-    if (!shape[name].safeParse(body[name]).success)
-      throw invalid(`${name} must be ${shape[name].unwrap().description ?? ""}`);
-  const settings = backupSettings.parse(body);
-  const { backup_to: to = "none" } = settings;
+/** The settings that are fields of the schedule. */
+const scheduleFields = Object.entries(mapSettings(clusterSettings, (_, { field }) => field));
+
+/** The checks beyond the form and the bounds of the values. Throws INVALID_REQUEST. */
+export async function checkBackupSettings({ backup_to: to = "none", backup_recipients }: SettingValues): Promise<void> {
   if (/\p{Cc}/u.test(to)) throw invalid("backup_to contains a control character");
   if (isS3Address(to)) parseS3Address(to);
   else if (to !== "none" && !isAbsolute(to))
     throw invalid("backup_to must be an absolute directory, s3://BUCKET/PREFIX, or none");
-  if (settings.backup_recipients !== undefined)
-    settings.backup_recipients = (await parseRecipients(settings.backup_recipients)).join() || "none";
-  return Object.keys(settings).length === 0 ? null : settings;
+  if (backup_recipients !== undefined) await parseRecipients(backup_recipients);
 }
 
-/** Omits the settings that are off. Empty for a space other than `default`, and for callers without the role root. */
-export function readBackupSettings({ context: { node, group, access }, caller }: Call): BackupSettings {
+/** Empty for a space other than `default`, and for callers without the role root. */
+export function readBackupSettings({ context: { node, group, access }, caller }: Call): SettingValues {
   if (group !== groupZero || access.authorizeNeed(caller, "root") !== null) return {};
-  const [running, recipients] = [scheduleIn(node.records), recipientsIn(node.records)];
-  const schedule = running ?? stoppedScheduleIn(node.records);
+  const running = scheduleIn(node.records);
   return {
     ...(running !== null && { backup_to: running.to }),
-    ...(schedule !== null && {
-      backup_interval: durationText(schedule.intervalMs),
-      backup_keep: schedule.keep,
-      ...(schedule.keepDaily > 0 && { backup_keep_daily: schedule.keepDaily }),
-      ...(schedule.keepWeekly > 0 && { backup_keep_weekly: schedule.keepWeekly }),
-    }),
-    ...(recipients.length > 0 && { backup_recipients: recipients.join() }),
+    ...settingsOf(running ?? stoppedScheduleIn(node.records)),
+    backup_recipients: recipientsIn(node.records).join() || "none",
   };
 }
 
-export const changeBackupSettings = operation<BackupSettings>({
+export const changeBackupSettings = operation<SettingValues>({
   action,
   need: "root",
-  audit: (settings) => ({ event: "settings", settings }),
+  audit: (settings) => ({ event: "settings", settings: settingsJson(settings) }),
   async run(call, settings) {
     const { group } = call.context;
     if (group !== groupZero)
@@ -95,8 +85,8 @@ export const changeBackupSettings = operation<BackupSettings>({
       const isEncrypted = recipients !== undefined && recipients !== "none";
       if (isEncrypted || (recipients === "none" && records.get(recipientsRecord) !== null))
         changes.push({ name: recipientsRecord, value: isEncrypted ? recipients : null });
-      if (isEncrypted || (next !== null && next.keepDaily + next.keepWeekly > 0))
-        await agreeOnLevel(call, featureLevels.encryption);
+      const level = levelOfSettings({ ...settingsOf(next), ...settings });
+      if (level > 0) await agreeOnLevel(call, level);
       if (changes.length === 0 || (await changeRecords(call, changes))) return;
     }
   },
@@ -104,22 +94,27 @@ export const changeBackupSettings = operation<BackupSettings>({
 
 function scheduleAfter(
   current: Schedule | null,
-  settings: BackupSettings,
+  settings: SettingValues,
   { node, platform }: ServiceContext,
 ): Schedule | null {
   const { backup_to: to = "none", ...others } = settings;
   if (Object.keys(others).length === 0 && to === "none") return current;
   const [{ clusterId }, since] = [node, platform.wallTime()];
-  const base = to === "none" ? current : { ...defaults, ...current, to, since, clusterId };
+  const base = to === "none" ? current : { ...fieldsOf(settingDefaults), ...current, to, since, clusterId };
   if (base === null) throw invalid("the interval and the retention need a target in backup_to");
   const isSameTarget = current?.to === base.to && current.clusterId === base.clusterId;
   const keepsUpTo = isSameTarget ? current.keepsUpTo : { index: node.view(groupZero).appliedIndex, at: since };
-  return {
+  return scheduleShape.parse({
     ...base,
     keepsUpTo: others.backup_keep === undefined ? keepsUpTo : null,
-    intervalMs: durationMs(others.backup_interval ?? "", () => undefined) ?? base.intervalMs,
-    keep: others.backup_keep ?? base.keep,
-    keepDaily: others.backup_keep_daily ?? base.keepDaily,
-    keepWeekly: others.backup_keep_weekly ?? base.keepWeekly,
-  };
+    ...fieldsOf(others),
+  });
+}
+
+function fieldsOf(values: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  return Object.fromEntries(scheduleFields.flatMap(([name, field]) => (name in values ? [[field, values[name]]] : [])));
+}
+
+function settingsOf(schedule: Readonly<Record<string, unknown>> | null): SettingValues {
+  return Object.fromEntries(schedule === null ? [] : scheduleFields.map(([name, field]) => [name, schedule[field]]));
 }

@@ -3,6 +3,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { readResult, readSettingsResponse, type Settings, writeSet, writeSettingsQuery } from "../../wire/mod.ts";
 import { type Call, query, submit } from "../call.ts";
 import { operation } from "../operation.ts";
+import { mapSettings, type SettingValues, storedSettings } from "../../lib/cluster_settings.ts";
 
 export function readSettings(call: Call): Promise<Settings> {
   return query(call, "linearizable", writeSettingsQuery, readSettingsResponse);
@@ -13,12 +14,16 @@ export const changeSettings = operation<Partial<Settings>>({
   need: "root",
   audit: (settings) => ({ event: "settings", settings }),
   async run(call, settings) {
-    const { history_age: age, ...others } = settings;
-    // Turning off an age that is not set must not raise the feature level.
-    const isAgeUnchanged = age === 0 && (await readSettings(call)).history_age === 0;
-    if (isAgeUnchanged && Object.keys(others).length === 0) return;
+    // Turning off a setting that is off must not raise the feature level.
+    const turnsOff = Object.keys(storedSettings(settings)).length < Object.keys(settings).length;
+    const current: SettingValues = turnsOff ? storedSettings(await readSettings(call)) : {};
+    const changes = {
+      ...mapSettings(settings, (value, _, name) => (name in current ? value : undefined)),
+      ...storedSettings(settings),
+    };
+    if (turnsOff && Object.keys(changes).length === 0) return;
     const writer = new ByteWriter();
-    writeSet(writer, isAgeUnchanged ? others : settings);
+    writeSet(writer, changes);
     await submit(call, { kind: "write", consistency: "linearizable", count: 1, body: writer.peek() }, readResult);
   },
 });

@@ -8,7 +8,7 @@ import { ByteWriter } from "../../lib/byte_writer.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import type { Index } from "../../raft/mod.ts";
-import { decodeSettings, keyText, supportedLevel, settingNames } from "../../wire/mod.ts";
+import { decodeSettings, keyText, supportedLevel, defaultSettings, storedSettings } from "../../wire/mod.ts";
 import {
   type ResponseHead,
   type ChangeHead,
@@ -170,9 +170,8 @@ export class ImageRestorer {
   }
 
   private settings(count: number): DecodeStep {
-    const isComplete = count === settingNames.length || count === settingNames.length - 1; // history_age is optional
-    if (!isComplete)
-      throw new CorruptError(`${count} settings, not ${settingNames.length - 1} or ${settingNames.length}`);
+    const [min, max] = [Object.keys(storedSettings(defaultSettings)).length, Object.keys(defaultSettings).length];
+    if (count < min || count > max) throw new CorruptError(`${count} settings, not ${min} to ${max}`);
     return {
       bytes: count * settingBytes,
       decode: (reader) => {

@@ -53,6 +53,7 @@ test("settings can be changed, and the leader compacts according to the new rete
     const change = (body: unknown): Promise<Response> =>
       fetch(`${url}/v1/settings`, { method: "PATCH", body: JSON.stringify(body) });
     expect(await json(await change({ history_revisions: 3 }))).toEqual({ ...defaults, history_revisions: 3 });
+    expect(await json(await change({ request_bytes: "512MB" }))).toMatchObject({ request_bytes: 512e6 });
     for (const wrong of [{ history_revisions: 0 }, { nothing: 1 }, { history_bytes: "1" }, {}, 7, null])
       expect((await change(wrong)).status).toBe(400);
     for (let i = 0; i < 8; i++) await fetch(`${url}/v1/kv/k`, { method: "PUT", body: String(i) });

@@ -1,0 +1,56 @@
+/** The table of cluster settings, and the conversions that derive from it. */
+import { expect, test } from "bun:test";
+import { connect } from "../../src/connect.ts";
+import { parseSettings, settingDefaults, settingRows, settingsJson } from "../../src/lib/cluster_settings.ts";
+import { featureLevels, supportedLevel } from "../../src/wire/mod.ts";
+
+const ignore = (): void => undefined;
+
+test("the numbers of settings ascend, and only the first four need no feature level", () => {
+  const rows = [...settingRows.values()].filter(({ id }) => id !== undefined);
+  expect(rows.map(({ id }) => id)).toEqual(rows.map((_, at) => at + 1));
+  expect(rows.filter(({ level }) => level === undefined)).toHaveLength(4);
+  for (const { level = 0 } of settingRows.values()) expect(level).toBeLessThanOrEqual(supportedLevel);
+  expect(settingRows.get("history_age")?.level).toBe(featureLevels.time);
+  expect(settingRows.get("backup_recipients")?.level).toBe(featureLevels.encryption);
+});
+
+test("every default is valid, and survives JSON", () => {
+  expect(parseSettings(settingsJson(settingDefaults), ignore)).toEqual(settingDefaults);
+});
+
+test("a value is checked by the type and the bounds of its row", () => {
+  const warnings: string[] = [];
+  const body = { history_bytes: "512MB", history_age: "1500ms", backup_interval: "1M", request_answers: "1KiB" };
+  expect(parseSettings(body, (warning) => warnings.push(warning))).toEqual({
+    ...{ history_bytes: 512e6, history_age: 2 },
+    ...{ backup_interval: 60_000, request_answers: 1024 },
+  });
+  expect(warnings).toEqual([expect.stringContaining("minutes")]);
+  for (const [wrong, reason] of [
+    [{ history_age: "1M" }, "the unit M is ambiguous"],
+    [{ history_age: "3651d" }, '"3651d" is not a duration of up to 3650d, or none'],
+    [{ backup_interval: "none" }, '"none" is not a duration of at least 1s'],
+    [{ history_bytes: "512Mb" }, '"512Mb" is not a size from 1KiB to 1TiB'],
+    [{ backup_keep: "1.5" }, '"1.5" is not an integer from 1 to 100000'],
+    [{ backup_to: 7 }, "it is not a text"],
+    [{ toString: 1 }, "there is no setting"],
+  ] as const)
+    expect(() => parseSettings(wrong, ignore)).toThrow(reason);
+});
+
+test("the library sends settings in the spellings that version 0.3.0 reads", async () => {
+  const bodies: unknown[] = [];
+  await using server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      if (request.method === "PATCH") bodies.push(await request.json());
+      return Response.json({}, { headers: { "x-proa-node": "1" } });
+    },
+  });
+  await using client = connect({ endpoints: [`127.0.0.1:${server.port}`] });
+  const backup_recipients = "\uFEFF# Ada, ops\r\nage1a\r\n\r\nage1b # new\r\n";
+  await client.admin.changeSettings({ backup_interval: "1w", history_bytes: "1MB", backup_recipients });
+  expect(bodies).toEqual([{ backup_interval: "7d", history_bytes: 1e6, backup_recipients: "age1a,age1b" }]);
+});
