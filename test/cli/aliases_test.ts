@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { commands } from "../../cli/commands/index.ts";
-import { splitWords } from "../../cli/commands/shell/prompt.ts";
+import { splitWords } from "../../cli/input/shell_words.ts";
 import { configFileOf } from "../../cli/config/config_file.ts";
 import { sourcedSettings, valuesOf } from "../../cli/config/resolve.ts";
 import { resolveAliases } from "../../cli/parser/aliases.ts";

@@ -8,7 +8,7 @@ import { firstSteps } from "../../cli/parser/help.ts";
 import { topicsOf } from "../../cli/parser/help_topics.ts";
 import { keyOrPrefix } from "../../cli/parser/key_prefix.ts";
 import { duration, integer, text } from "../../cli/parser/values.ts";
-import { splitWords } from "../../cli/commands/shell/prompt.ts";
+import { splitWords } from "../../cli/input/shell_words.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 const nothing = (): Promise<void> => Promise.resolve();

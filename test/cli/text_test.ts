@@ -8,7 +8,7 @@ import { helpPage } from "../../cli/parser/help.ts";
 import { parseBound, parseKey } from "../../cli/input/key_encoding.ts";
 import { displayWidth, table } from "../../cli/output/table.ts";
 import { readValueArgument } from "../../cli/commands/kv/put.ts";
-import { splitWords } from "../../cli/commands/shell/prompt.ts";
+import { splitWords } from "../../cli/input/shell_words.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { jsonError } from "./proa.ts";
 

@@ -1,6 +1,6 @@
 /** Splitting a prompt line into words. */
 import { expect, test } from "bun:test";
-import { splitWords } from "../../cli/commands/shell/prompt.ts";
+import { splitWords } from "../../cli/input/shell_words.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import { run } from "../helpers/run.ts";
 

@@ -295,6 +295,16 @@ test.skipIf(missing(["script"]) !== null)(
       const history = join(demo.directory, "history");
       expect(readFileSync(history, "utf8")).toBe("kv put greeting hello\nkv get greeting \n");
       expect(statSync(history).mode & 0o777).toBe(0o600);
+      await terminal.type("put 'two words' quoted\r", "ok rev=3", "proa> ");
+      for (const start of ["tw", "'two w", '"two']) {
+        await terminal.type(`get ${start}\t`, "ords");
+        await terminal.type("\r", "quoted", "proa> ");
+      }
+      await terminal.type("get --consistency st\t", "ale ");
+      await terminal.type("\u0003", "^C", "proa> ");
+      await terminal.type("kill 1\r", "proa> ");
+      await terminal.type("restart \t", "1 ");
+      await terminal.type("\u0003", "^C", "proa> ");
       await terminal.type("\u0003");
       expect(await terminal.ended).toBe(130);
     });

@@ -1,6 +1,6 @@
 /** Whether a command that a text recommends is one that proa takes. */
 import { commands } from "../../cli/commands/index.ts";
-import { splitWords } from "../../cli/commands/shell/prompt.ts";
+import { splitWords } from "../../cli/input/shell_words.ts";
 import { parseCommandLine } from "../../cli/parser/command_line.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 

@@ -6,7 +6,7 @@ import { globalOptions, resolveGlobals, type GlobalInput } from "../../parser/gl
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
 import { listLeases } from "../../../src/client/http/lease_requests.ts";
-import { bytesOfJson } from "../../../src/lib/key_text.ts";
+import { bytesOfJson, utf8Text } from "../../../src/lib/key_text.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
 import type { PartialLine } from "./partial_line.ts";
@@ -14,25 +14,32 @@ import { connectionSettings, globalsInContext } from "../../client/contexts.ts";
 import { configureTls } from "../../client/security.ts";
 import { signIn } from "../../client/sign_in.ts";
 import { durationText } from "../../../src/lib/duration.ts";
+import { setProcessAuthorization } from "../../../src/client/credentials.ts";
 
 /** The timeout for the cluster. A response takes a few milliseconds, and users do not wait long after Tab. */
 const responseTimeoutMs = 150;
+/** The timeout at proa's own prompt, whose cluster is often remote. */
+export const promptTimeoutMs = 1000;
 /** With more keys than this, completion offers their prefixes up to the next slash. */
 const fetchedMax = 500;
 const shownMax = 50;
 
 /** Queries the cluster that `context` or the typed line selects. */
-export function clusterLookup(context: Context): ClusterLookup {
+export function clusterLookup(
+  context: Context,
+  timeoutMs = context.globals.timeoutMs ?? responseTimeoutMs,
+): ClusterLookup {
   return async (kind, prefix, line) => {
     if (line.options.has("keyEncoding")) return noCompletions; // then keys are typed in another form
-    const deadline = performance.now() + (context.globals.timeoutMs ?? responseTimeoutMs);
+    const deadline = performance.now() + timeoutMs;
     try {
       const typed = globalsOf(line);
       const globals = globalsInContext(resolveGlobals(typed, context.env), context.env, typed.context);
       const queryContext = { ...context, globals };
       await configureTls(queryContext);
       const { user, password, token } = connectionSettings(globals, context.env);
-      if ((user === undefined ? token : password) !== undefined) await signIn(queryContext, []); // Tab never asks for a password
+      const hasSecret = (user === undefined ? token : password) !== undefined; // Tab never asks for a password
+      setProcessAuthorization((hasSecret ? await signIn(queryContext, []) : null) ?? null);
       const responses = endpointsOf(queryContext).map((endpoint) =>
         queries[kind](clientOf(queryContext, { endpoints: [endpoint], deadline }), prefix),
       );
@@ -55,7 +62,7 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
     const range = prefixRange(new TextEncoder().encode(prefix));
     const request = { range, limit: fetchedMax, keysOnly: true, consistency: "stale", revision: null } as const;
     const { kvs, next } = await listKeys(client, request);
-    const keys = kvs.flatMap((kv) => textOf(bytesOfJson("key", kv)) ?? []);
+    const keys = kvs.flatMap((kv) => utf8Text(bytesOfJson("key", kv) ?? new Uint8Array()) ?? []); // a binary key cannot be typed
     const isLong = keys.length > shownMax || next !== null;
     const parts = isLong ? [...new Set(keys.map((key) => nextPrefixOf(key, prefix)))] : keys;
     return {
@@ -87,12 +94,4 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
 function nextPrefixOf(key: string, prefix: string): string {
   const slash = key.indexOf("/", prefix.length);
   return slash < 0 ? key : key.slice(0, slash + 1);
-}
-
-function textOf(bytes: Uint8Array | null): string | null {
-  try {
-    return bytes === null ? null : new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
-  } catch {
-    return null; // a binary key cannot be typed
-  }
 }

@@ -104,7 +104,7 @@ async function valuesOf(
 }
 
 /** `NAME=` for each setting of `proa cluster set`. */
-export function settingWords(): readonly Suggestion[] {
+function settingWords(): readonly Suggestion[] {
   return [...settingRows].map(([name, { description }]) => ({ text: `${name}=`, description }));
 }
 
@@ -120,6 +120,7 @@ const kindOfTitle: Readonly<Record<string, ValueKind>> = {
   node: "nodes",
   nodes: "nodes",
   groups: "nodes",
+  links: "nodes",
   ids: "nodes",
 };
 /** The commands whose id argument names an existing node. */

@@ -16,6 +16,8 @@ import {
 import { ProaError } from "../../../src/lib/errors.ts";
 import type { LocalCluster } from "../../../src/demo/cluster.ts";
 import { Owner } from "../../../src/demo/owner.ts";
+import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
+import { noCompletions } from "../completion/suggestions.ts";
 
 /** Milliseconds to wait for the lock, which another command may hold briefly to test it. */
 const lockWaitMs = 300;
@@ -65,14 +67,18 @@ async function supervise(
   return exit;
 }
 
-function promptFor({ layout }: LocalCluster, { file }: StartSuccess, { runtime, env, commands }: Context): Prompt {
+function promptFor({ layout }: LocalCluster, { file }: StartSuccess, context: Context): Prompt {
+  const env = { ...context.env, PROA_CONTEXT: "", ...clientEnvironment(layout, file) };
+  const lookup = clusterLookup({ ...context, env }, promptTimeoutMs);
+  // The ids of the nodes are known even while no node runs.
+  const nodes = { ...noCompletions, words: file.servers.map(({ id }) => ({ text: String(id), description: "" })) };
   return new Prompt({
-    commands,
-    self: runtime.self,
-    env: { ...env, PROA_CONTEXT: "", ...clientEnvironment(layout, file) },
+    commands: context.commands,
+    self: context.runtime.self,
+    env,
     directory: layout.directory,
     historyFile: layout.historyFile,
-    nodes: file.servers.map(({ id }) => id),
+    lookup: async (kind, prefix, line) => (kind === "nodes" ? nodes : lookup(kind, prefix, line)),
   });
 }
 

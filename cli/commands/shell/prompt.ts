@@ -7,13 +7,14 @@ import { errorReport } from "../../output/error_report.ts";
 import { err, out } from "../../output/output.ts";
 import { shellHelp } from "../../parser/help.ts";
 import { terminalColumns } from "../../parser/terminal.ts";
-import { complete } from "./completion.ts";
+import { type ClusterLookup, suggest } from "../completion/suggestions.ts";
 import { promptHelp } from "../demo/prompt_help.ts";
 import { exitStatusOf } from "../../process/process_group.ts";
 import { promptVariable } from "../../input/typed_command.ts";
 import { assert } from "../../../src/lib/assert.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { splitLine, splitWords } from "../../input/shell_words.ts";
 
 export interface PromptOptions {
   /** The available commands. */
@@ -28,7 +29,8 @@ export interface PromptOptions {
   readonly historyFile: string | null;
   /** Throws for a command that must not run at this prompt. */
   readonly check?: (words: readonly string[]) => void;
-  readonly nodes: readonly number[];
+  /** Finds the keys, nodes, leases and spaces that Tab completes. */
+  readonly lookup: ClusterLookup;
 }
 
 /** How the user left: `end` for `quit` and Ctrl-D, `interrupt` for Ctrl-C. */
@@ -114,9 +116,7 @@ export class Prompt {
       history,
       historySize: historyMax,
       completer: (line: string, callback: (error: null, found: [string[], string]) => void) => {
-        void complete(line, { ...this.options, shorthands: this.options.directory === null ? [] : shorthands }).then(
-          (found) => callback(null, found),
-        );
+        void complete(line, this.options).then((found) => callback(null, found));
       },
     });
     this.lines = lines;
@@ -184,6 +184,24 @@ export function runWords(
   return exitStatusOf(spawn(program, programArguments, { stdio: [stdin, "inherit", "inherit"], env: variables }));
 }
 
+/** The completions of `line`, and the part of it that they replace. */
+async function complete(line: string, { commands, directory, lookup }: PromptOptions): Promise<[string[], string]> {
+  const { words, lastWordOffset, quote } = splitLine(line, "prompt");
+  const [before, prefix] = [words.slice(words[0] === "proa" ? 1 : 0, -1), words.at(-1) ?? ""];
+  const expanded = directory === null ? before : withCluster(before, directory);
+  const found = await suggest(expanded, prefix, { table: commands, lookup });
+  const ownWords = before.length > 0 ? [] : ["quit", ...(directory === null ? [] : shorthands)];
+  const texts = [...new Set([...found.words.map(({ text }) => text), ...ownWords])]
+    .filter((text) => text.startsWith(prefix) && !/\p{Cc}/u.test(text))
+    .sort();
+  // Readline only appends, so each completion continues the word in the quoting that it was typed in.
+  const typed = line.slice(lastWordOffset);
+  const escape = (text: string): string =>
+    quote === "'" ? text.replaceAll("'", "'\\''") : text.replace(quote === null ? /[\s'"\\]/g : /["\\]/g, "\\$&");
+  const end = texts.length === 1 && !found.isPartial ? `${quote ?? ""} ` : "";
+  return [texts.map((text) => typed + escape(text.slice(prefix.length)) + end), typed];
+}
+
 function readHistory(path: string | null): string[] {
   if (path === null || !existsSync(path)) return [];
   const lines = readFileSync(path, "utf8").split("\n");
@@ -199,38 +217,6 @@ function withCluster(words: readonly string[], directory: string): readonly stri
   if (shorthands.includes(first)) return ["demo", first, "--dir", directory, ...words.slice(1)];
   if (first === "demo" && second !== "") return ["demo", second, "--dir", directory, ...others];
   return words;
-}
-
-/**
- * The words of `line`. Text in single quotes is literal. In double quotes and outside of quotes, a backslash escapes
- * the next character. Throws USAGE for an unclosed quote.
- */
-export function splitWords(line: string): readonly string[] {
-  const words: string[] = [];
-  let word: string | null = null;
-  let quote: string | null = null;
-  for (let at = 0; at < line.length; at++) {
-    const character = line.charAt(at);
-    if (character === quote) {
-      quote = null;
-    } else if (quote === null && (character === "'" || character === '"')) {
-      quote = character;
-      word ??= "";
-    } else if (character === "\\" && quote !== "'" && at + 1 < line.length) {
-      word = (word ?? "") + line.charAt(++at);
-    } else if (quote === null && /\s/.test(character)) {
-      if (word !== null) words.push(word);
-      word = null;
-    } else {
-      word = (word ?? "") + character;
-    }
-  }
-  if (quote !== null) {
-    throw new ProaError("USAGE", `Cannot read the line: a ${quote} is not closed`, {
-      hint: `close it, or write \\${quote}`,
-    });
-  }
-  return word === null ? words : [...words, word];
 }
 
 /** The shell also works without a history, as on a full disk or with a link to /dev/null. */

@@ -13,6 +13,7 @@ import { processAuthorization } from "../../../src/client/credentials.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
 import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
+import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 
 export async function shell(context: Context): Promise<void> {
   const { commands, runtime, globals, output } = context;
@@ -35,7 +36,8 @@ export async function shell(context: Context): Promise<void> {
   process.on("SIGINT", () => undefined); // Ctrl-C interrupts the running command only
   const cluster = globals.context === undefined ? endpointsOf(context).join(",") : `context ${globals.context}`;
   output.note(`${cluster}, space ${globals.space ?? "default"}. Type help for commands, quit to leave.`);
-  const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), nodes: [] });
+  const lookup = clusterLookup({ ...context, env: session.env }, promptTimeoutMs);
+  const prompt = new Prompt({ ...session, commands, directory: null, historyFile: historyFileOf(context), lookup });
   if ((await prompt.run()) === "interrupt") process.exit(exitOfSignal.SIGINT);
 }
 
