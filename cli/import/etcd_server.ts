@@ -18,9 +18,10 @@ import { GrpcClient, type GrpcClientOptions, grpcCodes, GrpcError } from "../../
 import { trustOnly, withSystemTrust } from "../../src/net/tls/trust.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
 import { ProaError } from "../../src/lib/errors.ts";
-import { prefixEnd, successor } from "../../src/lib/key_order.ts";
+import { prefixEnd, nextStart } from "../../src/lib/key_order.ts";
 import { sleep } from "../../src/lib/sleep.ts";
 import type { KeyRange } from "../../src/wire/mod.ts";
+import { pagesOf } from "../../src/lib/pages.ts";
 
 /** Keys per page. Even with 1 MiB values, a page stays below the client's message limit. */
 const pageKeys = 500;
@@ -75,16 +76,14 @@ export class EtcdSource implements Source {
   async *pairs(): AsyncGenerator<readonly Pair[], void, void> {
     let line = 0;
     let limit = pageKeys;
-    for (let start = this.start; ;) {
+    const pages = pagesOf({ start: this.start }, async ({ start }) => {
       const { kvs, more, header } = await this.range(start, limit);
       this.revision ||= header?.revision ?? 0;
-      yield kvs.map((kv) => pairOf(kv, ++line));
-      const last = kvs.at(-1);
-      if (!more || last === undefined) return;
       const bytes = kvs.reduce((sum, { value }) => sum + value.length, 0);
       limit = Math.min(pageKeys, Math.max(1, Math.floor((pageBytesTarget * kvs.length) / (bytes + 1))));
-      start = successor(last.key);
-    }
+      return { items: kvs, next: nextStart(more, kvs.at(-1)?.key) };
+    });
+    for await (const { items } of pages) yield items.map((kv) => pairOf(kv, ++line));
   }
 
   /**

@@ -82,7 +82,7 @@ export const regressionMutants: readonly Mutant[] = [
   ),
   regression(
     "an HTTP watch mixes revisions in its initial state",
-    { file: "src/protocols/rest/watch/watch_state.ts", find: "revision ?? newest", replace: "newest" },
+    { file: "src/protocols/rest/watch/watch_state.ts", find: "revision ?? page.revision", replace: "page.revision" },
     { file: raceTests, title: "all pages of the initial state" },
   ),
   regression(

@@ -62,6 +62,7 @@ import { type Platform, randomHex } from "../runtime/platform.ts";
 import { HistoryPin } from "./history_pin.ts";
 import { pageSize } from "../lib/simulation.ts";
 import { TimeBudget } from "../lib/time_budget.ts";
+import { pagesOf } from "../lib/pages.ts";
 
 /** The number of keys in the pages of a long read. A page is decoded in one step, which takes a few milliseconds. */
 const pageKeysMax = 4000;
@@ -219,23 +220,20 @@ export class Client {
   /** All items of a range as they were at one revision, read page by page. `timeoutMs` applies to each page. */
   async *scan(selection: Selection, options: RangeOptions = {}): AsyncGenerator<KeyValue, void, void> {
     checkFields(options, shapes.range, "scan options");
-    const { end } = rangeOf(selection);
+    const { start, end } = rangeOf(selection);
     const { timeoutMs, signal, consistency, keysOnly, limit = pageSize(pageKeysMax) } = options;
-    let { revision } = options.at === undefined ? options : await this.pinned(options);
+    const { revision } = options.at === undefined ? options : await this.pinned(options);
     const pin = HistoryPin.of(options) ?? new HistoryPin();
-    for (let rest: Selection | null = selection; rest !== null;) {
-      const page: RangePage = await this.range(
-        rest,
-        pin.add({ timeoutMs, signal, consistency, keysOnly, limit, revision }),
-      );
+    const pages = pagesOf({ start, revision }, (page) => {
+      const pageOptions = { timeoutMs, signal, consistency, keysOnly, limit, revision: page.revision ?? undefined };
+      return this.range({ start: page.start, ...(end && { end }) }, pin.add(pageOptions));
+    });
+    for await (const page of pages) {
       const budget = new TimeBudget(this.clock);
       for (const item of page.items) {
         if (budget.isSpent()) await budget.pause(this.clock);
         yield item;
       }
-
-      revision ??= page.revision;
-      rest = page.next === null ? null : { start: page.next, ...(end === null ? {} : { end }) };
     }
   }
 

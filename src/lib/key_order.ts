@@ -7,6 +7,11 @@ export function successor(key: Uint8Array): Uint8Array {
   return next;
 }
 
+/** The start of the page after one that ends with the key `last`; null unless `more` keys follow. */
+export function nextStart(more: boolean, last: Uint8Array | undefined): Uint8Array | null {
+  return more && last !== undefined ? successor(last) : null;
+}
+
 /** The lowest bound above all keys that start with `prefix`; null: none, so that the range has no upper end. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   let length = prefix.length;

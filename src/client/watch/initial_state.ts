@@ -4,6 +4,7 @@ import type { RangePage } from "../keys/operations.ts";
 import type { ClientClock } from "../rpc/router.ts";
 import { backoffMs, pause } from "../retry.ts";
 import { isTransient, type WatchedRevision } from "./watch.ts";
+import { pagesOf } from "../../lib/pages.ts";
 
 export interface StateRequest {
   readonly range: KeyRange;
@@ -18,15 +19,14 @@ export interface StateRequest {
 /** Fails like a watch, and also with COMPACTED if the revision is compacted before all pages are read. */
 export async function* watchWithInitialState(request: StateRequest): AsyncGenerator<WatchedRevision, void, void> {
   const { range, read, changes } = request;
-  const first = await read(range, null);
-  const { revision } = first;
-  for (let page = first; ;) {
-    if (page.items.length > 0) {
-      const events = page.items.map((now) => ({ kind: "put", key: now.key, now, previous: null }) as const);
-      yield { revision, events, initial: true };
-    }
-    if (page.next === null) break;
-    page = await readWithRetry({ start: page.next, end: range.end }, revision, request);
+  const pages = pagesOf({ start: range.start }, ({ start, revision }) =>
+    revision === null ? read(range, null) : readWithRetry({ start, end: range.end }, revision, request),
+  );
+  let revision = 0;
+  for await (const page of pages) {
+    revision ||= page.revision;
+    const events = page.items.map((now) => ({ kind: "put", key: now.key, now, previous: null }) as const);
+    if (events.length > 0) yield { revision, events, initial: true };
   }
   yield { revision, events: [] };
   yield* changes(revision + 1);

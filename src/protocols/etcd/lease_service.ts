@@ -1,7 +1,6 @@
 /** The Lease service of etcd. It uses the store's leases, with TTLs in seconds instead of milliseconds. */
-import { successor } from "../../lib/key_order.ts";
+import { nextStart } from "../../lib/key_order.ts";
 import {
-  type LeaseResponse,
   type LeaseView,
   aliasedIdMin,
   leasesPageMax,
@@ -36,6 +35,7 @@ import type { Id } from "./proto/schema.ts";
 import { type Rpc, streaming, unary } from "./rpc.ts";
 import type { StoreAccess } from "./store_access.ts";
 import type { Platform } from "../../runtime/platform.ts";
+import { joinPages, pagesOf } from "../../lib/pages.ts";
 
 /** As in etcd, shorter TTLs are raised to this value, because such a lease would expire during an election. Seconds. */
 const ttlMin = 2;
@@ -128,17 +128,14 @@ async function timeToLive(
 ): Promise<{ readonly TTL: number; readonly grantedTTL: number; readonly keys: readonly Uint8Array[] }> {
   const none = { TTL: -1, grantedTTL: 0, keys: [] };
   if (ID === 0) return none;
-  const keys: Uint8Array[] = [];
-  for (let start = noBytes; ;) {
+  const pages = pagesOf({ start: noBytes }, async ({ start }) => {
     const query = { id: leaseOf(ID), limit: withKeys ? leasesPageMax : 0, start };
-    const response: LeaseResponse = readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1));
-    const { lease, more } = response;
-    if (lease === null) return none;
-    for (const key of response.keys) keys.push(key);
-    const last = response.keys.at(-1);
-    if (withKeys && more && last !== undefined) start = successor(last);
-    else return { TTL: Math.floor(lease.remainingMs / 1000), grantedTTL: Math.round(lease.ttlMs / 1000), keys };
-  }
+    const { lease, keys, more } = readLeaseResponse(await store.read((writer) => writeLeaseQuery(writer, query), 1));
+    return { lease, items: keys, next: nextStart(more, keys.at(-1)) };
+  });
+  const { lease, items: keys } = await joinPages(pages);
+  if (lease === null) return none;
+  return { TTL: Math.floor(lease.remainingMs / 1000), grantedTTL: Math.round(lease.ttlMs / 1000), keys };
 }
 
 async function allLeases(context: EtcdContext): Promise<readonly { readonly ID: Id }[]> {
@@ -155,13 +152,10 @@ async function allLeases(context: EtcdContext): Promise<readonly { readonly ID: 
 }
 
 async function storedLeases(store: StoreAccess): Promise<readonly LeaseView[]> {
-  const leases: LeaseView[] = [];
-  for (let after = 0; ;) {
+  const pages = pagesOf({ start: 0 }, async ({ start: after }) => {
     const query = { after, limit: leasesPageMax };
-    const response = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
-    for (const lease of response.leases) leases.push(lease);
-    const last = response.leases.at(-1);
-    if (!response.more || last === undefined) return leases;
-    after = last.granted;
-  }
+    const { leases, more } = readLeasesResponse(await store.read((writer) => writeLeasesQuery(writer, query), 1));
+    return { items: leases, next: more ? (leases.at(-1)?.granted ?? null) : null };
+  });
+  return (await joinPages(pages)).items;
 }

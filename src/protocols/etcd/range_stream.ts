@@ -8,7 +8,6 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import { rangeOf, keyValueOf } from "./key_values.ts";
 import type { KeyRange } from "../../wire/mod.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
-import { successor } from "../../lib/key_order.ts";
 import { keepAuthenticated } from "./permission.ts";
 import { pageSize } from "../../lib/simulation.ts";
 
@@ -31,7 +30,7 @@ export async function* rangeParts(request: RangeRequest, context: EtcdContext): 
   let [bytes, count] = [0, 0];
   let rest: KeyRange | null = range;
   const pages = countOnly ? [] : reader.pages(range, { limit: request.limit > 0 ? request.limit : null, keysOnly });
-  for await (const { items, more } of pages) {
+  for await (const { items, next } of pages) {
     const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
     await resolveLeaseIds(context, page);
     for (const kv of page) {
@@ -43,8 +42,7 @@ export async function* rangeParts(request: RangeRequest, context: EtcdContext): 
       bytes += keyOverheadBytes + kv.key.length + kv.value.length;
     }
     count += page.length;
-    const last = page.at(-1);
-    rest = more && last !== undefined ? { start: successor(last.key), end: range.end } : null;
+    rest = next && { start: next, end: range.end };
     keepAuthenticated(context);
   }
   if (rest !== null) count += await reader.count(rest);

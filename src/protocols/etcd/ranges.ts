@@ -1,7 +1,7 @@
 /** Reads ranges with etcd's semantics: sorted, filtered, counted, and complete, across any number of pages. */
 import type { ByteWriter } from "../../lib/byte_writer.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { successor } from "../../lib/key_order.ts";
+import { successor, nextStart } from "../../lib/key_order.ts";
 import { filterInSlices, mapInSlices, sortInSlices, spend } from "../../service/slices.ts";
 import type { KeyRange, RangeItem } from "../../wire/mod.ts";
 import {
@@ -19,6 +19,7 @@ import { grpcCodes } from "../../net/http2/mod.ts";
 import type { StoreAccess } from "./store_access.ts";
 import { mark, pageSize } from "../../lib/simulation.ts";
 import { sizeText } from "../../lib/size.ts";
+import { pagesOf } from "../../lib/pages.ts";
 
 /** The revisions and framing of one key in a response, approximately. */
 export const keyOverheadBytes = 32;
@@ -163,47 +164,38 @@ export class RangeReader {
     const kvs: KeyValue[] = [];
     const budget = new ResponseBudget(this.store);
     let hasMore = false;
-    for await (const { items, more } of this.pages(range, { limit, keysOnly })) {
+    for await (const { items, next } of this.pages(range, { limit, keysOnly })) {
       const page = items.map(({ key, state }) => keyValueOf(key, state, { keysOnly }));
       budget.spend(page);
       for (const kv of page) kvs.push(kv);
-      hasMore = more;
+      hasMore = next !== null;
     }
     return { kvs, more: hasMore };
   }
 
-  /** Reads the range in pages. Each page reports whether more pages follow. */
-  async *pages(
+  /** Reads the range in pages. */
+  pages(
     range: KeyRange,
     { limit, keysOnly }: { readonly limit: number | null; readonly keysOnly: boolean },
-  ): AsyncGenerator<{ readonly items: readonly RangeItem[]; readonly more: boolean }> {
-    let left = limit;
-    for (let start = range.start; ;) {
-      const page = await this.page(
-        { start, end: range.end },
-        { limit: Math.min(left ?? Infinity, pageSize(pageKeysMax)), keysOnly },
-      );
-      yield page;
-      await spend(page.items.length + 1);
-      const last = page.items.at(-1);
-      if (left !== null) left -= page.items.length;
-      if (!page.more || left === 0 || last === undefined) return;
-      start = successor(last.key);
-    }
+  ): AsyncGenerator<{ readonly items: readonly RangeItem[]; readonly next: Uint8Array | null }> {
+    return pagesOf({ start: range.start, limit }, async ({ start, limit: left }) => {
+      const limit = Math.min(left ?? Infinity, pageSize(pageKeysMax));
+      const { items, more } = await this.page({ start, end: range.end }, { limit, keysOnly });
+      await spend(items.length + 1);
+      return { items, next: nextStart(more, items.at(-1)?.key) };
+    });
   }
 
   /** How many keys there are in the range. */
   async count(range: KeyRange): Promise<number> {
-    let count = 0;
-    for (let start: Uint8Array | null = range.start; start !== null;) {
-      const part = { start, end: range.end };
-      const response = readCountResponse(
-        await this.query((writer) => writeCount(writer, { ...part, revision: this.at })),
-      );
+    const pages = pagesOf({ start: range.start }, async ({ start }) => {
+      const query = { start, end: range.end, revision: this.at };
+      const response = readCountResponse(await this.query((writer) => writeCount(writer, query)));
       this.pinRevision(response.revision);
-      count += response.count;
-      start = response.next;
-    }
+      return { ...response, items: [] };
+    });
+    let count = 0;
+    for await (const page of pages) count += page.count;
     return count;
   }
 

@@ -4,6 +4,7 @@
  */
 import { prefixEnd, type Bytes, keyOf } from "./bytes.ts";
 import type { KeyItem } from "./shapes.ts";
+import { pagesOf } from "../../lib/pages.ts";
 
 export type Entry =
   | { readonly kind: "key"; readonly key: Bytes; readonly item: KeyItem }
@@ -28,20 +29,17 @@ const pageMax = 200;
 export async function levelBelow(source: Source, prefix: Bytes, entriesMax: number): Promise<Level> {
   const end = prefixEnd(prefix);
   const entries: Entry[] = [];
-  let start = prefix;
-  for (;;) {
+  const pages = pagesOf({ start: prefix }, async ({ start }) => {
     const { kvs, more } = await source({ start, end, limit: pageMax });
     for (const item of kvs) add(entries, prefix, item);
     const last = entries.at(-1);
-    if (!more || last === undefined) return { entries, more: false };
-    if (last.kind === "folder") {
-      entries[entries.length - 1] = { ...last, hasMore: true };
-      const next = prefixEnd(last.path);
-      if (next === null) return { entries, more: false };
-      start = next;
-    } else start = `${last.key}\0`;
-    if (entries.length >= entriesMax) return { entries, more: true };
-  }
+    if (!more || last === undefined) return { items: kvs, next: null };
+    if (last.kind === "key") return { items: kvs, next: `${last.key}\0` };
+    entries[entries.length - 1] = { ...last, hasMore: true };
+    return { items: kvs, next: prefixEnd(last.path) };
+  });
+  for await (const { next } of pages) if (next !== null && entries.length >= entriesMax) return { entries, more: true };
+  return { entries, more: false };
 }
 
 function add(entries: Entry[], prefix: Bytes, item: KeyItem): void {

@@ -18,7 +18,7 @@ import {
 } from "../../../wire/mod.ts";
 import type { Exchange, RequestHeaders } from "../request/exchange.ts";
 import { eventStreamResponse } from "../request/responses.ts";
-import { WatchState } from "./watch_state.ts";
+import { readState, type WatchState } from "./watch_state.ts";
 import { routeHandlers } from "../request/handlers.ts";
 import type { Query } from "../../../api/types.ts";
 import { invalidWatch, watchRevisionOf } from "../../../api/parameters.ts";
@@ -55,7 +55,7 @@ async function stateOf(exchange: Exchange, query: WatchQuery, selection: KeyRang
   if (query.from !== undefined) throw invalidWatch("from and initial are mutually exclusive");
   if (exchange.request.headers.has("last-event-id")) return null;
   const { start, end } = selection.only === "delete" ? noKeys : selection; // existing keys count as puts
-  return WatchState.begin(exchange, { start, end });
+  return readState(exchange, { start, end });
 }
 
 /** An empty range. */
@@ -118,9 +118,9 @@ class Watch {
 
   private async next(): Promise<string> {
     if (this.state !== null) {
-      const { text, isLast } = await this.state.next();
-      if (isLast) this.state = null;
-      return text;
+      const event = await this.state.events.next();
+      if (event.done !== true) return event.value;
+      this.state = null;
     }
     const { changes, next } = this.first ?? (await this.poll(this.unfinished === null ? keepAliveMs : 1));
     this.first = null;

@@ -1,0 +1,49 @@
+/** Reads a listing page by page: keys, versions or leases, over any protocol. */
+
+/** `Cursor` is where a page starts: a key, or a revision. */
+export interface PageRequest<Cursor> {
+  readonly start: Cursor;
+  /** How many more items are wanted; null for all. */
+  readonly limit: number | null;
+  /** The revision to read at; null for the current one. A listing without a history ignores it. */
+  readonly revision: number | null;
+}
+
+export interface Page<Cursor> {
+  readonly items: readonly unknown[];
+  /** The start of the following page; null on the last page. */
+  readonly next: Cursor | null;
+  readonly revision?: number;
+}
+
+interface Listing<Cursor> {
+  readonly start: Cursor;
+  readonly limit?: number | null | undefined;
+  readonly revision?: number | null | undefined;
+}
+
+/**
+ * Yields at least one page, and continues until the listing or its limit is exhausted. Without a revision, later pages
+ * are requested at the revision of the first.
+ */
+export async function* pagesOf<Cursor, P extends Page<Cursor>>(
+  { start, limit = null, revision = null }: Listing<Cursor>,
+  read: (request: PageRequest<Cursor>) => Promise<P>,
+): AsyncGenerator<P, void, void> {
+  for (;;) {
+    const page = await read({ start, limit, revision });
+    yield page;
+    if (limit !== null) limit -= page.items.length;
+    if (page.next === null || (limit !== null && limit <= 0)) return;
+    start = page.next;
+    revision ??= page.revision ?? null;
+  }
+}
+
+/** The last page of {@link pagesOf}, with the items of all pages. */
+export async function joinPages<P extends Page<unknown>>(pages: AsyncIterable<P>): Promise<P> {
+  const items: unknown[] = [];
+  let last: P | undefined;
+  for await (last of pages) for (const item of last.items) items.push(item);
+  return { ...(last as P), items };
+}
