@@ -45,6 +45,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   private isResponding = false;
   private isClosed = false;
   private hasPeerEnded = false;
+  private endListener: (() => void) | null = null;
   /** Since when the next head, or the rest of an answered request before it, is incomplete. */
   private headSince: number | null = null;
   private activeAt = performance.now();
@@ -90,12 +91,14 @@ export class HttpConnection implements StreamReceiver, InputHolder {
 
   ended(): void {
     this.hasPeerEnded = true;
+    this.endListener?.();
     if (this.upgradedProtocol === null) this.advance();
     else this.upgradedProtocol.ended();
   }
 
   closed(): void {
     this.isClosed = true;
+    this.endListener?.();
     this.input.skip();
     this.charge();
     this.events.closed(this);
@@ -138,6 +141,11 @@ export class HttpConnection implements StreamReceiver, InputHolder {
   }
 
   private readonly fail = (error: unknown): void => this.stream.fail(error);
+
+  private readonly onEnd = (listener: () => void): void => {
+    if (this.hasPeerEnded || this.isClosed) listener();
+    else this.endListener = listener;
+  };
 
   private advance(): void {
     if (!this.pauses.has("turn")) this.parse();
@@ -235,7 +243,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
               this.charge();
             },
           });
-    const request = { ...head, url: `http://proa${head.target}`, body, client: this.stream.client };
+    const request = { ...head, url: `http://proa${head.target}`, body, client: this.stream.client, onEnd: this.onEnd };
     const rejection = this.requests++ === 0 ? this.events.admit(this, request) : null;
     if (rejection !== null) return this.finish(rejection);
     this.body = body;
@@ -255,6 +263,7 @@ export class HttpConnection implements StreamReceiver, InputHolder {
     } catch (error) {
       response = internalErrorResponse(error);
     }
+    this.endListener = null;
     if (response.status === 101) return this.openWebSocket(response, request);
     const isRead =
       body === null || body.complete || (!head.headers.has("expect") && body.remainingBytes < pipelinedBytesMax);

@@ -36,6 +36,8 @@ export interface ServerRequest {
   /** Null if there is no body. Can be read once, and applies backpressure to the client. */
   readonly body: AsyncIterable<Uint8Array> | null;
   readonly client: ClientConnection;
+  /** Sets the one listener that is called if the client stops sending or cancels before the response. It may be gone. */
+  readonly onEnd?: (listener: () => void) => void;
 }
 
 export interface ConnectionLimit {

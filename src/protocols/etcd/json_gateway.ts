@@ -9,7 +9,7 @@ import type { ServerRequest } from "../../net/http/types.ts";
 import { grpcCodes, type GrpcStatus } from "../../net/http2/mod.ts";
 import type { ProaError } from "../../lib/errors.ts";
 import type { Clock } from "../../store/groups/mod.ts";
-import { statusOfError } from "./errors.ts";
+import { type EtcdError, etcdError, statusOfError } from "./errors.ts";
 import { httpStatusOf } from "./http_status.ts";
 import { JsonStream } from "./json_stream.ts";
 import { longPollResponse } from "./long_poll.ts";
@@ -40,6 +40,8 @@ export class JsonGateway {
   private readonly rpcs = new Map<string, Rpc>();
   private readonly budget: InputBudget;
   private readonly clock: Clock;
+  /** One function for each call that may stay open indefinitely, which fails that call. */
+  private readonly openCalls = new Set<(error: EtcdError) => void>();
 
   constructor(
     rpcs: readonly Rpc[],
@@ -54,6 +56,11 @@ export class JsonGateway {
 
   rpcAt(path: string): Rpc | undefined {
     return this.rpcs.get(path.replace(/^\/v3(?:alpha|beta)\//, "/v3/"));
+  }
+
+  /** Gives the open calls a reason before their connections are closed. */
+  stop(): void {
+    for (const fail of this.openCalls) fail(etcdError("stopped"));
   }
 
   /** Serves a call. Returns null if `path` is not a call. */
@@ -85,17 +92,28 @@ export class JsonGateway {
     const responseText = rpc
       .handle(message, { ...call, onGone: (listener) => (disconnect.listener = listener) })
       .then((found) => jsonTextInSlices(rpc.response, found));
-    if (disconnect.listener !== undefined) return longPollResponse(responseText, this.clock, disconnect.listener);
-    return new ServerResponse(await responseText, { headers: json });
+    const { listener: onDisconnect } = disconnect;
+    if (onDisconnect === undefined) return new ServerResponse(await responseText, { headers: json });
+    const { promise: result, resolve, reject } = Promise.withResolvers<string | Uint8Array>();
+    const fail = (error: EtcdError): void => {
+      reject(error);
+      onDisconnect();
+    };
+    this.openCalls.add(fail);
+    void responseText.then(resolve, reject).finally(() => this.openCalls.delete(fail));
+    const errorText = (error: unknown): string => errorBody(statusOf(error, call.context.user));
+    return longPollResponse(result, { request, clock: this.clock, onDisconnect, errorText });
   }
 
   private async stream(rpc: StreamRpc, request: ServerRequest, call: StreamCall): Promise<ServerResponse> {
-    const stream = new JsonStream(rpc, request, this.budget);
-    const hasFirst = await stream.firstRequest(call); // a malformed first message fails like a unary call
-    stream.run(call).catch((error: unknown) => {
+    const stream = new JsonStream(rpc, request, this.budget, () => this.openCalls.delete(fail));
+    const fail = (error: unknown): void => {
       stream.end(statusOf(error, call.context.user));
       stream.cancel();
-    });
+    };
+    const hasFirst = await stream.firstRequest(call); // a malformed first message fails like a unary call
+    this.openCalls.add(fail);
+    stream.run(call).catch(fail);
     const waitMs = !hasFirst || rpc.path.endsWith("/Observe") ? idleFirstMessageMs : firstMessageMs;
     const cancelTimer = this.clock.at(this.clock.now() + waitMs, () => stream.begin());
     const status = await stream.status;
@@ -113,9 +131,12 @@ function statusOf(error: unknown, user?: Caller): GrpcStatus {
   return { code: grpcCodes.internal, message: "etcdserver: internal error" };
 }
 
-export function errorResponse({ code, message }: GrpcStatus): ServerResponse {
-  const status = httpStatusOf(code);
-  return new ServerResponse(JSON.stringify({ error: message, message, code }), { status, headers: json });
+export function errorResponse(status: GrpcStatus): ServerResponse {
+  return new ServerResponse(errorBody(status), { status: httpStatusOf(status.code), headers: json });
+}
+
+function errorBody({ code, message }: GrpcStatus): string {
+  return JSON.stringify({ error: message, message, code });
 }
 
 export function forbidden(error: ProaError): ServerResponse {

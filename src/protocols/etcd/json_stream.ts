@@ -42,6 +42,8 @@ export class JsonStream implements Sink<Message>, InputHolder {
     request: Pick<ServerRequest, "body" | "client">,
     /** For the waiting requests and the unread responses. */
     private readonly budget: InputBudget,
+    /** Called at least once when the call has ended or was cancelled. */
+    private readonly onDone: () => void,
   ) {
     this.client = request.client;
     this.requests = new JsonRequests(request, budget, () => this.wakeReceiver?.());
@@ -128,6 +130,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.isEnded = true;
     this.wakeSender?.();
     this.requests.close();
+    this.onDone();
   }
 
   /** Stops the call's handler. */
@@ -136,6 +139,7 @@ export class JsonStream implements Sink<Message>, InputHolder {
     this.receiver = null;
     receiver?.cancelled();
     this.requests.close();
+    this.onDone();
   }
 
   /** The client gets an error in place of its unread responses. */

@@ -1,67 +1,77 @@
-/**
- * HTTP/1.1 responses that can wait as long as a lock is held. They detect a disconnected client, which requires a
- * write.
- */
+/** Responses that can wait as long as a lock is held, and that detect a disconnected client. */
 import { detach } from "../../net/http/failure_boundary.ts";
 import { ServerResponse } from "../../net/http/response.ts";
+import type { ServerRequest } from "../../net/http/types.ts";
 import type { Clock } from "../../store/groups/mod.ts";
 
-/** After this time the response starts without a result. Milliseconds. */
-const headerDelayMs = 250;
+export interface LongPoll {
+  readonly request: ServerRequest;
+  readonly clock: Clock;
+  /** Called if the client disconnects before the result. */
+  readonly onDisconnect: () => void;
+  /** The body for an error that occurs after the status was sent. */
+  readonly errorText: (error: unknown) => string;
+}
+
+/** After this time the response starts without a result, before a proxy takes it for idle. Milliseconds. */
+const headerDelayMs = 25_000;
+/** The same for a client that has stopped sending. Milliseconds. */
+const halfClosedDelayMs = 250;
 /** The interval of the writes that detect a disconnected client. Milliseconds. */
 const keepAliveMs = 1000;
 
 const headers = { "content-type": "application/json" };
 
 /**
- * Responds with the JSON `text`. A late result is preceded by white space, which JSON ignores. A late error aborts the
- * connection, because the status was already sent. `onDisconnect` is called if the client disconnects first.
+ * Responds with the JSON `text`, or rejects as `text` does. The status waits for the result, as in etcd, unless the
+ * wait is long or the client stops sending: only a write shows whether that client is gone. A late result is preceded
+ * by white space, which JSON ignores. A late error is sent, and then the response is aborted, because its status 200
+ * must not pass for a granted lock.
  */
-export async function longPollResponse(
-  text: Promise<string | Uint8Array>,
-  clock: Clock,
-  onDisconnect: () => void,
-): Promise<ServerResponse> {
-  if (await settlesEarly(text, clock)) return new ServerResponse(await text, { headers });
-  const utf8 = new TextEncoder();
-  let isOpen = true;
-  let cancelKeepAlive: () => void = () => undefined;
-  /** Returns whether the client still waits for the response. */
-  const end = (): boolean => {
-    const wasOpen = isOpen;
-    isOpen = false;
-    cancelKeepAlive();
-    return wasOpen;
-  };
+export async function longPollResponse(text: Promise<string | Uint8Array>, poll: LongPoll): Promise<ServerResponse> {
+  if (await settlesEarly(text, poll)) return new ServerResponse(await text, { headers });
+  const { clock, onDisconnect, errorText } = poll;
+  let isWaiting = true;
+  let cancelTimer: () => void = () => undefined;
+  const later = (action: () => void): void => void (cancelTimer = clock.at(clock.now() + keepAliveMs, action));
   const body = new ReadableStream<Uint8Array>({
     start(controller) {
       const sendKeepAlive = (): void => {
-        controller.enqueue(utf8.encode(" "));
-        cancelKeepAlive = clock.at(clock.now() + keepAliveMs, sendKeepAlive);
+        controller.enqueue(Buffer.from(" "));
+        later(sendKeepAlive);
+      };
+      const finish = (json: string | Uint8Array, end: () => void): void => {
+        if (!isWaiting) return;
+        isWaiting = false;
+        cancelTimer();
+        controller.enqueue(typeof json === "string" ? Buffer.from(json) : json);
+        end();
       };
       sendKeepAlive();
       const sent = text.then(
-        (json) => {
-          if (!end()) return;
-          controller.enqueue(typeof json === "string" ? utf8.encode(json) : json);
-          controller.close();
-        },
-        (error: unknown) => {
-          if (end()) controller.error(error);
-        },
+        (json) => finish(json, () => controller.close()),
+        // An immediate abort would discard the text.
+        (error: unknown) => finish(errorText(error), () => later(() => controller.error(error))),
       );
       detach(sent);
     },
     cancel() {
-      if (end()) onDisconnect();
+      cancelTimer();
+      if (isWaiting) onDisconnect();
+      isWaiting = false;
     },
   });
   return new ServerResponse(body, { headers: { ...headers, "transfer-encoding": "chunked" } });
 }
 
-function settlesEarly(result: Promise<unknown>, clock: Clock): Promise<boolean> {
+function settlesEarly(result: Promise<unknown>, { request, clock }: LongPoll): Promise<boolean> {
   return new Promise((resolve) => {
-    const cancel = clock.at(clock.now() + headerDelayMs, () => resolve(false));
+    const startedAt = clock.now();
+    let cancel = clock.at(startedAt + headerDelayMs, () => resolve(false));
+    request.onEnd?.(() => {
+      cancel();
+      cancel = clock.at(startedAt + halfClosedDelayMs, () => resolve(false));
+    });
     const settled = (): void => {
       cancel();
       resolve(true);

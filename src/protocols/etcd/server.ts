@@ -158,6 +158,7 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
       stopWatchingQuota();
       peers.stop();
       compactions.stop();
+      api.gateway?.stop();
       await close();
     },
   };

@@ -134,12 +134,15 @@ export const all = Uint8Array.of(0);
 type Body<More> = (client: EtcdClient, more: More) => Promise<void>;
 
 /** Runs `use` with a client of a single node, over a real socket. */
-export function withEtcdNode(use: Body<TestNode>, settings: EtcdOptions = {}): Promise<void> {
+export function withEtcdNode(
+  use: (client: EtcdClient, node: TestNode, server: { stop(): Promise<void> }) => Promise<void>,
+  settings: EtcdOptions = {},
+): Promise<void> {
   return withSingleNode(async (node) => {
     const listener = { hostname: "127.0.0.1", port: 0, address: "127.0.0.1:2379", allowedHosts: [], settings };
     const server = await startEtcdServer({ ...listener, service: node.service.context, runtime: { serve, listen } });
     const client = await EtcdClient.connect(server.port);
-    await use(client, node).finally(() => {
+    await use(client, node, server).finally(() => {
       client.close();
       return server.stop();
     });

@@ -1,5 +1,6 @@
 /** The etcd API as JSON over HTTP/1.1. Tests that use `onEtcd` also pass on a real etcd: see REAL_ETCD_PORT in etcd_cluster.ts. */
 import { expect, test } from "bun:test";
+import { connect } from "node:net";
 import { decodeMessage } from "../../../src/protocols/etcd/proto/binary.ts";
 import { jsonOfMessage } from "../../../src/protocols/etcd/proto/json.ts";
 import { ResponseHeader } from "../../../src/protocols/etcd/proto/kv_messages.ts";
@@ -109,13 +110,59 @@ test("a client that disconnects while waiting for a lock is removed from the que
     await until("one is in the queue", async () => (await queueLength(client)) === 1);
   }));
 
-test("a slow call sends its headers early and still returns valid JSON", () =>
+/** Sends a call and closes the sending side. `began` resolves with the first bytes of the response. */
+function callAndHalfClose({ url }: EtcdClient, path: string, body: string) {
+  const socket = connect({ port: Number(new URL(url).port), host: "127.0.0.1", allowHalfOpen: true });
+  socket.end(`POST ${path} HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  let text = "";
+  socket.on("data", (bytes) => (text += bytes.toString())).on("error", () => undefined);
+  return {
+    began: new Promise((resolve) => socket.once("data", resolve)),
+    response: new Promise<string>((resolve) => socket.on("close", () => resolve(text))),
+  };
+}
+
+test("a call whose response has begun still returns valid JSON", () =>
   withEtcdNode(async (client) => {
     const unlock = await holdLock(client);
-    const response = await fetch(`${client.url}/v3/lock/lock`, { method: "POST", body: lock });
-    expect(await queueLength(client)).toBe(2);
+    const { began, response } = callAndHalfClose(client, "/v3/lock/lock", lock);
+    await began;
+    await until("both are in the queue", async () => (await queueLength(client)) === 2);
     await ask(client, "/v3/lock/unlock", unlock);
-    expect(Object.keys((await response.json()) as object)).toEqual(["header", "key"]);
+    const [, json = ""] = /(\{.*\})\r\n0\r\n\r\n$/.exec(await response) ?? [];
+    expect(Object.keys(JSON.parse(json) as object)).toEqual(["header", "key"]);
+  }));
+
+for (const path of ["/v3/lock/lock", "/v3/election/campaign"]) {
+  test(`a waiter of ${path} learns that its lease has ended, also after its response has begun`, () =>
+    withEtcdNode(async (client) => {
+      const unlock = await holdLock(client);
+      const request = (lease: number): string => JSON.stringify({ name: btoa("m"), lease });
+      for (const ID of [7, 8]) await ask(client, "/v3/lease/grant", JSON.stringify({ ID, TTL: 600 }));
+      const waiting = ask(client, path, request(7));
+      await until("two are in the queue", async () => (await queueLength(client)) === 2);
+      const { began, response } = callAndHalfClose(client, path, request(8));
+      await began;
+      await until("three are in the queue", async () => (await queueLength(client)) === 3);
+      for (const ID of [7, 8]) await ask(client, "/v3/lease/revoke", JSON.stringify({ ID }));
+      await ask(client, "/v3/lock/unlock", unlock);
+      const expired = refused(500, 2, "mutex: session is expired");
+      expect(await waiting).toBe(expired);
+      // Without the last chunk, a client that only checks the status cannot take the response for a success.
+      expect(await response).toEndWith(`${expired.slice(4)}\r\n`);
+    }));
+}
+
+test("waiters and streams are told that the server stops", () =>
+  withEtcdNode(async (client, _node, server) => {
+    await holdLock(client);
+    const waiters = ["lock/lock", "election/campaign"].map((path) => ask(client, `/v3/${path}`, lock));
+    const open = (path: string, body: string) => fetch(`${client.url}/v3/${path}`, { method: "POST", body });
+    const streams = [await open("election/observe", lock), await open("watch", '{"create_request":{"key":"YQ=="}}')];
+    await until("three are in the queue", async () => (await queueLength(client)) === 3);
+    await server.stop();
+    for (const waiter of waiters) expect(await waiter).toBe(refused(503, 14, "etcdserver: server stopped"));
+    for (const stream of streams) expect((await stream.text()).split("\n").at(-2)).toContain("server stopped");
   }));
 
 test("/health, /version and /metrics are compatible with etcd", () =>
