@@ -10,7 +10,7 @@ import { gateScript, guardScript, signalFamilyScript, terminalGuardScript } from
 import { exitStatusOf, startedPid } from "./process_group.ts";
 import { signalProcess } from "../../src/host/processes.ts";
 import { assert } from "../../src/lib/assert.ts";
-import { errorCode } from "../../src/lib/system_errors.ts";
+import { orNull } from "../../src/lib/system_errors.ts";
 
 export interface Program {
   readonly program: string;
@@ -31,13 +31,7 @@ export interface StartedProgram {
 
 /** Whether this process has a controlling terminal, even if its input and output are redirected. */
 export function hasTerminal(): boolean {
-  try {
-    closeSync(openSync("/dev/tty", constants.O_RDONLY | constants.O_NONBLOCK));
-    return true;
-  } catch (error) {
-    if (errorCode(error) === null) throw error;
-    return false;
-  }
+  return orNull(() => closeSync(openSync("/dev/tty", constants.O_RDONLY | constants.O_NONBLOCK))) !== null;
 }
 
 /** The program shares a new process group with its guard, so the id of the group cannot be reused. */
@@ -79,11 +73,7 @@ export async function startAtTerminal({ program, programArguments, env }: Progra
   const witness = new GroupWitness();
   const forward = async (name: NodeJS.Signals): Promise<void> => {
     if (!(await witness.hasReceivedSignal())) return signal(name);
-    try {
-      process.kill(-pid, name); // some programs, such as timeout, move to a group of their own
-    } catch (error) {
-      if (errorCode(error) === null) throw error;
-    }
+    orNull(() => process.kill(-pid, name)); // some programs, such as timeout, move to a group of their own
   };
   return { status, guard: pipeTo(guard), signal, forward: (name) => void forward(name) };
 }

@@ -1,7 +1,7 @@
 /** The files and directories of a local cluster, below one directory. */
 import { existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { hasCode } from "../lib/system_errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 import { demoTlsDirectory } from "./paths.ts";
 
 export class Layout {
@@ -74,11 +74,7 @@ export class Layout {
     for (const path of [...files, this.requestDirectory, this.faultsDirectory, this.tlsDirectory]) {
       rmSync(path, { recursive: true, force: true });
     }
-    try {
-      rmdirSync(this.directory);
-    } catch (error) {
-      if (!hasCode(error, "ENOENT") && !hasCode(error, "ENOTEMPTY") && !hasCode(error, "EEXIST")) throw error;
-    }
+    orNull(() => rmdirSync(this.directory), "ENOENT", "ENOTEMPTY", "EEXIST");
   }
 
   private idsIn(pattern: RegExp): readonly number[] {
@@ -87,11 +83,6 @@ export class Layout {
   }
 
   private names(): readonly string[] {
-    try {
-      return readdirSync(this.directory);
-    } catch (error) {
-      if (hasCode(error, "ENOENT")) return [];
-      throw error;
-    }
+    return orNull(() => readdirSync(this.directory), "ENOENT") ?? [];
   }
 }

@@ -1,6 +1,6 @@
 /** Reads the tail of a log file of any size, and the lines appended later. Returns only complete lines. */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import { hasCode } from "../lib/system_errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 /** How many bytes are read from the end of the file: about 10,000 lines. */
 const tailBytesMax = 1024 * 1024;
@@ -48,13 +48,8 @@ interface FileRange {
 }
 
 function readRange(path: string, startOf: (size: number) => number): FileRange {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, "r");
-  } catch (error) {
-    if (hasCode(error, "ENOENT")) return { bytes: Buffer.alloc(0), start: 0 };
-    throw error;
-  }
+  const descriptor = orNull(() => openSync(path, "r"), "ENOENT");
+  if (descriptor === null) return { bytes: Buffer.alloc(0), start: 0 };
   try {
     const { size } = fstatSync(descriptor);
     const start = startOf(size);

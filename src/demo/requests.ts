@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Layout } from "./layout.ts";
-import { hasCode } from "../lib/system_errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 export type Request = { readonly kind: "restart"; readonly id: number } | { readonly kind: "stop" };
 
@@ -44,10 +44,5 @@ function pathOf(layout: Layout, request: Request): string {
 }
 
 function fileNames(layout: Layout): readonly string[] {
-  try {
-    return readdirSync(layout.requestDirectory);
-  } catch (error) {
-    if (hasCode(error, "ENOENT")) return [];
-    throw error;
-  }
+  return orNull(() => readdirSync(layout.requestDirectory), "ENOENT") ?? [];
 }

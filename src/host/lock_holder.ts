@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { errorCode } from "../lib/system_errors.ts";
+import { orNull } from "../lib/system_errors.ts";
 import { processIsRunning } from "./processes.ts";
 
 /**
@@ -15,7 +15,8 @@ export function lockHolder(directory: string, recordedPid: number): number | nul
   if (process.platform !== "linux")
     return spawnSync("lsof", ["-t", "-a", "-p", String(recordedPid), lock]).status === 0 ? recordedPid : null;
   const pids = [recordedPid, ...readdirSync("/proc").map(Number).filter(Number.isInteger)];
-  return pids.find((pid) => ifVisible(() => innermostPid(pid) === recordedPid && hasOpen(pid, lock))) ?? null;
+  // Processes and descriptors can disappear during the scan, or belong to another user.
+  return pids.find((pid) => orNull(() => innermostPid(pid) === recordedPid && hasOpen(pid, lock))) ?? null;
 }
 
 /** The pid of a process in its own PID namespace. */
@@ -26,19 +27,9 @@ function innermostPid(pid: number): number {
 function hasOpen(pid: number, path: string): boolean {
   const { dev, ino } = statSync(path);
   return readdirSync(`/proc/${pid}/fd`).some((descriptor) =>
-    ifVisible(() => {
+    orNull(() => {
       const file = statSync(`/proc/${pid}/fd/${descriptor}`);
       return file.dev === dev && file.ino === ino;
     }),
   );
-}
-
-/** Processes and descriptors can disappear during the scan, or belong to another user. */
-function ifVisible(check: () => boolean): boolean {
-  try {
-    return check();
-  } catch (error) {
-    if (errorCode(error) === null) throw error;
-    return false;
-  }
 }

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { ProaError } from "../lib/errors.ts";
-import { hasCode } from "../lib/system_errors.ts";
+import { hasCode, orNull } from "../lib/system_errors.ts";
 import { waitUntil } from "./wait.ts";
 
 /** Whether a process with this id is running. A zombie does not count. */
@@ -28,13 +28,7 @@ export function requirePosix(command: string, requirement: string): void {
 /** Sends a signal to a process, or with `-pid` to its group. False when it is gone. */
 export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
   if (signal === "SIGCONT" && process.platform === "win32") return processIsRunning(pid); // no process is ever paused
-  try {
-    process.kill(pid, signal);
-    return true;
-  } catch (error) {
-    if (hasCode(error, "ESRCH")) return false;
-    throw error;
-  }
+  return orNull(() => process.kill(pid, signal), "ESRCH") !== null;
 }
 
 /** Whether a process is stopped by a signal such as SIGSTOP. */
@@ -59,11 +53,6 @@ function isZombie(pid: number): boolean {
 
 /** The state letter of a Linux process; null if the process has exited meanwhile. */
 function stateOf(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    return stat.charAt(stat.lastIndexOf(")") + 2); // the preceding name may contain spaces and parentheses
-  } catch (error) {
-    if (hasCode(error, "ENOENT") || hasCode(error, "ESRCH")) return null;
-    throw error;
-  }
+  const stat = orNull(() => readFileSync(`/proc/${pid}/stat`, "latin1"), "ENOENT", "ESRCH");
+  return stat?.charAt(stat.lastIndexOf(")") + 2) ?? null; // the preceding name may contain spaces and parentheses
 }

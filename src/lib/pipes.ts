@@ -1,6 +1,7 @@
 /** Keeps the contents of settings files that are pipes, which can be read only once. */
 import { statSync } from "node:fs";
 import { fileIdentity } from "./same_file.ts";
+import { orNull } from "./system_errors.ts";
 
 const contents = new Map<string, unknown>();
 
@@ -24,9 +25,5 @@ export function dependsOnPipes(values: unknown): boolean {
 
 /** Whether `path` is `-`, a pipe or a device. */
 export function isPipe(path: string): boolean {
-  try {
-    return path === "-" || !statSync(path).isFile();
-  } catch {
-    return false; // the read reports the error
-  }
+  return path === "-" || orNull(() => statSync(path))?.isFile() === false; // after an error, the read reports it
 }

@@ -17,12 +17,16 @@ export function hasCode(error: unknown, code: string): boolean {
   return errorCode(error) === code;
 }
 
-/** The result of `work`; null if it fails with a system error. */
-export function orNull<T>(work: () => T): T | null {
+/**
+ * The result of `work`; null if it fails with one of `codes`. Without `codes`, any system error counts, and so does a
+ * missing permission of Deno, which has no code.
+ */
+export function orNull<T>(work: () => T, ...codes: readonly string[]): T | null {
   try {
     return work();
   } catch (error) {
-    if (errorCode(error) === null) throw error;
+    const code = isError(error) && error.name === "NotCapable" ? error.name : errorCode(error);
+    if (code === null || (codes.length > 0 && !codes.includes(code))) throw error;
     return null;
   }
 }

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { descriptorsMax } from "../net/http/descriptors.ts";
 import type { Runtime } from "./runtime.ts";
 import { fileSystemSize } from "../lib/file_system_size.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 export interface ProcessStats {
   /** The name and version of the runtime, such as `bun 1.4.5`. */
@@ -91,11 +92,7 @@ async function readDataStats(data: { readonly directory: string; readonly snapsh
 
 /** A prefix of the boot id, which is not secret. The prefix is enough for comparison. */
 export function machineId(): string | null {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").slice(0, 18); // Linux only
-  } catch {
-    return null;
-  }
+  return orNull(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").slice(0, 18)); // Linux only
 }
 
 async function virtualBytes(): Promise<number | null> {

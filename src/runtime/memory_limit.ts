@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { join } from "node:path";
+import { orNull } from "../lib/system_errors.ts";
 
 /** The lowest limit of the process's cgroup (v1 or v2) and its ancestors, or the machine's memory. Bytes. */
 export function memoryLimit(root = "/"): number {
@@ -28,9 +29,5 @@ function limitsOfVersion1(directory: string): readonly string[] {
 }
 
 function read(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return ""; // not Linux, or the cgroup is not visible from this container
-  }
+  return orNull(() => readFileSync(path, "utf8")) ?? ""; // not Linux, or the cgroup is not visible from this container
 }

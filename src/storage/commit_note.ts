@@ -8,7 +8,7 @@ import { closeSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "../lib/checksum.ts";
 import type { EntryId, GroupId, Index } from "../raft/mod.ts";
-import { isFileError } from "./files.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 /** The name starts with that of the database, so that every version of proa recognises the file as its own. */
 export const commitFile = "raft.db-committed";
@@ -35,9 +35,9 @@ export function decodeNote(owner: string | null, text: string): EntryId | null {
 /** Reads a group's note from the file in `directory`; null if there is no valid note. */
 export function readCommitFile(directory: string, owner: string | null, group: GroupId): EntryId | null {
   const text = new Uint8Array(slotBytes);
-  const file = ignoreFileErrors(() => openSync(join(directory, commitFile), "r"));
+  const file = orNull(() => openSync(join(directory, commitFile), "r"));
   if (file === null) return null;
-  const length = ignoreFileErrors(() => readSync(file, text, 0, slotBytes, group * slotBytes)) ?? 0;
+  const length = orNull(() => readSync(file, text, 0, slotBytes, group * slotBytes)) ?? 0;
   closeSync(file);
   return decodeNote(owner, new TextDecoder().decode(text.subarray(0, length)).trimEnd());
 }
@@ -51,30 +51,21 @@ export class CommitFile {
     directory: string,
     private readonly owner: string | null,
   ) {
-    this.file = ignoreFileErrors(() => openSync(join(directory, commitFile), "a+", 0o600));
+    this.file = orNull(() => openSync(join(directory, commitFile), "a+", 0o600));
     if (this.file !== null) closeSync(this.file); // the file exists, and the next call keeps its contents
-    this.file = ignoreFileErrors(() => openSync(join(directory, commitFile), "r+"));
+    this.file = orNull(() => openSync(join(directory, commitFile), "r+"));
   }
 
   write(group: GroupId, id: EntryId): void {
     const { file } = this;
     if (file === null) return;
     const text = `${encodeNote(this.owner, id).padEnd(slotBytes - 1)}\n`;
-    ignoreFileErrors(() => writeSync(file, text, group * slotBytes));
+    orNull(() => writeSync(file, text, group * slotBytes));
   }
 
   close(): void {
     if (this.file !== null) closeSync(this.file);
     this.file = null;
-  }
-}
-
-function ignoreFileErrors<T>(work: () => T): T | null {
-  try {
-    return work();
-  } catch (error) {
-    if (!isFileError(error)) throw error;
-    return null;
   }
 }
 

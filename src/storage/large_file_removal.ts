@@ -2,6 +2,7 @@
 import { close, closeSync, fstatSync, ftruncate, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectory } from "../lib/atomic_file.ts";
+import { orNull } from "../lib/system_errors.ts";
 
 /** A file of at most this size is freed at once. Bytes. */
 const inlineBytesMax = 32 * 1024 * 1024;
@@ -14,7 +15,7 @@ const stepBytes = 8 * 1024 * 1024;
  */
 export function unlinkLargeFile(path: string): (() => void) | null {
   const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-  const file = bytes > inlineBytesMax ? openForTruncation(path) : null;
+  const file = bytes > inlineBytesMax ? orNull(() => openSync(path, "r+")) : null; // a read-only file can still be removed
   try {
     rmSync(path, { force: true });
     if (file === null) return null;
@@ -24,15 +25,6 @@ export function unlinkLargeFile(path: string): (() => void) | null {
   } catch (error) {
     if (file !== null) closeSync(file);
     throw error;
-  }
-}
-
-/** Null for a read-only file, which can still be removed. */
-function openForTruncation(path: string): number | null {
-  try {
-    return openSync(path, "r+");
-  } catch {
-    return null;
   }
 }
 

@@ -7,7 +7,7 @@ import { fieldLines } from "../../output/table.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { readClientEndpoint } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { hasCode } from "../../../src/lib/system_errors.ts";
+import { orNull } from "../../../src/lib/system_errors.ts";
 import { checkMaterial } from "../../../src/net/tls/checks.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import { completePaths, readMaterial } from "../../../src/net/tls/files.ts";
@@ -49,12 +49,9 @@ export async function showCertificates(
 }
 
 function certificatesIn(directory: string): readonly string[] {
-  try {
-    const names = readdirSync(directory).filter((name) => /\.(crt|pem|cer)$/.test(name) && !/-key\.pem$/.test(name));
-    if (names.length > 0) return names.sort().map((name) => join(directory, name));
-  } catch (error) {
-    if (!hasCode(error, "ENOENT")) throw error;
-  }
+  const all = orNull(() => readdirSync(directory), "ENOENT") ?? [];
+  const names = all.filter((name) => /\.(crt|pem|cer)$/.test(name) && !/-key\.pem$/.test(name));
+  if (names.length > 0) return names.sort().map((name) => join(directory, name));
   throw new ProaError("NOT_FOUND", `Cannot show certificates: there are none in ${directory}`, {
     hint: `specify a file or an endpoint, or create a CA: proa cert ca --dir ${quoteWord(directory)}`,
   });

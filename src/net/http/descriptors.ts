@@ -2,10 +2,12 @@
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import process from "node:process";
+import { orNull } from "../../lib/system_errors.ts";
 
 /** How many more files and connections this process may open now; infinite if the limit is unknown. */
 export function spareDescriptors(): number {
-  return process.platform === "win32" ? Infinity : descriptorsMax() - openDescriptors();
+  if (process.platform === "win32") return Infinity;
+  return descriptorsMax() - (orNull(() => readdirSync("/dev/fd"))?.length ?? 0);
 }
 
 /** How many files and connections this process may have open; infinite if the limit is unknown. */
@@ -15,11 +17,7 @@ export function descriptorsMax(): number {
 }
 
 function readLimitFromProc(): string {
-  try {
-    return /^Max open files +(\S+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? "";
-  } catch {
-    return ""; // a system without /proc
-  }
+  return /^Max open files +(\S+)/m.exec(orNull(() => readFileSync("/proc/self/limits", "utf8")) ?? "")?.[1] ?? "";
 }
 
 function readLimitFromShell(): string {
@@ -27,13 +25,5 @@ function readLimitFromShell(): string {
     return execFileSync("/bin/sh", ["-c", "ulimit -n"], { encoding: "utf8" }).trim();
   } catch {
     return "";
-  }
-}
-
-function openDescriptors(): number {
-  try {
-    return readdirSync("/dev/fd").length;
-  } catch {
-    return 0;
   }
 }

@@ -7,6 +7,7 @@ import { basename, dirname, join } from "node:path";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readPemFile, tlsError } from "./pem.ts";
 import { trustOnly } from "./trust.ts";
+import { orNull } from "../../lib/system_errors.ts";
 
 /** Common names of CA files, including the name that `proa cert ca` and Kubernetes secrets use. */
 const caFileNames = ["ca.crt", "ca.pem"];
@@ -63,10 +64,6 @@ export function fingerprintFiles({ ca, cert, key }: TlsPaths): string {
 }
 
 function fingerprintFile(path: string): string {
-  try {
-    const { ino, size, mtimeMs } = statSync(path);
-    return `${ino}/${size}/${mtimeMs}`;
-  } catch {
-    return "absent"; // or its directory is unreadable, which reading the file reports
-  }
+  const file = orNull(() => statSync(path)); // reading the file reports an error
+  return file === null ? "absent" : `${file.ino}/${file.size}/${file.mtimeMs}`;
 }

@@ -5,7 +5,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
-import { errorCode } from "../../lib/system_errors.ts";
+import { orNull } from "../../lib/system_errors.ts";
 import type { ClientMaterial } from "./credentials.ts";
 
 /** The first bundle that exists is used: Debian and Arch, Fedora and RHEL, openSUSE, then Alpine and macOS. */
@@ -58,20 +58,11 @@ export function systemCaCertificates(): string | null {
 }
 
 function filesIn(directory: string): readonly string[] {
-  return unlessUnreadable(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
+  return orNull(() => readdirSync(directory).map((name) => join(directory, name))) ?? [];
 }
 
 function textOf(path: string): string {
-  return unlessUnreadable(() => (statSync(path).isFile() ? readFileSync(path, "latin1") : null)) ?? "";
-}
-
-function unlessUnreadable<T>(read: () => T): T | null {
-  try {
-    return read();
-  } catch (error) {
-    if (errorCode(error) === null) throw error;
-    return null;
-  }
+  return orNull(() => (statSync(path).isFile() ? readFileSync(path, "latin1") : null)) ?? "";
 }
 
 /** The distinct certificates in PEM texts, each in Base64. */
