@@ -1,10 +1,11 @@
 /** Queries the status of every node of a cluster concurrently. */
-import type { Survey } from "../../src/api/cluster_view.ts";
-import { failureOfError } from "../../src/api/endpoints.ts";
+import { clusterView, contactMsMax, type Survey } from "../../src/api/cluster_view.ts";
+import { sleep } from "../../src/lib/sleep.ts";
+import { type EndpointFailure, failureOfError } from "../../src/api/endpoints.ts";
 import type { HttpClient } from "../../src/client/http/client.ts";
 import { isNodeReport, parseNodeReport, type NodeReport } from "../../src/api/node_status.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
-import type { AttemptCause, ProaError } from "../../src/lib/errors.ts";
+import type { ProaError } from "../../src/lib/errors.ts";
 import type { Exchange } from "../../src/client/http/exchange.ts";
 import { otherCluster } from "../../src/client/cluster_choice.ts";
 
@@ -21,11 +22,36 @@ export interface LocatedSurvey extends Survey {
  * FORBIDDEN if no node admits this user.
  */
 export async function survey(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
+  const first = await withRelayed(client, await surveyDirectly(client, endpoints));
+  const isDoubtful = clusterView(first).nodes.some(({ state }) => state === "replicating");
+  if (!isDoubtful || client.remainingMs() < contactMsMax + 2 * statusTimeoutMs) return first;
+  await sleep(contactMsMax); // the leader has also heard recently from a node that has just crashed
+  return withRelayed(client, await surveyDirectly(client, endpoints));
+}
+
+/**
+ * Adds the statuses of unreachable nodes through a reachable node, as is necessary behind a load balancer or a port
+ * forward. Those statuses have no entry in `endpointOf`.
+ */
+async function withRelayed(client: HttpClient, direct: LocatedSurvey): Promise<LocatedSurvey> {
+  const [relay] = direct.endpointOf.values();
+  const isMissing = (id: number): boolean => !direct.reports.some(({ node_id }) => node_id === id);
+  const isComplete = !direct.reports.some(({ servers }) => servers.some(({ id }) => isMissing(id)));
+  if (relay === undefined || isComplete) return direct;
+  const { nodes = [] } = (await client.tryCall(relay, "GET /v1/nodes", {}, statusTimeoutMs)) ?? {};
+  const relayed = nodes.flatMap(({ id, status, age_ms }) =>
+    isMissing(id) && isNodeReport(status) && age_ms < statusTimeoutMs ? [status] : [],
+  );
+  return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
+}
+
+/** The part of {@link survey} that finds the nodes to which this client can connect. */
+export async function surveyDirectly(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
   const queried = new Set(endpoints);
   const replies = withoutOtherClusters(client, await queryAll(client, endpoints));
   const known = replies.flatMap(({ report }) => report ?? []);
-  const rejection = replies.find((reply) => reply.rejection !== null)?.rejection ?? null;
-  if (known.length === 0 && rejection !== null) throw rejection;
+  const [denial] = replies.flatMap((reply) => reply.denial ?? []);
+  if (known.length === 0 && denial !== undefined) throw denial;
   const others = known.flatMap(({ servers, node_id }) => {
     const unknown = servers.filter(
       ({ id, service }) => id !== node_id && !known.some((report) => report.node_id === id) && !queried.has(service),
@@ -45,25 +71,8 @@ export async function survey(client: HttpClient, endpoints: readonly string[]): 
     reports.set(`${report.cluster_id}/${report.node_id}`, report);
     endpointOf.set(report, endpoint);
   }
-  const silent = all.flatMap(({ endpoint, report, cause, reason, isDown = false, tlsError }) =>
-    report === null ? [{ endpoint, cause, reason, isDown, ...(tlsError && { rejection: tlsError }) }] : [],
-  );
+  const silent = all.filter(({ report }) => report === null);
   return { reports: [...reports.values()].sort((a, b) => a.node_id - b.node_id), silent, endpointOf };
-}
-
-/**
- * Like {@link survey}, but gets the statuses of unreachable nodes through a reachable node, as is necessary behind a
- * load balancer or a port forward. Those statuses have no entry in `endpointOf`.
- */
-export async function surveyAll(client: HttpClient, endpoints: readonly string[]): Promise<LocatedSurvey> {
-  const direct = await survey(client, endpoints);
-  const [relay] = direct.endpointOf.values();
-  if (relay === undefined || direct.silent.length === 0) return direct;
-  const { nodes = [] } = (await client.tryCall(relay, "GET /v1/nodes", {}, statusTimeoutMs)) ?? {};
-  const relayed = nodes
-    .flatMap(({ status, age_ms }) => (isNodeReport(status) && age_ms < statusTimeoutMs ? [status] : []))
-    .filter(({ node_id }) => !direct.reports.some((report) => report.node_id === node_id));
-  return { ...direct, reports: [...direct.reports, ...relayed].sort((a, b) => a.node_id - b.node_id) };
 }
 
 /** Reports the nodes of other clusters as silent, so that they cannot pass for members. */
@@ -71,21 +80,15 @@ function withoutOtherClusters({ clusters }: HttpClient, replies: readonly Reply[
   for (const { endpoint, report } of replies) if (report !== null) clusters?.record(endpoint, report.cluster_id);
   return replies.map((reply) => {
     const failure = reply.report === null ? null : clusters?.failureOf(reply.endpoint);
-    return failure ? { ...reply, report: null, cause: failure.cause, reason: failure.reason } : reply;
+    return failure ? { ...reply, ...failure, report: null } : reply;
   });
 }
 
-export interface Reply {
+/** Without a report, the other fields say why. `rejection` is a certificate error, and `denial` the node's own error. */
+export interface Reply extends EndpointFailure {
   readonly endpoint: string;
   readonly report: NodeReport | null;
-  /** Why there is no report. */
-  readonly cause?: AttemptCause | undefined;
-  readonly reason: string;
-  readonly isDown?: boolean;
-  /** The error if the certificates of the node and the client do not match. */
-  readonly tlsError?: ProaError | undefined;
-  /** The error if the node denied access to this user. */
-  readonly rejection: ProaError | null;
+  readonly denial?: ProaError | null;
 }
 
 /** The report of the node at each endpoint, without discovering other nodes. */
@@ -94,19 +97,19 @@ export async function queryAll(client: HttpClient, endpoints: readonly string[])
 }
 
 function replyOf({ endpoint, ...result }: Exchange & { readonly endpoint: string }): Reply {
-  if (result.kind === "failed")
+  if (result.kind === "failed") {
+    const { cause, reason, sent, rejection } = result;
     return {
       endpoint,
       report: null,
-      cause: result.cause,
-      reason: result.reason,
-      isDown: result.sent === "no",
-      tlsError: result.rejection?.code === "TLS_FAILED" ? result.rejection : undefined,
-      rejection: null,
+      cause,
+      reason,
+      isDown: sent === "no",
+      ...(rejection?.code === "TLS_FAILED" && { rejection }),
     };
+  }
   const { status, body } = result.response;
-  const report = parseNodeReport(body);
-  const rejection = status === 401 || status === 403 ? parseServerError(body, status) : null;
-  const cause = rejection === null ? "rejected" : failureOfError(rejection).cause;
-  return { endpoint, report, cause, reason: report === null ? `HTTP ${status}` : "", rejection };
+  const denial = status === 401 || status === 403 ? parseServerError(body, status) : null;
+  const cause = denial === null ? "rejected" : failureOfError(denial).cause;
+  return { endpoint, report: parseNodeReport(body), cause, reason: `HTTP ${status}`, denial };
 }

@@ -1,11 +1,11 @@
-/** Combines the status reports of the nodes into one view of the cluster. Sends no requests. */
+/**
+ * The health model: the state of each node, and one verdict for a space, from the statuses of the nodes. Every command,
+ * `proa doctor`, the dashboard and the metrics use it. Counts and the verdict follow from the states. Sends no requests.
+ */
 import { type NodeReport, type PeerReport, keyOf } from "./node_status.ts";
-import { type Alarm, stopsNode } from "../lib/alarms.ts";
-import { assessHealth, replicatingNodes, unavailableText, type HealthState } from "./cluster_health.ts";
+import { type Alarm, blocksSpace, stopsNode } from "../lib/alarms.ts";
 import type { Attempt } from "../lib/errors.ts";
 import { attemptOf, type EndpointFailure } from "./endpoints.ts";
-
-export { leaderOf } from "./cluster_health.ts";
 
 /** The responses of all queried nodes. */
 export interface Survey {
@@ -25,13 +25,22 @@ export function roleLines(reports: Survey["reports"]): readonly string[] {
 }
 
 /**
- * `snapshot`: the leader is sending it a snapshot. `cut_off`: it responds to clients but not to the leader.
- * `out_of_service`: its data cannot be trusted, or its build is too old.
+ * - `snapshot`: the leader is sending it a snapshot.
+ * - `replicating`: its client port does not respond, but the leader hears from it, and the quorum depends on it.
+ * - `joining`: it is a member of the space, but does not host the space yet.
+ * - `cut_off`: it responds to clients but not to the leader.
+ * - `out_of_service`: its data cannot be trusted, or its build is too old.
  */
-export type NodeState = "ok" | "catching_up" | "snapshot" | "cut_off" | "out_of_service" | "unreachable";
+export type NodeState = (typeof activeStates)[number] | "joining" | "cut_off" | "out_of_service" | "unreachable";
 
-/** `conflict`: the statuses cannot come from one cluster. */
-export type Health = HealthState | "conflict";
+/** The states in which a voter counts towards the quorum. */
+const activeStates = ["ok", "catching_up", "snapshot", "replicating"] as const;
+
+/**
+ * Reads and writes succeed if the verdict is `healthy` or `degraded`. With `read_only`, reads and deletes succeed.
+ * With any other verdict, only stale reads can succeed. `conflict`: the statuses cannot come from one cluster.
+ */
+export type Health = "healthy" | "degraded" | "read_only" | "no_leader" | "no_quorum" | "unreachable" | "conflict";
 
 export interface NodeRow {
   readonly id: number;
@@ -56,69 +65,98 @@ export interface ClusterView {
   /** The space that the view describes. */
   readonly space: string;
   readonly term: number;
+  /** Null without a quorum, even if a node still acts as leader. */
   readonly leader: number | null;
   /** The number of voters that form a majority. */
   readonly quorum: number;
   readonly voters: number;
-  /** The voters that respond and are in contact with the leader. */
+  /** The voters whose rows are in an active state. */
   readonly voters_active: number;
   readonly health: Health;
   /** The problems, one sentence each. */
   readonly problems: readonly string[];
   readonly alarms: readonly Alarm[];
+  /** Only in the view of `default`, which stands for the whole cluster. */
   readonly unavailable_spaces: readonly string[];
   readonly nodes: readonly NodeRow[];
+}
+
+export interface Assessment {
+  readonly view: ClusterView;
+  /** The node that acts as leader, with or without a quorum. */
+  readonly leader: NodeReport | null;
+  /** The status with the most recent membership. */
+  readonly authority: NodeReport | null;
+  /** How many more voters may fail; negative without a quorum. */
+  readonly spare: number;
+  /** The problems of the view that are not the state of one node. */
+  readonly clusterProblems: readonly string[];
 }
 
 /** A follower that lags by at most this many entries counts as up to date: the entries are in flight. */
 const lagMax = 10;
 
-/** Combines the reports. */
-export function clusterView({ reports: allReports, silent }: Survey, space = "default"): ClusterView {
-  const reports = allReports.filter(({ role }) => role !== "none"); // the other nodes do not host the space
-  const { verdict, leader, authority, activeVoters, alarms, unavailableSpaces } = assessHealth(allReports);
+/** A running follower responds to the leader at least twice in this time, with the default heartbeat. Milliseconds. */
+export const contactMsMax = 400;
+
+export function clusterView(survey: Survey, space?: string): ClusterView {
+  return assessHealth(survey, space).view;
+}
+
+export function assessHealth({ reports, silent }: Survey, space = "default"): Assessment {
+  const reportedAlarms = reports.flatMap(({ health }) => health?.alarms ?? []);
+  const alarms = [...new Map(reportedAlarms.map((alarm) => [`${alarm.node} ${alarm.kind}`, alarm])).values()];
+  const hosts = reports.filter(({ role }) => role !== "none");
+  const serving = hosts.filter(({ node_id }) => !isStopped(node_id, alarms));
+  const leader = leaderOf(serving);
+  // If no host responds, the other nodes still know which nodes host the space.
+  const authority = leader ?? newestOf(serving) ?? newestOf(hosts) ?? newestOf(reports);
+  const members = authority?.members ?? { voters: [], outgoing: [], learners: [] };
   const nodes = authority === null ? [] : rowsOf({ authority, leader, reports, alarms });
-  const voters = authority?.members.voters.length ?? 0;
-  const conflicts = conflictsOf(reports);
-  const problems = [
+  const active = activeIn(nodes);
+  const spare = spareVoters(members, active);
+  const unavailable = (authority?.group ?? 0) === 0 ? unavailableIn(leader === null ? serving : [leader]) : [];
+  const conflicts = conflictsOf(hosts);
+  const causes = [
     ...conflicts,
-    ...disagreementsOf(reports),
+    ...disagreementsOf(hosts),
     ...alarms.map(({ kind, message }) => `alarm ${kind}: ${message}`),
-    ...nodes.flatMap((node) => problemOf(node, silent) ?? []),
-    ...(unavailableSpaces.length === 0 ? [] : [unavailableText(unavailableSpaces)]),
   ];
-  return {
+  const effects = unavailable.length === 0 ? [] : [unavailableText(unavailable)];
+  const problems = [...causes, ...nodes.flatMap((node) => problemOf(node, silent) ?? []), ...effects];
+  const verdict = (): Health => {
+    if (authority === null) return "unreachable";
+    if (conflicts.length > 0) return "conflict";
+    if (spare < 0) return "no_quorum";
+    if (leader === null) return "no_leader";
+    if (alarms.some((alarm) => blocksSpace(alarm, memberIds(members)))) return "read_only";
+    return problems.length === 0 ? "healthy" : "degraded";
+  };
+  const view = {
     cluster: authority?.cluster ?? null,
     cluster_id: authority?.cluster_id ?? null,
     space,
     term: authority?.term ?? 0,
-    leader: leader?.node_id ?? null,
-    quorum: Math.floor(voters / 2) + 1,
-    voters,
-    voters_active: activeVoters.length,
-    health: conflicts.length > 0 ? "conflict" : verdict === "healthy" && problems.length > 0 ? "degraded" : verdict,
+    leader: spare < 0 ? null : (leader?.node_id ?? null),
+    quorum: Math.floor(members.voters.length / 2) + 1,
+    voters: members.voters.length,
+    voters_active: members.voters.filter((id) => active.includes(id)).length,
+    health: verdict(),
     problems,
     alarms,
-    unavailable_spaces: unavailableSpaces,
+    unavailable_spaces: unavailable,
     nodes,
   };
+  return { view, leader, authority, spare, clusterProblems: [...causes, ...effects] };
 }
 
-export interface KnownLeader {
-  readonly leader: number;
-  readonly term: number;
-  /** Null if the reporting node does not know the leader's service port. */
-  readonly service: string | null;
-}
-
-/** The leader of the highest term for which any node reports one. A term has at most one leader. */
-export function knownLeader(reports: readonly NodeReport[]): KnownLeader | null {
-  let known: KnownLeader | null = null;
-  for (const { leader, term, servers } of reports) {
-    if (leader === null || (known !== null && known.term >= term)) continue;
-    known = { leader, term, service: servers.find(({ id }) => id === leader)?.service ?? null };
-  }
-  return known;
+/** The leader with the highest term; null if there is none or a majority of its voters is in a later term. */
+export function leaderOf(reports: readonly NodeReport[]): NodeReport | null {
+  const leader = newestOf(reports.filter(({ role }) => role === "leader"));
+  if (leader === null) return null;
+  const { voters } = leader.members;
+  const votersAhead = reports.filter(({ node_id, term }) => voters.includes(node_id) && term > leader.term);
+  return votersAhead.length > voters.length / 2 ? null : leader;
 }
 
 /** Whether a majority of the voters of `leader` report it as their leader in its term, itself included. */
@@ -130,6 +168,46 @@ export function hasQuorumSupport(leader: NodeReport, reports: readonly NodeRepor
   return agreeing.length > voters.length / 2;
 }
 
+type Members = Pick<NodeReport["members"], "voters" | "outgoing" | "learners">;
+
+/** The voters and learners. A voter of both halves of a joint configuration is listed once. */
+export function memberIds({ voters, outgoing, learners }: Members): readonly number[] {
+  return [...new Set([...voters, ...outgoing, ...learners])];
+}
+
+/** How many more voters may fail; negative without a quorum. A joint configuration needs both majorities. */
+export function spareVoters({ voters, outgoing }: Members, active: readonly number[]): number {
+  const spareCount = (ids: readonly number[]): number =>
+    ids.filter((id) => active.includes(id)).length - (Math.floor(ids.length / 2) + 1);
+  return Math.min(spareCount(voters), outgoing.length === 0 ? Infinity : spareCount(outgoing));
+}
+
+/** How many more voters may fail, from the leader's status alone. Null on any other node. */
+export function toleratedFailures(
+  status: Pick<NodeReport, "role" | "node_id" | "members" | "peers" | "health">,
+): number | null {
+  if (status.role !== "leader") return null;
+  const peers = status.peers.filter((peer) => isReplicating(peer) && !isStopped(peer.id, status.health?.alarms ?? []));
+  return Math.max(0, spareVoters(status.members, [status.node_id, ...peers.map(({ id }) => id)]));
+}
+
+/** For example `space a has no leader` or `spaces a, b, c, d, e and 3 more have no leader`. */
+export function unavailableText(names: readonly string[]): string {
+  const nameList = `${names.slice(0, 5).join(", ")}${names.length > 5 ? ` and ${names.length - 5} more` : ""}`;
+  return names.length === 1 ? `space ${nameList} has no leader` : `spaces ${nameList} have no leader`;
+}
+
+/** What is wrong with a node, as a sentence without a full stop; null if it works or is catching up. */
+function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
+  if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
+  if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
+  if (state === "joining") return `node ${id} does not host the space yet`;
+  if (state !== "unreachable" && state !== "replicating") return null;
+  const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
+  const contact = state === "replicating" ? "; it still responds to the leader" : "";
+  return `node ${id} does not respond at ${service}${reason === undefined ? "" : `: ${reason}`}${contact}`;
+}
+
 interface RowSources {
   readonly alarms: readonly Alarm[];
   readonly authority: NodeReport;
@@ -138,43 +216,76 @@ interface RowSources {
 }
 
 function rowsOf({ authority, leader, reports, alarms }: RowSources): readonly NodeRow[] {
-  const { voters, outgoing, learners } = authority.members;
-  const members = new Set([...voters, ...outgoing, ...learners]);
+  const members = memberIds(authority.members);
   const isDefaultSpace = (authority.group ?? 0) === 0; // other spaces may be hosted by only some nodes
-  const servers = authority.servers.filter(({ id }) => isDefaultSpace || members.has(id));
-  return servers.map(({ id, service }) => {
+  const peerOf = (id: number): PeerReport | null => leader?.peers.find((peer) => peer.id === id) ?? null;
+  const servers = authority.servers.filter(({ id }) => isDefaultSpace || members.includes(id));
+  const rows = servers.map(({ id, service }): NodeRow => {
     const report = reports.find(({ node_id }) => node_id === id) ?? null;
-    const peer = leader?.peers.find((candidate) => candidate.id === id) ?? null;
-    const isLeader = leader !== null && leader.node_id === id;
-    const isIgnored = leader !== null && peer?.active === true && !replicatingNodes(leader).includes(id);
-    const isOutOfService = isIgnored || alarms.some((alarm) => alarm.node === id && stopsNode(alarm));
+    const hosted = report?.role === "none" ? null : report;
+    const peer = peerOf(id);
     return {
       id,
-      role: report?.role ?? null,
-      term: report?.term ?? null,
+      role: hosted?.role ?? null,
+      term: hosted?.term ?? null,
       service,
-      match: isLeader ? leader.last_index : (peer?.match ?? null),
-      applied: report?.applied_index ?? null,
+      match: leader?.node_id === id ? leader.last_index : (peer?.match ?? null),
+      applied: hosted?.applied_index ?? null,
       lag: peer?.lag ?? null,
       rtt_ms: peer?.rtt_ms ?? null,
-      state: isOutOfService ? "out_of_service" : stateOf({ report, peer, isLeader }),
+      state: isStopped(id, alarms) ? "out_of_service" : stateOf(report, peer),
       version: report?.version ?? null,
     };
   });
+  if (spareVoters(authority.members, activeIn(rows)) >= 0) return rows;
+  // Closed client ports do not stop replication, so they must not pass for a lost quorum.
+  return rows.map((row) =>
+    row.state === "unreachable" && isInContact(peerOf(row.id)) ? { ...row, state: "replicating" } : row,
+  );
 }
 
-function stateOf(node: {
-  readonly report: NodeReport | null;
-  readonly peer: PeerReport | null;
-  readonly isLeader: boolean;
-}): NodeState {
-  if (node.report === null) return "unreachable";
-  const isReplaying = node.report.catching_up === true;
-  if (node.isLeader) return isReplaying ? "catching_up" : "ok";
-  if (node.peer === null) return "ok";
-  if (!node.peer.active) return "cut_off";
-  if (node.peer.state === "snapshot") return "snapshot";
-  return isReplaying || node.peer.state === "probe" || node.peer.lag > lagMax ? "catching_up" : "ok";
+function stateOf(report: NodeReport | null, peer: PeerReport | null): NodeState {
+  if (peer?.active === true && isExcluded(peer)) return "out_of_service";
+  if (report === null) return "unreachable";
+  if (report.role === "none") return "joining";
+  if (peer?.active === false) return "cut_off";
+  if (peer?.state === "snapshot") return "snapshot";
+  return report.catching_up === true || peer?.state === "probe" || (peer?.lag ?? 0) > lagMax ? "catching_up" : "ok";
+}
+
+function activeIn(rows: readonly NodeRow[]): readonly number[] {
+  return rows.filter(({ state }) => activeStates.some((active) => active === state)).map(({ id }) => id);
+}
+
+function isStopped(id: number, alarms: readonly Alarm[]): boolean {
+  return alarms.some((alarm) => alarm.node === id && stopsNode(alarm));
+}
+
+/** Whether the leader ignores the acknowledgements of the peer. */
+function isExcluded({ state }: PeerReport): boolean {
+  return !["probe", "replicate", "snapshot"].includes(state);
+}
+
+/** A new leader lists every peer as active for one election timeout, also a peer that has never responded to it. */
+function isReplicating(peer: PeerReport): boolean {
+  return peer.active && !isExcluded(peer) && (peer.match > 0 || peer.rtt_ms !== null);
+}
+
+/** Compatibility (0.3.0): a leader that omits `silent_ms` is believed until its election timeout. */
+function isInContact(peer: PeerReport | null): boolean {
+  if (peer === null || !isReplicating(peer)) return false;
+  return peer.silent_ms === undefined || (peer.silent_ms !== null && peer.silent_ms < contactMsMax);
+}
+
+/** The spaces that all of these nodes find unavailable. */
+function unavailableIn(reports: readonly NodeReport[]): readonly string[] {
+  const [first = [], ...others] = reports.flatMap(({ health }) => (health ? [health.unavailable_spaces] : []));
+  const sets = others.map((names) => new Set(names));
+  return first.filter((name) => sets.every((names) => names.has(name)));
+}
+
+function newestOf(reports: readonly NodeReport[]): NodeReport | null {
+  return reports.toSorted((a, b) => b.term - a.term || b.applied_index - a.applied_index)[0] ?? null;
 }
 
 /** Contradictions which show that the reports cannot come from one cluster. */
@@ -219,12 +330,4 @@ function disagreementsOf(reports: readonly NodeReport[]): readonly string[] {
     );
     return [`nodes have different ${many} and cannot communicate: ${parts.join(", ")}; ${fix}`];
   });
-}
-
-function problemOf({ id, state, service }: NodeRow, silent: Survey["silent"]): string | null {
-  if (state === "out_of_service") return `node ${id} is out of service; run proa doctor`;
-  if (state === "cut_off") return `node ${id} responds to clients but not to the leader`;
-  if (state !== "unreachable") return null;
-  const reason = silent.find(({ endpoint }) => endpoint === service)?.reason;
-  return `node ${id} does not respond at ${service}${reason === undefined ? "" : `: ${reason}`}`;
 }

@@ -163,6 +163,10 @@ export const status = z.object({
               "unreadable: its version is too old for the next entry",
           ),
         active: z.boolean().describe("false once the peer has been silent for the silence timeout, until it responds"),
+        silent_ms: number
+          .nullable()
+          .optional()
+          .describe("since its last response or the election; null while the space is idle"),
       }),
     )
     .describe("on the leader: the other nodes"),

@@ -5,6 +5,7 @@
 import { accessSync, constants, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { plainHttp, type Security } from "../client/security.ts";
+import { clusterView } from "../api/cluster_view.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Runtime } from "../runtime/runtime.ts";
@@ -324,8 +325,13 @@ export class LocalCluster {
   }
 }
 
-/** The node that reports itself as leader with the highest term, or null. */
+/** The leader, as in `proa cluster status`. If the nodes require a user, the node that claims the highest term. */
 export function leaderOf(states: readonly NodeState[]): number | null {
+  const reports = states.flatMap(({ view }) => view?.report ?? []);
+  if (reports.length > 0) {
+    const { leader, nodes } = clusterView({ reports, silent: [] });
+    return nodes.some(({ state }) => state === "replicating") ? null : leader; // a demo closes no client port
+  }
   const leaders = states.flatMap(({ view }) => (view?.role === "leader" ? [view] : []));
   return leaders.toSorted((a, b) => b.term - a.term)[0]?.id ?? null;
 }

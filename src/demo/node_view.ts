@@ -5,7 +5,11 @@ import { isRecord, parseJson } from "../lib/json.ts";
 import { isPositiveInteger } from "../host/state_file.ts";
 import { type NodeReport, parseNodeReport } from "../api/node_status.ts";
 
-export type NodeView = Pick<NodeReport, "pid" | "role" | "term"> & { readonly id: number };
+export type NodeView = Pick<NodeReport, "pid" | "role" | "term"> & {
+  readonly id: number;
+  /** Absent if the node requires a user. */
+  readonly report?: NodeReport;
+};
 
 /** The timeout in milliseconds: long enough for a busy machine, and short enough to wait for a paused node. */
 const responseTimeoutMs = 1000;
@@ -15,7 +19,7 @@ export async function nodeView(service: string, security?: Security): Promise<No
   const response = await get(service, "/api/status", security);
   if (response?.status === 401) return anonymousView(await get(service, "/livez", security));
   const status = response && parseNodeReport(response.body);
-  return status && { id: status.node_id, pid: status.pid, role: status.role, term: status.term };
+  return status && { id: status.node_id, pid: status.pid, role: status.role, term: status.term, report: status };
 }
 
 /** The view that a node with authentication enabled gives to anonymous clients. */

@@ -1,14 +1,10 @@
 /** The input of the checks. `proa doctor` and the dashboard each collect it from the nodes. */
-import type { ClusterView, Survey } from "../api/cluster_view.ts";
+import type { Assessment, Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
 
-export interface Examination {
+export interface Examination extends Survey, Assessment {
   readonly endpoints: readonly string[];
-  readonly reports: readonly NodeReport[];
-  readonly silent: Survey["silent"];
-  readonly view: ClusterView;
-  readonly leader: NodeReport | null;
   /** By node id. Older builds provide no report. */
   readonly machines: ReadonlyMap<number, MachineReport>;
   /** Peers that are still missing entries that the leader had at the first survey. */

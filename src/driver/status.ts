@@ -95,6 +95,7 @@ function peers(raft: Readonly<RaftState>): readonly PeerStatus[] {
       rtt_ms: progress.rttMs === null ? null : Math.round(progress.rttMs * 100) / 100,
       state: stateOf(progress),
       active: !progress.isLost,
+      silent_ms: raft.quiescent ? null : Math.max(0, Math.round(raft.now - progress.contactAt)),
     };
   });
 }

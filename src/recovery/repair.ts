@@ -17,7 +17,7 @@ import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
 import { ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
-import { assessHealth, spareVoters } from "../api/cluster_health.ts";
+import { assessHealth, memberIds, spareVoters } from "../api/cluster_view.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
 import { sleep } from "../lib/sleep.ts";
 
@@ -76,7 +76,7 @@ export async function repairDirectory(request: RepairRequest): Promise<Repaired>
 /** Runs before the node is stopped. Returns the status of the best informed node. */
 async function checkCluster(job: RepairJob): Promise<NodeReport> {
   const others = await peerReports(job, defaultSpace);
-  const { authority, alarms } = assessHealth(others);
+  const { authority, view } = assessHealth({ reports: others, silent: [] });
   if (authority === null) throw repairError("no other node of its cluster responds", "specify one with --endpoints");
   if (authority.cluster !== job.identity.cluster) {
     const reason = `identity.json names the cluster "${job.identity.cluster}" instead of "${authority.cluster}"`;
@@ -84,7 +84,7 @@ async function checkCluster(job: RepairJob): Promise<NodeReport> {
       hint: "correct the file, and repeat the repair",
     });
   }
-  if (alarms.some(({ kind }) => kind === "CLONE"))
+  if (view.alarms.some(({ kind }) => kind === "CLONE"))
     throw repairError("a cloned node is running", "stop the clone, and wait until the alarm clears");
   if (!hasQuorumWithoutNode(job, authority)) throw noQuorumError(defaultSpace);
   const unresponsive = unresponsiveVoters(job, authority, others);
@@ -122,10 +122,9 @@ async function sourceOf(job: RepairJob, space: string): Promise<RepairSource | "
   const { nodeId } = job.identity;
   for (const deadline = performance.now() + job.timeoutMs; performance.now() < deadline; await sleep(100)) {
     const others = await peerReports(job, space);
-    const { leader, authority: known } = assessHealth(others);
+    const { leader, authority: known } = assessHealth({ reports: others, silent: [] });
     if (known === null) continue;
-    const { voters, outgoing, learners } = known.members;
-    if (![...voters, ...outgoing, ...learners].includes(nodeId)) return "notMember";
+    if (!memberIds(known.members).includes(nodeId)) return "notMember";
     if (!hasQuorumWithoutNode(job, known)) {
       if (known.group === readQuarantine(job.directory, nodeId)?.group) throw noQuorumError(space);
       return "indispensable";

@@ -1,7 +1,7 @@
 /** The cluster view: how the nodes' reports are merged and displayed. */
 import { describe, expect, test } from "bun:test";
 import type { ClusterView, NodeRow } from "../../src/api/cluster_view.ts";
-import { clusterView, hasQuorumSupport, leaderOf } from "../../src/api/cluster_view.ts";
+import { clusterView, hasQuorumSupport, leaderOf, toleratedFailures } from "../../src/api/cluster_view.ts";
 import { statusText } from "../../cli/commands/cluster/status.ts";
 import type { NodeReport } from "../../src/api/node_status.ts";
 import { peer, report } from "./reports.ts";
@@ -74,6 +74,46 @@ test("a missing node is reported and makes the cluster degraded", () => {
     version: null,
   });
   expect(statusText(picture, plain)).toContain("\n! node 1 does not respond at 127.0.0.1:5001: connection refused\n");
+});
+
+describe("the count of active voters follows the rows", () => {
+  const statesOf = ({ health, leader, voters_active, nodes }: ClusterView): unknown[] => [
+    health,
+    leader,
+    voters_active,
+    ...nodes.map(({ state }) => state),
+  ];
+
+  test("a voter that does not respond is not counted while the leader still lists it as active", () => {
+    expect(statesOf(view([follower(2), leader()]))).toEqual(["degraded", 3, 2, "unreachable", "ok", "ok"]);
+  });
+
+  test("a leader whose followers have just crashed has no quorum", () => {
+    const alone = leader({ peers: [peer(1, { silent_ms: 600 }), peer(2, { silent_ms: null })] });
+    expect(statesOf(view([alone]))).toEqual(["no_quorum", null, 1, "unreachable", "unreachable", "ok"]);
+  });
+
+  test("a new leader has no quorum with followers that never responded to it", () => {
+    const peers = [1, 2].map((id) => peer(id, { match: 0, rtt_ms: null, state: "probe", silent_ms: 5 }));
+    expect(view([leader({ peers })]).health).toBe("no_quorum");
+  });
+
+  test("followers that replicate behind closed client ports keep the quorum", () => {
+    const picture = view([leader({ peers: [peer(1, { silent_ms: 50 }), peer(2, { silent_ms: 600 })] })]);
+    expect(statesOf(picture)).toEqual(["degraded", 3, 2, "replicating", "unreachable", "ok"]);
+  });
+
+  test("a member that does not host the space yet is joining", () => {
+    const picture = view([follower(1, { role: "none", group: 7 }), follower(2, { group: 7 }), leader({ group: 7 })]);
+    expect(statesOf(picture)).toEqual(["degraded", 3, 2, "joining", "ok", "ok"]);
+  });
+
+  test("the metric of tolerated failures counts neither an unheard nor a corrupt voter", () => {
+    const alarms = [{ kind: "CORRUPT", node: 1, message: "differs" }] as const;
+    expect(toleratedFailures(leader())).toBe(1);
+    expect(toleratedFailures(leader({ peers: [peer(1, { match: 0, rtt_ms: null }), peer(2)] }))).toBe(0);
+    expect(toleratedFailures(leader({ health: { alarms, unavailable_spaces: [] } }))).toBe(0);
+  });
 });
 
 test("a node that does not respond to the leader is cut off, regardless of the role it reports", () => {

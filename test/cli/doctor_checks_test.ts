@@ -48,7 +48,7 @@ function withoutQuorum(rejection?: {
   const view = { nodes, quorum: 2, voters: 3, voters_active: 1, leader: null };
   const silent = nodes.map(({ service }) => ({ endpoint: service, reason: "failed", rejection }));
   const reports = [{ key_count: 0, members: { voters: [1, 2, 3] } }];
-  return quorumFindings({ view, reports, silent } as unknown as Examination)[0];
+  return quorumFindings({ view, reports, silent, authority: reports[0], spare: -1 } as unknown as Examination)[0];
 }
 
 test("recovery is mentioned if a majority is down, but not if only its certificates are wrong", () => {

@@ -125,6 +125,20 @@ test.skipIf(reason !== null)(
   },
 );
 
+test("all commands agree that the quorum is lost directly after both followers were killed", () =>
+  withDemo(async (demo) => {
+    await demo.proa("demo up");
+    const { leader } = await demo.json("wait leader");
+    await demo.proa(`demo kill ${[1, 2, 3].filter((id) => id !== leader).join(" ")}`);
+    const [status, shown, own] = await Promise.all([
+      demo.json("cluster status"),
+      demo.proa("leader show --timeout 3s"),
+      demo.status(),
+    ]);
+    expect(status).toMatchObject({ health: "no_quorum", voters_active: 1, leader: null });
+    expect([shown.stdout, own.leader]).toEqual(["", null]);
+  }));
+
 test("doctor detects mismatched transports and cluster keys", async () => {
   await inTempDirectory(async (directory) => {
     const key = join(directory, "key");

@@ -5,7 +5,7 @@
 import process from "node:process";
 import { expect, test } from "bun:test";
 import { clusterView } from "../../src/api/cluster_view.ts";
-import { surveyAll } from "../../cli/client/survey.ts";
+import { survey } from "../../cli/client/survey.ts";
 import { HttpClient } from "../../src/client/http/client.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { ensureSecret, writeFaults } from "../../src/demo/fault_files.ts";
@@ -78,7 +78,7 @@ async function compare({ cluster, faults: staged, connected }: Stage, space: str
       space: name,
       trace: () => undefined,
     });
-    return clusterView(await surveyAll(client, [endpoint]), name);
+    return clusterView(await survey(client, [endpoint]), name);
   };
   // An isolated sole voter still serves its own clients, so only the view from the other nodes is checked.
   const isSplit = voters.length === 1 && staged.get(voters[0] ?? 0) === "isolated";

@@ -7,7 +7,7 @@ import { defaultServiceLimits } from "../../src/service/limits.ts";
 import { acceptedFormat } from "../../src/service/metrics/scrape.ts";
 import { exposition } from "../../src/service/metrics/exposition.ts";
 import { RequestCounts } from "../../src/service/metrics/request_counts.ts";
-import { toleratedFailures } from "../../src/service/metrics/space_metrics.ts";
+import { toleratedFailures } from "../../src/api/cluster_view.ts";
 import { writeDelete } from "../../src/wire/mod.ts";
 import { until } from "../helpers/until.ts";
 import { systemServicePlatform } from "../../src/service/platform.ts";
@@ -131,7 +131,7 @@ test("OpenMetrics output omits _total from family names, adds UNIT and EOF, and 
 
 test("failure tolerance uses the weaker majority and counts a node that lost data as failed", () => {
   const peer = (id: number, active: boolean, state: "replicate" | "reverted" = "replicate") => ({
-    ...{ id, active, state, match: 0, next: 1, lag: 0, rtt_ms: null },
+    ...{ id, active, state, match: 1, next: 2, lag: 0, rtt_ms: null },
   });
   const members = { voters: [1, 2, 3], outgoing: [], learners: [4], learners_next: [], retired: [] };
   const status = { role: "leader", node_id: 1, members } as const;

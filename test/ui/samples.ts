@@ -4,7 +4,9 @@ import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "../../src/u
 /** A follower of node 2 in term 7, with everything. */
 export function status(id: number, more: Partial<NodeStatus> = {}): NodeStatus {
   return {
+    cluster_id: "0123456789abcdef0123456789abcdef",
     cluster: "demo",
+    transport: { kind: "tcp", key: null },
     node_id: id,
     version: "0.1.0",
     uptime_ms: 10_000,
@@ -45,9 +47,10 @@ export const cut = (from: number, to: number): LinkFault => ({
 
 /** What nodes 1, 2, … say; null for one that does not answer. */
 export function sample(statuses: readonly (NodeStatus | null)[], more: Partial<Sample> = {}): Sample {
+  const servers = statuses.map((_, at) => ({ id: at + 1, service: `127.0.0.1:500${at + 1}` }));
   const nodes = statuses.map((said, at): NodeReply => {
     const reason = said === null ? "connection refused" : null;
-    return { id: at + 1, service: `127.0.0.1:500${at + 1}`, status: said, reason, age_ms: 0 };
+    return { ...servers[at], status: said && { ...said, servers }, reason, age_ms: 0 };
   });
   return { at: 1_000_000, space: "default", asked: 1, nodes, ownReads: 0, demo: null, ...more };
 }

@@ -1,6 +1,6 @@
 /** Routes the requests of `proa bench` to the leader or evenly to all nodes. Repeats discovery after a failure. */
 import { attemptsOf, leaderOf } from "../../../src/api/cluster_view.ts";
-import { survey } from "../../client/survey.ts";
+import { surveyDirectly } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
@@ -79,7 +79,7 @@ async function discover(
 ): Promise<{ view: Topology | null; attempts: readonly Attempt[] }> {
   const deadline = performance.now() + 2 * discoveryTimeoutMs;
   const client = new HttpClient({ endpoints, deadline, space });
-  const { reports, silent } = await survey(client, endpoints);
+  const { reports, silent } = await surveyDirectly(client, endpoints);
   const leader = leaderOf(reports);
   const attempts = attemptsOf(silent);
   if (leader === null) return { view: null, attempts };

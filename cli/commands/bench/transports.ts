@@ -5,7 +5,7 @@
 import type { Context } from "../../context.ts";
 import { runProa } from "../../process/run_proa.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
-import { survey } from "../../client/survey.ts";
+import { surveyDirectly } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { parseServerError } from "../../../src/client/http/server_error.ts";
@@ -130,7 +130,7 @@ function failureOf(stderr: string): ProaError | null {
 
 async function highestTerm(endpoints: readonly string[]): Promise<number> {
   const client = new HttpClient({ endpoints, deadline: performance.now() + surveyTimeoutMs });
-  const { reports } = await survey(client, endpoints);
+  const { reports } = await surveyDirectly(client, endpoints);
   return reports.reduce((term, report) => Math.max(term, report.term), 0);
 }
 

@@ -6,7 +6,7 @@ import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { jsonLine, out, stdoutIsTerminal, type Output, type Style } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { surveyAll } from "../../client/survey.ts";
+import { survey } from "../../client/survey.ts";
 import { table } from "../../output/table.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { noEndpointError } from "../../../src/client/call_errors.ts";
@@ -85,7 +85,7 @@ const refreshTimeoutMs = 5000;
 function surveyCluster(context: Context): Promise<Survey> {
   const endpoints = endpointsOf(context);
   const deadline = performance.now() + (context.globals.timeoutMs ?? refreshTimeoutMs);
-  return surveyAll(clientOf(context, { deadline }), endpoints);
+  return survey(clientOf(context, { deadline }), endpoints);
 }
 
 function cellsOf(node: NodeRow, output: Pick<Output, "paint">): readonly string[] {
@@ -99,7 +99,10 @@ function cellsOf(node: NodeRow, output: Pick<Output, "paint">): readonly string[
     node.rtt_ms === null ? "–" : `${node.rtt_ms.toFixed(1)}ms`,
     node.state === "ok"
       ? "ok"
-      : output.paint(["catching_up", "snapshot"].includes(node.state) ? "yellow" : "red", humanize(node.state)),
+      : output.paint(
+          ["catching_up", "snapshot", "replicating", "joining"].includes(node.state) ? "yellow" : "red",
+          humanize(node.state),
+        ),
   ];
 }
 

@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, isInteractive } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
-import { surveyAll } from "../../client/survey.ts";
+import { survey } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
@@ -13,7 +13,7 @@ export async function upgrade(
 ): Promise<void> {
   const admin = adminOf(context);
   const own = await admin.status();
-  const { reports } = await surveyAll(clientOf(context), endpointsOf(context));
+  const { reports } = await survey(clientOf(context), endpointsOf(context));
   const before = Math.max(...[own, ...reports].map(({ level }) => level?.agreed ?? 0));
   const after = Math.max(...[own, ...reports].map(({ level }) => level?.known ?? 0));
   const adds = featuresBetween(before, after);

@@ -1,10 +1,10 @@
 /** Collects the input of the checks from all nodes. Responses that miss the deadline count as unknown. */
 import { clientOf } from "../../client/client.ts";
-import { attemptsOf, clusterView, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
+import { assessHealth, attemptsOf, clusterView, leaderOf, type Survey } from "../../../src/api/cluster_view.ts";
 import { demoServices, endpointsOf } from "../../client/endpoints.ts";
 import { withPortDiagnosis } from "../../client/replicate_ports.ts";
 import { tlsPathsOf } from "../../client/security.ts";
-import { surveyAll, type LocatedSurvey } from "../../client/survey.ts";
+import { survey, type LocatedSurvey } from "../../client/survey.ts";
 import type { Context } from "../../context.ts";
 import { productVersion } from "../../version.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
@@ -41,7 +41,7 @@ export async function examine(context: Context): Promise<Examination> {
   const client = clientOf(context);
   const poll = async (afterMs: number): Promise<LocatedSurvey> => {
     await sleep(Math.min(afterMs, Math.max(0, (context.deadline - performance.now()) / 2)));
-    return surveyAll(client, endpoints);
+    return survey(client, endpoints);
   };
   const first = await poll(0);
   let latest = first;
@@ -62,8 +62,7 @@ export async function examine(context: Context): Promise<Examination> {
     endpoints,
     reports: latest.reports,
     silent: latest.silent,
-    view: clusterView(latest),
-    leader,
+    ...assessHealth(latest),
     machines,
     lagging: leader === null ? [] : laggingPeers(leader, leaderOf(first.reports)),
     roundTrips: roundTripsOf(first.reports, latest.reports),

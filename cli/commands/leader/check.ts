@@ -8,30 +8,26 @@ import { BlockList, isIPv6 } from "node:net";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { knownLeader } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
-import { attemptOf } from "../../../src/api/endpoints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
   const client = clientOf(context);
-  const { reports } = await survey(client, endpointsOf(context));
-  const candidates = [...new Set([...endpointsOf(context), ...reports.flatMap(servicesOf)])];
+  const { leader, nodes } = clusterView(await survey(client, endpointsOf(context)));
+  const candidates = [...new Set([...endpointsOf(context), ...nodes.map(({ service }) => service)])];
   const replies = await queryAll(client, node === undefined ? await localEndpoints(candidates) : candidates);
   const matching = replies.filter(({ report }) => report !== null && (node === undefined || report.node_id === node));
   const subject = node === undefined ? "this machine" : `node ${node}`;
-  const leader = knownLeader(reports)?.leader ?? null;
   const isOtherLeader =
     leader !== null && leader !== node && !matching.some(({ report }) => report?.node_id === leader);
   if (matching.length === 0 && (node === undefined || !isOtherLeader)) {
     const problem = node === undefined ? "no local node responds" : "it does not respond";
     throw new ProaError("UNREACHABLE", `Cannot determine whether ${subject} leads: ${problem}`, {
       hint: "start it, or specify its client port with --endpoints, or its id with --node",
-      attempts: replies.flatMap(({ endpoint, report, cause, reason }) =>
-        report === null ? [attemptOf(endpoint, { cause, reason })] : [],
-      ),
+      attempts: attemptsOf(replies.filter(({ report }) => report === null)),
     });
   }
   for (const { endpoint, report } of matching) {
@@ -46,10 +42,6 @@ export async function checkLeader(node: number | undefined, context: Context): P
   throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
     hint: "see all nodes: proa cluster status",
   });
-}
-
-function servicesOf({ servers }: NodeReport): readonly string[] {
-  return servers.map(({ service }) => service);
 }
 
 /** Confirms leadership with a linearizable read, which a deposed leader fails or attributes to another leader. */

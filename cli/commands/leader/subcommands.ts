@@ -2,7 +2,7 @@
 import { clientOf, adminOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { attemptsOf, knownLeader, roleLines, type KnownLeader, type Survey } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, clusterView, roleLines, type Survey } from "../../../src/api/cluster_view.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
@@ -24,10 +24,14 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     const hint = `see whether it leads: proa leader show --check --node ${node}`;
     throw usageError("leader show", "--node needs --check", hint);
   }
-  const { reports, silent, found } = await pollForLeader(context);
-  if (found !== null) {
-    context.output.result(found, () => `leader ${found.leader}   term ${found.term}   ${found.service ?? "–"}\n`);
-    return;
+  const { reports, silent } = await pollForLeader(context);
+  const { leader, term, nodes } = clusterView({ reports, silent });
+  if (leader !== null) {
+    const service = nodes.find(({ id }) => id === leader)?.service ?? null;
+    return context.output.result(
+      { leader, term, service },
+      () => `leader ${leader}   term ${term}   ${service ?? "–"}\n`,
+    );
   }
   const attempts = attemptsOf(silent);
   if (reports.length === 0) throw noEndpointError("show the leader", attempts);
@@ -43,10 +47,10 @@ export async function transfer(request: { readonly to: MemberReference | undefin
   const target = request.to === undefined ? undefined : await admin.idOf(request.to);
   const result = await admin.transferLeadership(target).catch(async (error: unknown) => {
     const isRejected = error instanceof ProaError && error.code === "TRANSFER_REFUSED";
-    const current = isRejected ? knownLeader((await survey(clientOf(context), endpointsOf(context))).reports) : null;
-    if (current === null || current.leader !== target) throw error;
-    const { leader, term } = current; // the target is already the leader
-    return { from: leader, to: leader, term_before: term, term, elapsed_ms: 0 };
+    const current = isRejected ? clusterView(await survey(clientOf(context), endpointsOf(context))) : null;
+    if (target === undefined || current?.leader !== target) throw error;
+    const { term } = current; // the target is already the leader
+    return { from: target, to: target, term_before: term, term, elapsed_ms: 0 };
   });
   const { from, to, term_before: before, term, elapsed_ms: elapsed } = result;
   context.output.confirmation(
@@ -60,16 +64,14 @@ export async function transfer(request: { readonly to: MemberReference | undefin
 /** The polling interval, and the minimum remaining time for another poll. Milliseconds. */
 const pollIntervalMs = 100;
 
-/** Polls until a node knows a leader, because elections are brief. Gives up at once if no node responds. */
-async function pollForLeader(context: Context): Promise<Survey & { readonly found: KnownLeader | null }> {
+/** Polls until there is a leader, because elections are brief. Gives up at once if no node responds. */
+async function pollForLeader(context: Context): Promise<Survey> {
   const client = clientOf(context);
   for (let last: Survey | null = null; ;) {
-    const surveyResult = await survey(client, endpointsOf(context));
-    const found = knownLeader(surveyResult.reports);
-    const remainingMs = context.deadline - performance.now();
-    if (found !== null || surveyResult.reports.length === 0 || remainingMs < 2 * pollIntervalMs)
-      return { ...(surveyResult.reports.length === 0 && last !== null ? last : surveyResult), found };
-    last = surveyResult;
+    const found = await survey(client, endpointsOf(context));
+    if (found.reports.length === 0) return last ?? found;
+    if (clusterView(found).leader !== null || context.deadline - performance.now() < 2 * pollIntervalMs) return found;
+    last = found;
     await sleep(pollIntervalMs);
   }
 }

@@ -6,7 +6,7 @@ import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { clusterAccessOf } from "../../client/client.ts";
 import { repairDirectory } from "../../../src/recovery/repair.ts";
 import { readIdentity } from "../../../src/storage/mod.ts";
-import { surveyAll } from "../../client/survey.ts";
+import { survey } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { findNode, stopNode, restartCommand } from "../../../src/host/node_process.ts";
 import { verifiedProcess, useAdministratorCertificate } from "./subcommands.ts";
@@ -24,7 +24,7 @@ export async function repairNode(flags: DirectoryFlags & { readonly yes: boolean
   const access = clusterAccessOf(context);
   const result = await repairDirectory({
     ...{ runtime, directory, ...access },
-    survey: async (space) => (await surveyAll(access.clientFor(space), endpointsOf(context))).reports,
+    survey: async (space) => (await survey(access.clientFor(space), endpointsOf(context))).reports,
     async stopNode() {
       await confirmAtTerminal(flags, output, () => {
         const node = findNode(runtime, directory);

@@ -7,7 +7,7 @@ import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
 import { attemptsOf } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
 import { unreachable } from "../../../src/client/call_errors.ts";
-import { queryAll, survey } from "../../client/survey.ts";
+import { queryAll, surveyDirectly } from "../../client/survey.ts";
 import { Members } from "./members.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
 
@@ -47,7 +47,7 @@ export class Forwarder {
   ): Promise<Forwarder> {
     const { endpoints } = connection;
     const clusters = new ClusterChoice(endpoints);
-    const { reports, silent } = await survey(new HttpClient({ ...connection, deadline, clusters }), endpoints);
+    const { reports, silent } = await surveyDirectly(new HttpClient({ ...connection, deadline, clusters }), endpoints);
     const [first] = reports;
     if (first === undefined) {
       const hint = ["diagnose the connection with: ", proa`doctor`];

@@ -1,10 +1,10 @@
 /** The subcommands of `proa wait`, which poll the cluster. */
 import { clientOf, adminOf } from "../../client/client.ts";
-import { attemptsOf, hasQuorumSupport, leaderOf, roleLines } from "../../../src/api/cluster_view.ts";
+import { attemptsOf, assessHealth, hasQuorumSupport, roleLines } from "../../../src/api/cluster_view.ts";
 import { attemptOf } from "../../../src/api/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
-import { surveyAll } from "../../client/survey.ts";
+import { survey } from "../../client/survey.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { isRecord, parseJson } from "../../../src/lib/json.ts";
 import { type Attempt, attemptText, proa, ProaError } from "../../../src/lib/errors.ts";
@@ -13,9 +13,9 @@ import type { MemberReference } from "../../../src/client/admin.ts";
 export async function waitForLeader(context: Context): Promise<void> {
   const client = clientOf(context);
   const found = await poll(context, "a leader", async () => {
-    const { reports, silent } = await surveyAll(client, endpointsOf(context));
-    const leader = leaderOf(reports);
-    if (leader !== null && hasQuorumSupport(leader, reports))
+    const { reports, silent } = await survey(client, endpointsOf(context));
+    const { leader, spare } = assessHealth({ reports, silent });
+    if (leader !== null && spare >= 0 && hasQuorumSupport(leader, reports))
       return { done: { leader: leader.node_id, term: leader.term } };
     return { seen: roleLines(reports), attempts: attemptsOf(silent) };
   });
@@ -50,8 +50,8 @@ export async function waitForMembers(wanted: readonly MemberReference[], context
         throw error;
       });
     if (ids instanceof ProaError) return { seen: [ids.message], attempts: ids.attempts };
-    const { reports, silent } = await surveyAll(client, endpointsOf(context));
-    const leader = leaderOf(reports);
+    const { reports, silent } = await survey(client, endpointsOf(context));
+    const { leader } = assessHealth({ reports, silent });
     const { voters, outgoing } = leader?.members ?? { voters: [], outgoing: [] };
     if (outgoing.length === 0 && voters.join() === ids.join()) return { done: { voters } };
     const seen =

@@ -10,10 +10,10 @@ const check = "quorum";
 const common = { check, here: false } as const;
 
 export function quorumFindings(examination: Examination): readonly Finding[] {
-  const { view, reports } = examination;
+  const { view, reports, authority } = examination;
   if (reports.length === 0) return [noResponseFinding(examination)];
   if (view.health === "conflict") return conflictFindings(examination);
-  const voters = reports[0]?.members.voters ?? [];
+  const voters = [...(authority?.members.voters ?? []), ...(authority?.members.outgoing ?? [])];
   const missing = view.nodes.filter(({ id, state }) => voters.includes(id) && isMissing(state));
   return [
     ...votersFinding(examination, missing),
@@ -24,12 +24,12 @@ export function quorumFindings(examination: Examination): readonly Finding[] {
 }
 
 function votersFinding(examination: Examination, missing: readonly NodeRow[]): readonly Finding[] {
-  const { view } = examination;
+  const { view, spare } = examination;
   const { quorum, voters, voters_active: active } = view;
   const nodes = missing.map(({ id }) => id);
   const reasons = missing.map((node) => `node ${node.id} ${reasonOf(examination, node)}`).join("; ");
   const command = fixForMissing(examination, missing);
-  if (active < quorum) {
+  if (spare < 0) {
     const message = `no quorum: ${active} of ${voters} voters are active, and ${quorum} are needed to read and write; ${reasons}${recoveryAdvice(examination, missing)}`;
     return [{ ...common, severity: "critical", nodes, message, command }];
   }
@@ -38,7 +38,6 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
     return [{ ...common, severity: "critical", nodes: [], message, command: "proa cluster status --watch" }];
   }
   if (missing.length > 0) {
-    const spare = active - quorum;
     const next = spare === 0 ? "one more failure stops the cluster" : `${spare} more may fail`;
     return [{ ...common, severity: "warning", nodes, message: `${reasons}; ${next}`, command }];
   }
@@ -47,7 +46,8 @@ function votersFinding(examination: Examination, missing: readonly NodeRow[]): r
 
 /** Only for nodes that may be gone: recovering while they still run would split the cluster. */
 function recoveryAdvice(examination: Examination, missing: readonly NodeRow[]): string {
-  const mayRun = (node: NodeRow): boolean => node.state === "cut_off" || tlsErrorOf(examination, node) !== undefined;
+  const mayRun = (node: NodeRow): boolean =>
+    node.state !== "unreachable" || tlsErrorOf(examination, node) !== undefined;
   if (examination.isDemo || missing.every(mayRun)) return "";
   return "; only if the majority is lost permanently, stop a surviving node and run proa node recover on its host";
 }
@@ -84,7 +84,7 @@ function growCommand({ reports, isManaged, isDemo }: Examination): string {
 }
 
 function isMissing(state: NodeRow["state"]): boolean {
-  return state === "unreachable" || state === "cut_off";
+  return state === "unreachable" || state === "cut_off" || state === "replicating";
 }
 
 function reasonOf(examination: Examination, node: NodeRow): string {

@@ -1,7 +1,7 @@
 /** Spaces that have no leader or are close to their quota. */
 import type { Examination, SpaceReport } from "../examination.ts";
 import type { Finding } from "../finding.ts";
-import { unavailableText } from "../../api/cluster_health.ts";
+import { unavailableText } from "../../api/cluster_view.ts";
 import { sizeText } from "../../lib/size.ts";
 
 const common = { nodes: [], here: false } as const;

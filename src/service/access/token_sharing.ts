@@ -3,6 +3,7 @@
  * asks them before it denies an expired token, because it may have missed theirs. It saves what it knows, because all
  * members may restart. The log is not involved, so this works at every feature level and without a leader.
  */
+import { memberIds } from "../../api/cluster_view.ts";
 import { tokenExpiries, tokenExpiriesMax } from "../../api/schema_parts.ts";
 import { detach } from "../../net/http/failure_boundary.ts";
 import type { Server } from "../../raft/mod.ts";
@@ -116,7 +117,7 @@ export class TokenSharing implements TokenPeers {
 
   private get peers(): readonly Server[] {
     const { node } = this.context;
-    const { voters, outgoing, learners } = node.status(groupZero).members;
-    return node.servers.filter(({ id }) => id !== node.id && [...voters, ...outgoing, ...learners].includes(id));
+    const ids = memberIds(node.status(groupZero).members);
+    return node.servers.filter(({ id }) => id !== node.id && ids.includes(id));
   }
 }

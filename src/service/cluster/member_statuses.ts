@@ -3,6 +3,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
 import { groupZero } from "../group.ts";
 import { statusJson } from "./status_json.ts";
+import { memberIds } from "../../api/cluster_view.ts";
 import type { NodeReport } from "../../api/node_status.ts";
 
 export interface MemberStatus {
@@ -18,11 +19,9 @@ const inactiveTimeoutMs = 1000;
 export function statusOfMembers(call: Call): Promise<readonly MemberStatus[]> {
   const { node } = call.context;
   const own = node.status(groupZero);
-  const { voters, outgoing, learners } = own.members;
-  const ids = [...new Set([...voters, ...outgoing, ...learners])];
   const timeoutMs = remainingMs(call) / 2;
   return Promise.all(
-    ids.map(async (id) => {
+    memberIds(own.members).map(async (id) => {
       if (id === node.id) return { id, status: statusJson(own) };
       const server = node.servers.find((other) => other.id === id);
       const isInactive = own.peers.some((peer) => peer.id === id && !peer.active);

@@ -25,8 +25,9 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
           ? [null, null]
           : await Promise.all([withTimeoutOrNull(machine.process(), clock), withTimeoutOrNull(machine.data(), clock)]);
       const format = acceptedFormat(accept);
+      const status = node.status(groupZero);
       const readings = {
-        status: node.status(groupZero),
+        status,
         node: node.metrics(groupZero),
         requests,
         backup: backupStatus(node, call.context.platform.wallTime()),
@@ -36,7 +37,7 @@ export function scraper(extra: readonly Metric[], need: AccessRequirement): Scra
           .map(({ id, name: space, quotaBytes: quota }) => ({
             space,
             quota,
-            status: node.status(id),
+            status: { ...node.status(id), health: status.health },
             node: node.metrics(id),
           })),
         process,

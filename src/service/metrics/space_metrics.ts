@@ -1,8 +1,7 @@
 /** The metrics of one space: its leader, log, requests, peers and stored data. Each has the label `space`. */
 import type { Metric, Readings, ReplicaReadings } from "./metric.ts";
 import type { Sample } from "./sample.ts";
-import { replicatingNodes, spareVoters } from "../../api/cluster_health.ts";
-import type { NodeStatus } from "../../store/groups/mod.ts";
+import { toleratedFailures } from "../../api/cluster_view.ts";
 import { snakeCase } from "../../events/mod.ts";
 
 const leadership: readonly Metric<ReplicaReadings>[] = [
@@ -242,9 +241,4 @@ function ofFollowers(
       const value = valueOf(peer);
       return value === null ? [] : [{ labels: { peer: peer.id }, value }];
     });
-}
-
-/** Null on any node but the leader. */
-export function toleratedFailures(status: Pick<NodeStatus, "role" | "node_id" | "members" | "peers">): number | null {
-  return status.role === "leader" ? Math.max(0, spareVoters(status.members, replicatingNodes(status))) : null;
 }

@@ -1,13 +1,6 @@
-/** Derives the state of each node and link, and the cluster's health, from a sample. Pure, for testing. */
+/** Presents the health model for a sample: the role of each node, the links, and the verdict in words. Pure. */
 import { type Alarm, stopsNode } from "../../lib/alarms.ts";
-import {
-  assessHealth,
-  type HealthAssessment,
-  replicatingNodes,
-  spareVoters,
-  unavailableText,
-  type HealthState,
-} from "../../api/cluster_health.ts";
+import * as model from "../../api/cluster_view.ts";
 import type { LinkFault, NodeReply, NodeStatus, Peer, Sample } from "./shapes.ts";
 import * as texts from "./texts.ts";
 
@@ -58,45 +51,54 @@ export interface ClusterView {
   readonly voters: readonly number[];
   /** The number of votes in a majority. */
   readonly quorum: number;
-  /** The number of active voters: those in contact with the leader or, without a leader, those that respond. */
+  /** The number of active voters, and how many of them may fail. */
   readonly up: number;
+  readonly spare: number;
   readonly health: Health;
   /** The newest commit index that any node knows. */
   readonly commit: number;
   readonly revision: number;
 }
 
+/** The input of the health model in the replies of `GET /v1/nodes`. */
+export function surveyOf(nodes: readonly NodeReply[]): model.Survey {
+  return {
+    reports: nodes.flatMap(({ status }) => status ?? []),
+    silent: nodes.flatMap(({ service: endpoint, status, reason }) =>
+      status === null ? [{ endpoint, reason: reason ?? "timed out" }] : [],
+    ),
+  };
+}
+
 /** `silentSince` returns the time since which a node has not responded. */
 export function viewOf(sample: Sample, silentSince: (id: number) => number | null = () => null): ClusterView {
-  const all = sample.nodes.flatMap(({ status }) => status ?? []);
-  const statuses = all.filter(({ role }) => role !== "none");
-  const assessment = assessHealth(all);
-  const leaderStatus = assessment.leader;
-  const newest = assessment.authority ?? all[0] ?? null;
-  const voters = newest?.members.voters ?? sample.nodes.map(({ id }) => id);
-  const ids = new Set([...voters, ...(newest?.members.learners ?? []), ...(newest?.members.outgoing ?? [])]);
-  const replies = sample.nodes.filter(({ id, status }) => ids.has(id) || (status !== null && status.role !== "none"));
-  const nodes = replies.map((reply) =>
-    withAlarms(nodeOf(reply, { sample, leaderStatus, voters, silentSince }), assessment.alarms),
-  );
-  const up = assessment.activeVoters.length;
-  const quorum = Math.floor(voters.length / 2) + 1;
+  const survey = surveyOf(sample.nodes);
+  const assessment = model.assessHealth(survey, sample.space);
+  const { view, authority } = assessment;
+  const hosts = survey.reports.filter(({ role }) => role !== "none");
+  const context = { ...assessment, sample, silentSince };
+  // A node that was removed has no row, but is shown while it runs.
+  const isShown = (id: number): boolean =>
+    view.nodes.some((row) => row.id === id) || hosts.some(({ node_id }) => node_id === id);
+  const nodes = sample.nodes
+    .filter(({ id }) => isShown(id))
+    .map((reply) => withAlarms(nodeOf(reply, context), view.alarms));
   const links = linksOf(nodes, sample.demo?.links ?? []);
-  const hasLeader = leaderStatus !== null && assessment.verdict !== "no_quorum";
   return {
     space: sample.space,
-    name: newest?.cluster ?? "proa",
-    version: newest?.version.replace(/\+.*/, "") ?? "",
+    name: view.cluster ?? "proa",
+    version: authority?.version.replace(/\+.*/, "") ?? "",
     nodes,
     links,
-    leader: hasLeader ? leaderStatus.node_id : null,
-    term: Math.max(0, ...statuses.map(({ term }) => term)),
-    voters,
-    quorum,
-    up,
-    health: healthOf(assessment, { nodes, voters, quorum, links, silentSince, at: sample.at }),
-    commit: Math.max(0, ...statuses.map(({ commit_index }) => commit_index)),
-    revision: Math.max(0, ...statuses.map(({ revision = 0 }) => revision)),
+    leader: view.leader,
+    term: view.term,
+    voters: authority?.members.voters ?? [],
+    quorum: view.quorum,
+    up: view.voters_active,
+    spare: assessment.spare,
+    health: { ...headings[view.health], sentence: explanation({ ...context, nodes, links }).join(" ") },
+    commit: Math.max(0, ...hosts.map(({ commit_index }) => commit_index)),
+    revision: Math.max(0, ...hosts.map(({ revision = 0 }) => revision)),
   };
 }
 
@@ -114,17 +116,16 @@ export function asUnreachable(view: ClusterView): ClusterView {
     };
   });
   const links = view.links.map((link) => ({ ...link, isActive: false, rttMs: null }));
-  return { ...view, nodes, links, leader: null, up: 0 };
+  return { ...view, nodes, links, leader: null, up: 0, spare: -view.quorum };
 }
 
 /** Why a local read on the sampled node may return old data; null if the node replicates from a working leader. */
 export function staleReason({ nodes, asked }: Sample): string | null {
-  const { leader, verdict } = assessHealth(nodes.flatMap(({ status }) => status ?? []));
-  if (leader === null || verdict === "no_quorum") return "no leader is reachable";
-  const peer = leader.peers.find(({ id }) => id === asked);
-  if (peer === undefined) return null; // the leader itself, or a node that forwards requests for this space
-  if (peer.state === "snapshot") return `node ${asked} is catching up`;
-  return replicatingNodes(leader).includes(asked) ? null : `node ${asked} does not replicate from the leader`;
+  const view = model.clusterView(surveyOf(nodes));
+  if (view.leader === null) return "no leader is reachable";
+  const state = view.nodes.find(({ id }) => id === asked)?.state; // a node that forwards requests for this space has no row
+  if (state === "snapshot") return `node ${asked} is catching up`;
+  return state === "cut_off" || state === "out_of_service" ? `node ${asked} does not replicate from the leader` : null;
 }
 
 function withAlarms(node: NodeView, alarms: readonly Alarm[]): NodeView {
@@ -139,36 +140,31 @@ function alarmText({ kind, message }: Alarm): string {
   return `Alarm ${kind}: ${message}.`;
 }
 
-interface NodeContext {
+interface NodeContext extends model.Assessment {
   readonly sample: Sample;
-  readonly leaderStatus: NodeStatus | null;
-  readonly voters: readonly number[];
   readonly silentSince: (id: number) => number | null;
 }
 
-function nodeOf(reply: NodeReply, { sample, leaderStatus, voters, silentSince }: NodeContext): NodeView {
+function nodeOf(
+  reply: NodeReply,
+  { sample, leader: leaderStatus, authority, view, silentSince }: NodeContext,
+): NodeView {
   const { id, service, status } = reply;
-  const isVoter = voters.includes(id);
+  const isVoter = authority?.members.voters.includes(id) === true;
   const peer = leaderStatus?.peers.find((other) => other.id === id) ?? null;
   const shared = { id, service, isVoter, status, peer };
   if (status === null) {
     const process = sample.demo?.nodes.find((node) => node.id === id)?.state ?? null;
     if (process === "paused") return { ...shared, state: "paused", label: "paused", note: "The process is suspended." };
-    const since = silentSince(id);
-    const leaderContactNote = peer?.active === true ? " It still responds to the leader." : "";
-    const ago = since === null ? "" : ` for ${texts.duration(sample.at - since)}`;
-    const reason =
-      process === "stopped"
-        ? since === null
-          ? "Not running."
-          : `Stopped${ago}.`
-        : `No response from ${service}${ago}: ${reply.reason ?? "timed out"}.`;
-    return {
-      ...shared,
-      state: "gone",
-      label: process === "stopped" ? "stopped" : "unreachable",
-      note: reason + leaderContactNote,
-    };
+    if (view.nodes.find((row) => row.id === id)?.state === "replicating") {
+      const note = `No response from ${service}: ${reply.reason ?? "timed out"}. It still responds to the leader.`;
+      return { ...shared, state: isVoter ? "follower" : "learner", label: "replicating", note };
+    }
+    const ago = silenceText(id, { sample, silentSince });
+    if (process === "stopped")
+      return { ...shared, state: "gone", label: "stopped", note: ago === "" ? "Not running." : `Stopped${ago}.` };
+    const note = `No response from ${service}${ago}: ${reply.reason ?? "timed out"}.`;
+    return { ...shared, state: "gone", label: "unreachable", note };
   }
   if (status.removed)
     return { ...shared, state: "removed", label: "removed", note: "Removed from the cluster. Stop the process." };
@@ -183,8 +179,14 @@ function nodeOf(reply: NodeReply, { sample, leaderStatus, voters, silentSince }:
   }
   if (status.role === "none")
     return { ...shared, state: "learner", label: "joining", note: "Does not host the space yet." };
-  if (!isVoter) return { ...shared, state: "learner", label: "learner", note: null };
-  return { ...shared, state: "follower", label: "follower", note: peer === null ? null : peerWarningOf(peer) };
+  const state = isVoter ? "follower" : "learner";
+  return { ...shared, state, label: state, note: peer === null ? null : peerWarningOf(peer) };
+}
+
+/** ` for 2 min 14 s`; empty if the events of the cluster do not tell. */
+function silenceText(id: number, { sample, silentSince }: Pick<NodeContext, "sample" | "silentSince">): string {
+  const since = silentSince(id);
+  return since === null || since > sample.at ? "" : ` for ${texts.duration(sample.at - since)}`;
 }
 
 function leaderOf(
@@ -247,70 +249,74 @@ function impairmentText(fault: LinkFault | null): string {
   return parts.join(" ");
 }
 
-interface HealthContext extends Pick<ClusterView, "nodes" | "voters" | "quorum" | "links"> {
-  readonly silentSince: (id: number) => number | null;
-  readonly at: number;
-}
+type HealthContext = NodeContext & Pick<ClusterView, "nodes" | "links">;
 
-const headings: Readonly<Record<HealthState, Omit<Health, "sentence">>> = {
+const headings: Readonly<Record<model.Health, Omit<Health, "sentence">>> = {
   healthy: { level: "ok", verdict: "Healthy" },
   degraded: { level: "warn", verdict: "Degraded" },
   read_only: { level: "bad", verdict: "Read-only" },
   no_leader: { level: "bad", verdict: "No leader" },
   no_quorum: { level: "bad", verdict: "No quorum" },
   unreachable: { level: "bad", verdict: "Unreachable" },
+  conflict: { level: "bad", verdict: "Conflict" },
 };
 
-/** The verdict of the health model, with an explanation. */
-function healthOf(assessment: HealthAssessment<NodeStatus>, context: HealthContext): Health {
-  const { verdict, alarms, unavailableSpaces } = assessment;
-  const sentences = [...explanation(assessment, context), ...alarms.map(alarmText)];
-  if (unavailableSpaces.length > 0) sentences.push(`${texts.capitalize(unavailableText(unavailableSpaces))}.`);
-  return { ...headings[verdict], sentence: sentences.join(" ") };
-}
-
-function explanation(
-  { verdict, leader, activeVoters }: HealthAssessment<NodeStatus>,
-  context: HealthContext,
-): readonly string[] {
-  const { nodes, voters, quorum } = context;
-  if (verdict === "unreachable") return ["No node that hosts this space responds."];
-  const problems = nodes.flatMap((node) => problemOf(node, leader, context) ?? []);
-  if (verdict === "no_quorum") {
-    const count = `Active voters: ${activeVoters.length} of ${voters.length}; a quorum is ${quorum}.`;
-    return [count, "Writes and linearizable reads fail.", ...problems];
+/** The sentences under the verdict. The problems of nodes are shorter than in the model, because each has a row. */
+function explanation(context: HealthContext): readonly string[] {
+  const { view, spare, nodes } = context;
+  const problems = view.nodes.flatMap(
+    (row) =>
+      problemOf(
+        row,
+        nodes.find(({ id }) => id === row.id),
+        context,
+      ) ?? [],
+  );
+  const rest = context.clusterProblems.map((text) => `${texts.capitalize(text)}.`);
+  if (view.health === "unreachable") return ["No node that hosts this space responds."];
+  if (view.health === "conflict") return rest;
+  if (view.health === "no_quorum") {
+    const count = `Active voters: ${view.voters_active} of ${view.voters}; a quorum is ${view.quorum}.`;
+    return [count, "Writes and linearizable reads fail.", ...problems, ...rest];
   }
-  if (leader === null) return [electionText(context), ...problems];
-  if (verdict === "read_only") return ["Puts are rejected. Reads and deletes work.", ...problems];
-  const inService = replicatingNodes(leader).filter((id) => !voters.includes(id) || activeVoters.includes(id));
-  const spare = spareVoters(leader.members, inService);
+  if (view.leader === null) return [electionText(context), ...problems, ...rest];
+  if (view.health === "read_only") return ["Puts are rejected. Reads and deletes work.", ...problems, ...rest];
   const tolerance =
     spare === 0
       ? "Writes stop if an active voter fails."
       : `The cluster tolerates ${texts.plural(spare, "node failure")}.`;
-  return [`Node ${leader.node_id} is the leader.`, ...problems, tolerance];
+  return [`Node ${view.leader} is the leader.`, ...problems, tolerance, ...rest];
 }
 
-function problemOf(node: NodeView, leader: NodeStatus | null, { silentSince, at }: HealthContext): string | null {
-  const { id, state, label, status, peer } = node;
-  const name = `Node ${id}`;
-  if (status === null || state === "removed") {
-    const since = label === "unreachable" ? silentSince(id) : null;
-    return since === null ? `${name} is ${label}.` : `${name} has not responded for ${texts.duration(at - since)}.`;
-  }
-  if (state === "stale") return `${name} is partitioned and still acts as leader of term ${status.term}.`;
-  if (leader === null || peer === null) return null;
-  if (!peer.active) return `${name} is partitioned from the leader.`;
-  if (peer.state === "snapshot") return `${name} is catching up.`;
-  return replicatingNodes(leader).includes(id) ? null : `${name} cannot replicate.`;
+const stateTexts: Readonly<Record<model.NodeState, string | null>> = {
+  ok: null,
+  catching_up: null,
+  snapshot: "is catching up",
+  replicating: "does not respond to clients",
+  joining: "does not host the space yet",
+  cut_off: "is partitioned from the leader",
+  out_of_service: "is out of service",
+  unreachable: "is unreachable",
+};
+
+function problemOf(
+  { id, state, term }: model.NodeRow,
+  node: NodeView | undefined,
+  context: HealthContext,
+): string | null {
+  if (node?.state === "stale") return `Node ${id} is partitioned and still acts as leader of term ${term}.`;
+  if (node?.label === "paused" || node?.label === "stopped") return `Node ${id} is ${node.label}.`;
+  const ago = state === "unreachable" ? silenceText(id, context) : "";
+  const text = ago === "" ? stateTexts[state] : `has not responded${ago}`;
+  return text && `Node ${id} ${text}.`;
 }
 
-function electionText({ nodes, voters, quorum, links }: HealthContext): string {
+function electionText({ nodes, links, view: { quorum, voters } }: HealthContext): string {
   const responding = nodes.filter(({ isVoter, status }) => isVoter && status !== null);
   if (!hasConnectedQuorum(responding, links, quorum)) return "No majority of the voters is connected. Heal the links.";
   const candidate = responding.find(({ state }) => state === "candidate");
   if (candidate === undefined) return "The followers are waiting for the election timeout.";
-  return `Node ${candidate.id} is campaigning and needs ${quorum} of ${voters.length} votes.`;
+  return `Node ${candidate.id} is campaigning and needs ${quorum} of ${voters} votes.`;
 }
 
 /** Whether some node reaches enough others to win an election. */

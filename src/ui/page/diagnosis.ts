@@ -1,6 +1,6 @@
 /** Examines the cluster as `proa doctor` does, with the permissions of the page's user, and runs the same checks. */
 import { computed, effect, signal } from "@preact/signals";
-import { clusterView, leaderOf } from "../../api/cluster_view.ts";
+import { assessHealth, leaderOf } from "../../api/cluster_view.ts";
 import type { Json } from "../../api/types.ts";
 import { diagnose } from "../../doctor/diagnose.ts";
 import type { Examination, MachineReport } from "../../doctor/examination.ts";
@@ -108,8 +108,7 @@ async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
     endpoints: sample.nodes.map(({ service }) => service),
     reports,
     silent,
-    view: clusterView({ reports, silent }),
-    leader,
+    ...assessHealth({ reports, silent }),
     machines,
     lagging: leader === null ? [] : laggingPeers(leader, previous?.examination.leader ?? null),
     roundTrips: roundTripsOf(previous?.examination.reports ?? [], reports),

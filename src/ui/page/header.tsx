@@ -76,8 +76,7 @@ const unreachableHealth = { level: "bad", verdict: "Unreachable", sentence: "" }
 
 /** One box for each voter. Those left of the line form a quorum; those right of it are spare. */
 function Quorum({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
-  const { voters, quorum, up } = cluster;
-  const spare = up - quorum;
+  const { voters, quorum, up, spare } = cluster;
   return (
     <>
       <span class="pips" aria-hidden="true">
