@@ -1,28 +1,53 @@
 /** Builds the HTTP request for a route of the table. The library, the commands, the dashboard and peers all use it. */
 import type { RouteName } from "./routes.ts";
-import type { RouteInput } from "./types.ts";
+import type { RouteInput, ExpectedRevision } from "./types.ts";
+import { percentEncode } from "../lib/key_text.ts";
 
 export interface ApiRequest {
   readonly method: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
   /** Path and query, percent-encoded, for the space `default`. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string;
+  readonly body?: Uint8Array<ArrayBuffer> | string;
+}
+
+type Value = string | number | boolean | Uint8Array;
+
+/** The input of any route. */
+interface AnyInput {
+  readonly name?: Value;
+  readonly query?: Readonly<Record<string, Value | null | undefined>>;
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly expected?: ExpectedRevision;
+  /** Bytes, or JSON. */
+  readonly body?: unknown;
 }
 
 export function requestOf<R extends RouteName>(route: R, input: RouteInput<R>): ApiRequest {
   const [method, template] = route.split(" ") as [ApiRequest["method"], string];
-  const { name = "", body } = input as { readonly name?: string; readonly body?: unknown };
-  const parameters = Object.entries<string | number | boolean | undefined>(input.query ?? {}).flatMap(([key, value]) =>
-    value === undefined ? [] : `${key}=${encodeURIComponent(value)}`,
+  const { name = "", query = {}, expected, body } = input as AnyInput;
+  const parameters = Object.entries(query).flatMap(([key, value]) =>
+    value === undefined || value === null ? [] : `${key}=${encode(value)}`,
   );
-  const query = parameters.length === 0 ? "" : `?${parameters.join("&")}`;
-  const path = template.replace(/\{\w+\}/, () => encodeURIComponent(name)) + query;
-  if (body === undefined) return { method, path, headers: input.headers ?? {} };
+  const path =
+    template.replace(/\{\w+\}/, () => encode(name)) + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
+  const headers = {
+    ...(expected === null && { "if-none-match": "*" }),
+    ...(typeof expected === "number" && { "if-match": `"${expected}"` }),
+    ...(body !== undefined && {
+      "content-type": body instanceof Uint8Array ? "application/octet-stream" : "application/json",
+    }),
+    ...input.headers,
+  };
+  if (body === undefined) return { method, path, headers };
   return {
     method,
     path,
-    headers: { "content-type": "application/json", ...input.headers },
-    body: JSON.stringify(body),
+    headers,
+    body: body instanceof Uint8Array ? (body as Uint8Array<ArrayBuffer>) : JSON.stringify(body),
   };
+}
+
+function encode(value: Value): string {
+  return typeof value === "object" ? percentEncode(value) : encodeURIComponent(value);
 }

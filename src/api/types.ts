@@ -11,7 +11,11 @@ export type Json<Name> = Name extends keyof Schemas ? DeepReadonly<z.output<Sche
 
 type Routes = typeof apiRoutes;
 
-export type RequestBody<R extends RouteName> = Routes[R] extends { body: infer Name } ? Json<Name> : undefined;
+export type RequestBody<R extends RouteName> = Routes[R] extends { body: infer Name }
+  ? Name extends "bytes"
+    ? Uint8Array<ArrayBuffer>
+    : Json<Name>
+  : undefined;
 export type ResponseBody<R extends RouteName> = Routes[R] extends { response: infer Name } ? Json<Name> : never;
 
 type ValueOf<P> = P extends Parameter<infer Value> ? Value : never;
@@ -27,9 +31,18 @@ export type PathValue<R extends RouteName> =
     ? ValueOf<(typeof placeholders)[Name]>
     : undefined;
 
+/** The query that a client sends. Parameters that are null or undefined are omitted. */
+export type QueryInput<R extends RouteName> = { readonly [Name in keyof Query<R>]?: Query<R>[Name] | null | undefined };
+
+/** The mod revision that a key must have. Null: the key must not exist. Undefined: no condition. */
+export type ExpectedRevision = number | null | undefined;
+
 /** The variable parts of a request. `name` replaces the placeholder in the path. */
-export type RouteInput<R extends RouteName> = (R extends `${string}{${string}` ? { readonly name: string } : unknown) &
-  (Routes[R] extends { body: string } ? { readonly body: RequestBody<R> } : unknown) & {
-    readonly query?: { readonly [Name in keyof Query<R>]?: string | number | boolean | undefined };
+export type RouteInput<R extends RouteName> = (R extends `${string}{${string}`
+  ? { readonly name: PathValue<R> }
+  : unknown) &
+  (Routes[R] extends { body: string } ? { readonly body: RequestBody<R> } : unknown) &
+  (Routes[R] extends { headers: { "If-Match": unknown } } ? { readonly expected?: ExpectedRevision } : unknown) & {
+    readonly query?: QueryInput<R>;
     readonly headers?: Readonly<Record<string, string>>;
   };

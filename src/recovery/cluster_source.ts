@@ -24,8 +24,8 @@ export function clusterSource(
   const download = async (space: string, onChunk: OnChunk): Promise<null> => {
     const http = client(space);
     const { clock } = http.platform;
-    // Older nodes reject the parameter. They have no recipients.
-    const query = { consistency, ...(recipients.length > 0 && { encryption: "none" }) };
+    // Compatibility (0.2.0): its nodes reject the parameter. They have no recipients.
+    const query = { consistency, encryption: recipients.length > 0 ? "none" : null } as const;
     await http.read({
       ...requestOf("GET /v1/snapshot", { query }),
       operationName,

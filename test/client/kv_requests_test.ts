@@ -1,10 +1,11 @@
 /** The request that each key operation sends, and how its response is parsed. */
 import { expect, test } from "bun:test";
 import { HttpClient } from "../../src/client/http/client.ts";
-import { deleteKey, deleteRange, getKey, listKeys, prefixRange, putKey } from "../../src/client/http/kv_requests.ts";
+import { callKeyRoute, getKey, listKeys, nextKeyOf, putKey } from "../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { ok, readyNode, withServers } from "./foreign_server.ts";
 import type { Received } from "./foreign_server.ts";
+import { prefixEnd } from "../../src/lib/key_order.ts";
 
 const utf8 = new TextEncoder();
 const keyHeaders = {
@@ -49,9 +50,9 @@ test("put sends the exact bytes, and the condition as an HTTP precondition", asy
   const requests = await asked(
     () => ok({ revision: 7, mod_revision: 7 }),
     async (client) => {
-      expect(await putKey(client, { key, value, condition: null })).toEqual({ revision: 7, mod_revision: 7 });
-      await putKey(client, { key, value: new Uint8Array(), condition: { kind: "absent" } });
-      await putKey(client, { key, value, condition: { kind: "revision", revision: 42 } });
+      expect(await putKey(client, { query: { key }, body: value })).toEqual({ revision: 7, mod_revision: 7 });
+      await putKey(client, { query: { key }, body: new Uint8Array(), expected: null });
+      await putKey(client, { query: { key }, body: value, expected: 42 });
     },
   );
   expect(requests.map(({ method, path }) => `${method} ${path}`)).toEqual(
@@ -70,12 +71,13 @@ test("delete targets a key or a range", async () => {
   const requests = await asked(
     () => ok({ revision: 7, deleted: 1 }),
     async (client) => {
-      expect(await deleteKey(client, { key: utf8.encode("k"), condition: { kind: "revision", revision: 3 } })).toEqual({
+      const del = (input: object) => callKeyRoute(client, "DELETE /v1/kv", input, "delete");
+      expect(await del({ query: { key: utf8.encode("k") }, expected: 3 })).toEqual({
         revision: 7,
         deleted: 1,
       });
-      await deleteRange(client, { range: prefixRange(utf8.encode("a/")) });
-      await deleteRange(client, { range: { start: utf8.encode("b"), end: null } });
+      await del({ query: { start: utf8.encode("a/"), end: utf8.encode("a0") } });
+      await del({ query: { start: utf8.encode("b"), end: null } });
     },
   );
   expect(requests.map(({ method, path }) => `${method} ${path}`)).toEqual([
@@ -93,13 +95,11 @@ test("a listing reports whether more keys follow", async () => {
     () => answers.shift() ?? "cut",
     async (client) => {
       const range = { start: new Uint8Array(), end: utf8.encode("z") };
-      const options = { range, limit: 1, keysOnly: true, consistency: "linearizable", revision: null } as const;
-      expect(await listKeys(client, options)).toEqual({ revision: 5, kvs, next: "a%00" });
-      expect(await listKeys(client, { ...options, limit: null, keysOnly: false })).toEqual({
-        revision: 6,
-        kvs: [],
-        next: null,
-      });
+      const query = { ...range, consistency: "linearizable", limit: 1, keys_only: true, revision: null } as const;
+      const first = await listKeys(client, query);
+      expect([first.revision, first.kvs, nextKeyOf(first)]).toEqual([5, kvs, utf8.encode("a\0")]);
+      const last = await listKeys(client, { ...query, limit: null, keys_only: undefined });
+      expect([last.revision, last.kvs, nextKeyOf(last)]).toEqual([6, [], null]);
     },
   );
   expect(requests.map(({ path }) => path)).toEqual([
@@ -114,7 +114,7 @@ test("an unparsable response is an error that reports the write as applied", asy
     async (client) => {
       let thrown: unknown = null;
       try {
-        await putKey(client, { key: utf8.encode("k"), value: new Uint8Array(), condition: null });
+        await putKey(client, { query: { key: utf8.encode("k") }, body: new Uint8Array() });
       } catch (error) {
         thrown = error;
       }
@@ -124,8 +124,8 @@ test("an unparsable response is an error that reports the write as applied", asy
 });
 
 test("the range of a prefix ends before the first key that does not begin with it", () => {
-  expect(prefixRange(Uint8Array.of(1, 2))).toEqual({ start: Uint8Array.of(1, 2), end: Uint8Array.of(1, 3) });
-  expect(prefixRange(Uint8Array.of(1, 0xff))).toEqual({ start: Uint8Array.of(1, 0xff), end: Uint8Array.of(2) });
-  expect(prefixRange(Uint8Array.of(0xff))).toEqual({ start: Uint8Array.of(0xff), end: null });
-  expect(prefixRange(new Uint8Array())).toEqual({ start: new Uint8Array(), end: null });
+  expect(prefixEnd(Uint8Array.of(1, 2))).toEqual(Uint8Array.of(1, 3));
+  expect(prefixEnd(Uint8Array.of(1, 0xff))).toEqual(Uint8Array.of(2));
+  expect(prefixEnd(Uint8Array.of(0xff))).toEqual(null);
+  expect(prefixEnd(new Uint8Array())).toEqual(null);
 });

@@ -6,7 +6,7 @@ import { ProaError } from "../../src/lib/errors.ts";
 import { ok, readyNode, withServers } from "./foreign_server.ts";
 import type { Received } from "./foreign_server.ts";
 
-const put = { key: new TextEncoder().encode("k"), value: new Uint8Array(0), condition: null };
+const put = { query: { key: new TextEncoder().encode("k") }, body: new Uint8Array(0) };
 
 async function asked(
   reaction: Parameters<typeof readyNode>[0],

@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
-import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
+import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 export async function compact(
@@ -26,8 +26,5 @@ export async function compact(
 
 /** Throws if the revision is compacted or in the future. */
 async function checkRevision(revision: number, context: Context): Promise<void> {
-  const range = prefixRange(new Uint8Array());
-  await listKeys(clientOf(context), { range, revision, limit: 1, keysOnly: true, consistency: "linearizable" }).catch(
-    failAs("compact the history"),
-  );
+  await listKeys(clientOf(context), { revision, limit: 1, keys_only: true }).catch(failAs("compact the history"));
 }

@@ -4,9 +4,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { globalOptions, resolveGlobals, type GlobalInput } from "../../parser/global_options.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
-import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
-import { listLeases } from "../../../src/client/http/lease_requests.ts";
-import { bytesOfJson, utf8Text } from "../../../src/lib/key_text.ts";
+import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { noCompletions, type ClusterLookup, type ClusterObjectKind, type Completions } from "./suggestions.ts";
 import type { PartialLine } from "./partial_line.ts";
@@ -59,11 +57,10 @@ function globalsOf({ options }: PartialLine): GlobalInput {
 
 const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: string) => Promise<Completions>>> = {
   keys: async (client, prefix) => {
-    const range = prefixRange(new TextEncoder().encode(prefix));
-    const request = { range, limit: fetchedMax, keysOnly: true, consistency: "stale", revision: null } as const;
-    const { kvs, next } = await listKeys(client, request);
-    const keys = kvs.flatMap((kv) => utf8Text(bytesOfJson("key", kv) ?? new Uint8Array()) ?? []); // a binary key cannot be typed
-    const isLong = keys.length > shownMax || next !== null;
+    const query = { prefix: new TextEncoder().encode(prefix), limit: fetchedMax, keys_only: true };
+    const { kvs, more } = await listKeys(client, { ...query, consistency: "stale" });
+    const keys = kvs.flatMap(({ key }) => key ?? []); // a binary key cannot be typed
+    const isLong = keys.length > shownMax || more;
     const parts = isLong ? [...new Set(keys.map((key) => nextPrefixOf(key, prefix)))] : keys;
     return {
       kind: "words",
@@ -72,7 +69,7 @@ const queries: Readonly<Record<ClusterObjectKind, (client: HttpClient, prefix: s
     };
   },
   leases: async (client) => {
-    const { leases } = await listLeases(client, { after: 0, limit: fetchedMax });
+    const { leases } = await client.call("GET /v1/leases", { query: { limit: fetchedMax } }, "list leases");
     const words = leases.map(({ id, remaining_ms }) => ({
       text: String(id),
       description: `ends in ${durationText(remaining_ms, "rounded")}`,

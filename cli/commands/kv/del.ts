@@ -4,15 +4,16 @@ import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { deleteKey, deleteRange, type Condition, type KeyRange } from "../../../src/client/http/kv_requests.ts";
+import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { revisionCondition, rangeFromOptions } from "./range.ts";
+import { rangeFromOptions } from "./range.ts";
 import { kvCommand } from "./hints.ts";
 import { prefixWithKeys } from "./missing_key.ts";
 import { pages } from "./ls.ts";
 import { confirmEveryKey, printUndo, spaceBytes, warnIfUndoExpires } from "./undo.ts";
-import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
+import { bytesOfJson, jsonBytes, displayKey } from "../../../src/lib/key_text.ts";
 import { successor } from "../../../src/lib/key_order.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
 
 export interface DelRequest {
   readonly key: string | undefined;
@@ -33,11 +34,15 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   const isEverything = target.kind === "range" && target.range.start.length === 0 && target.range.end === null;
   if (isEverything && !request.yes) await confirmEveryKey("Delete every key", context);
   const bytesBefore = target.kind === "range" ? await spaceBytes(context) : null;
-  const client = clientOf(context);
-  const { requestId } = request;
-  const deletion = await (target.kind === "key"
-    ? deleteKey(client, { ...target, requestId })
-    : deleteRange(client, { ...target, requestId }));
+  const { requestId, ifRev: expected } = request;
+  const [query, what] =
+    target.kind === "key" ? [{ key: target.key }, displayKey(target.key)] : [target.range, "a range of keys"];
+  const deletion = await callKeyRoute(
+    clientOf(context),
+    "DELETE /v1/kv",
+    { query, expected, requestId },
+    `delete ${what}`,
+  );
   if (deletion.deleted === 0 && !request.ignoreMissing) {
     throw new ProaError("NOT_FOUND", `Cannot delete ${target.label}: there is nothing to delete`, {
       hint: await nothingDeletedHint(target, request, context),
@@ -63,8 +68,8 @@ async function nothingDeletedHint(target: DeletionTarget, request: DelRequest, c
 async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: Context): Promise<void> {
   const range = target.kind === "range" ? target.range : { start: target.key, end: successor(target.key) };
   const keys: Uint8Array[] = [];
-  for await (const { kvs } of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
-    for (const kv of kvs)
+  for await (const { items } of pages({ range, keysOnly: true, consistency: "linearizable" }, context)) {
+    for (const kv of items)
       if (ifRev === undefined || kv["mod_revision"] === ifRev) keys.push(bytesOfJson("key", kv) ?? new Uint8Array());
   }
   const result = { dry_run: true, deleted: keys.length, keys: keys.map((key) => jsonBytes("key", key)) };
@@ -72,7 +77,7 @@ async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: C
 }
 
 type DeletionTarget =
-  | { readonly kind: "key"; readonly key: Uint8Array; readonly condition: Condition; readonly label: string }
+  | { readonly kind: "key"; readonly key: Uint8Array; readonly label: string }
   | { readonly kind: "range"; readonly range: KeyRange; readonly label: string };
 
 /** The key or range to delete. Rejects both together, and never defaults to all keys. */
@@ -82,7 +87,7 @@ function deletionTarget(request: DelRequest): DeletionTarget {
   if (text !== undefined && range !== null) throw usageError("kv del", "a key and a range are mutually exclusive");
   if (text !== undefined) {
     const key = parseKey({ text, encoding, verb: "del" });
-    return { kind: "key", key, condition: revisionCondition(ifRev), label: escapeBytes(key) };
+    return { kind: "key", key, label: escapeBytes(key) };
   }
   if (range === null) throw usageError("kv del", "specify a key, --prefix, or --start and --end");
   if (ifRev !== undefined) throw usageError("kv del", "--if-rev is for one key, not for a range");

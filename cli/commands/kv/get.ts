@@ -44,7 +44,7 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   const { key: text, consistency, keyEncoding } = request;
   const readAt = (options: readonly (string | number)[]): string => kvCommand("get", request, options);
   const { revision } = await chosenRevision(request, { subcommand: "get", readAt }, context);
-  const { value, facts } = await getKey(clientOf(context), { key, consistency, revision: revision ?? null })
+  const { value, facts } = await getKey(clientOf(context), { key, consistency, revision })
     .catch(defaultIfNotFound(request.default))
     .catch(async (error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;

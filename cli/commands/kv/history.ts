@@ -7,9 +7,10 @@ import { localTimeText } from "../../output/local_time.ts";
 import { jsonLine, out, stdoutIsTerminal } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
-import { keyHistory, type HistoryPage } from "../../../src/client/http/kv_requests.ts";
+import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 
 export interface HistoryRequest {
   readonly key: string;
@@ -22,26 +23,19 @@ export interface HistoryRequest {
 export async function history(request: HistoryRequest, context: Context): Promise<void> {
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "history" });
   const { consistency } = request;
-  const versions: Readonly<Record<string, unknown>>[] = [];
-  let [below, remaining] = [request.below ?? null, request.limit ?? null];
-  let page: HistoryPage;
-  do {
-    page = await keyHistory(clientOf(context), { key, below, limit: remaining, consistency });
-    for (const version of page.versions) versions.push(version);
-    below = page.below;
-    if (remaining !== null) remaining -= page.versions.length;
-  } while (below !== null && (remaining === null || remaining > 0));
+  const pages = pagesOf({ start: request.below, limit: request.limit }, async ({ start: below, limit }) => {
+    const page = await keyHistory(clientOf(context), { key, consistency, below, limit });
+    return { ...page, items: page.versions, next: page.below ?? null };
+  });
+  const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
   if (versions.length === 0) {
     throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
-      hint: `the history starts at revision ${page.compacted_revision}; to see the retention settings: proa cluster set`,
+      hint: `the history starts at revision ${compacted_revision}; to see the retention settings: proa cluster set`,
     });
   }
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));
-  const { revision, compacted_revision } = page;
-  const more = below !== null;
-  context.output.result(
-    { ...jsonBytes("key", key), revision, compacted_revision, versions, more, below: below ?? undefined },
-    () => (stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join("")),
+  context.output.result({ ...jsonBytes("key", key), revision, compacted_revision, versions, more, below }, () =>
+    stdoutIsTerminal() ? historyTable(versions) : versions.map(historyLine).join(""),
   );
   if (more) context.output.note(`older versions follow: continue with --below ${below}`);
 }

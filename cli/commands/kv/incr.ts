@@ -10,11 +10,12 @@ import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { HttpClient } from "../../../src/client/http/client.ts";
 import { bytesOfJson, jsonBytes, displayKey, utf8Text } from "../../../src/lib/key_text.ts";
-import { getKey, runTxn } from "../../../src/client/http/kv_requests.ts";
+import { getKey, callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { counterValue } from "../../../src/client/keys/update.ts";
 import { conflictPauseMs } from "../../../src/client/retry.ts";
 import { systemPlatform } from "../../../src/runtime/platform.ts";
+import type { Json } from "../../../src/api/types.ts";
 
 export interface IncrRequest {
   readonly key: string;
@@ -40,15 +41,15 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
     const next = sum({ key, counter, by });
     if (next instanceof ProaError && (requestId === undefined || attempts > 1)) throw next;
     const id = requestId === undefined ? undefined : attemptRequestId(requestId, attempts);
-    const json = txnOf({ key, counter, next });
-    // Not the sum, which can differ on a retry.
-    const fingerprint = `incr ${Buffer.from(key).toString("hex")} ${String(by)}`;
-    const outcome = await runTxn(client, {
-      json,
-      requestId: id,
-      fingerprint,
-      operationName: `add to ${displayKey(key)}`,
-    });
+    const body = txnOf({ key, counter, next });
+    // Identifies a retry. It omits the sum, which can differ then.
+    const headers = { "Idempotency-Fingerprint": `incr ${Buffer.from(key).toString("hex")} ${String(by)}` };
+    const outcome = await callKeyRoute(
+      client,
+      "POST /v1/txn",
+      { body, headers, requestId: id },
+      `add to ${displayKey(key)}`,
+    );
     const found = counterOf(outcome.results.at(-1));
     if (outcome.succeeded) {
       const text = utf8Text(found.value) ?? "";
@@ -64,7 +65,7 @@ export async function incr({ by, requestId, ...typed }: IncrRequest, context: Co
 
 async function read(client: HttpClient, key: Uint8Array): Promise<Counter> {
   try {
-    const { value, facts } = await getKey(client, { key, consistency: "linearizable", revision: null });
+    const { value, facts } = await getKey(client, { key });
     return { value, modRevision: facts.mod_revision, lease: facts.lease };
   } catch (error) {
     if (error instanceof ProaError && error.code === "NOT_FOUND") return absentCounter;
@@ -106,19 +107,19 @@ function txnOf({
   readonly key: Uint8Array;
   readonly counter: Counter;
   readonly next: string | ProaError;
-}): string {
+}): Json<"txn"> {
   const name = jsonBytes("key", key);
   const isNoop = next instanceof ProaError;
   const get = { op: "get", ...name };
   const lease = counter.lease === 0 ? {} : { lease: counter.lease };
-  return JSON.stringify({
+  return {
     compare: [
       { ...name, target: "mod_revision", number: counter.modRevision },
       ...(isNoop ? [{ ...name, target: "mod_revision", is: "!=", number: counter.modRevision }] : []),
     ],
     then: [{ op: "put", ...name, value: isNoop ? "" : next, ...lease }, get],
     else: [get],
-  });
+  };
 }
 
 function counterOf(result: Readonly<Record<string, unknown>> | undefined): Counter {

@@ -5,14 +5,15 @@ import { escapeBytes } from "../../output/escape.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { bytesOfJson, jsonBytes, percentDecode, percentEncode } from "../../../src/lib/key_text.ts";
-import { listKeys, type KeyRange, type ListPage } from "../../../src/client/http/kv_requests.ts";
+import { bytesOfJson, jsonBytes, percentEncode } from "../../../src/lib/key_text.ts";
+import { listKeys, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
 import { kvCommand } from "./hints.ts";
 import { rangeFromOptions } from "./range.ts";
 import { chosenRevision, type RevisionChoice } from "./revision_at.ts";
 import { prefixEnd } from "../../../src/lib/key_order.ts";
+import { pagesOf } from "../../../src/lib/pages.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
 
 export interface LsRequest extends RevisionChoice {
   readonly prefix: string | undefined;
@@ -40,9 +41,9 @@ export async function ls(typed: LsRequest, context: Context): Promise<void> {
   let next: string | null = null;
   for await (const page of pages(listingOf(request, keysOnly), context)) {
     first ??= page;
-    next = page.next;
-    if (mode === "json") for (const kv of page.kvs) collected.push(kv);
-    else out(page.kvs.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
+    next = page.next && percentEncode(page.next);
+    if (mode === "json") for (const kv of page.items) collected.push(kv);
+    else out(page.items.map((kv) => (mode === "jsonl" ? jsonLine(kv) : listLine(kv, request.values))).join(""));
   }
   if (mode === "json")
     out(
@@ -65,10 +66,17 @@ async function count(request: LsRequest, context: Context): Promise<void> {
   if (request.values) throw usageError("kv ls", "--values and --count are mutually exclusive");
   let [revision, count] = [0, 0];
   for await (const page of pages(listingOf(request, true), context)) {
-    ({ revision } = page);
-    count += page.kvs.length;
+    revision ||= page.revision;
+    count += page.items.length;
   }
   context.output.result({ revision, count }, () => `${count}\n`);
+}
+
+interface ListPage {
+  readonly revision: number;
+  /** Keys as the node sent them, and directories. */
+  readonly items: readonly Readonly<Record<string, unknown>>[];
+  readonly next: Uint8Array | null;
 }
 
 interface Listing extends Partial<Pick<LsRequest, "limit" | "rev">> {
@@ -98,45 +106,32 @@ function collapseDirectories(
   { prefixBytes, depth }: NonNullable<Listing["levels"]>,
   end: Uint8Array | null,
 ): ListPage {
-  const kvs: ListPage["kvs"][number][] = [];
+  const items: ListPage["items"][number][] = [];
   let directory: Uint8Array | null = null;
-  for (const kv of page.kvs) {
+  for (const kv of page.items) {
     const key = bytesOfJson("key", kv) ?? new Uint8Array();
     let slashes = 0;
     const slash = key.findIndex((byte, at) => at >= prefixBytes && byte === 0x2f && ++slashes === depth);
     const parent = slash === -1 ? null : key.subarray(0, slash + 1);
-    if (parent === null) kvs.push(kv);
+    if (parent === null) items.push(kv);
     else if (directory === null || Buffer.compare(parent, directory) !== 0)
-      kvs.push({ ...jsonBytes("key", parent), directory: true });
+      items.push({ ...jsonBytes("key", parent), directory: true });
     directory = parent;
   }
-  if (page.next === null || directory === null) return { ...page, kvs };
+  if (page.next === null || directory === null) return { ...page, items };
   const next = prefixEnd(directory);
-  return {
-    ...page,
-    kvs,
-    next: next === null || (end !== null && Buffer.compare(next, end) >= 0) ? null : percentEncode(next),
-  };
+  return { ...page, items, next: next === null || (end !== null && Buffer.compare(next, end) >= 0) ? null : next };
 }
 
 /** Reads pages until the range or the limit is exhausted, all at the revision of the first page. */
-export async function* pages(request: Listing, context: Context): AsyncGenerator<ListPage> {
-  let { range } = request;
-  let remaining = request.limit ?? null;
-  const { consistency, keysOnly, levels } = request;
-  let revision = request.rev ?? null;
-  for (;;) {
-    const limit = levels === undefined ? remaining : Math.min(remaining ?? Infinity, levelPageKeys);
-    const read = await listKeys(clientOf(context), { range, limit, keysOnly, consistency, revision });
-    const page = levels === undefined ? read : collapseDirectories(read, levels, range.end);
-    yield page;
-    revision ??= page.revision;
-    if (remaining !== null) remaining -= page.kvs.length;
-    if (page.next === null || (remaining !== null && remaining <= 0)) return;
-    const start = percentDecode(page.next);
-    if (start === null) throw new ProaError("INTERNAL", `Cannot continue listing: ${page.next} is not percent-encoded`);
-    range = { start, end: range.end };
-  }
+export function pages(listing: Listing, context: Context): AsyncGenerator<ListPage> {
+  const { range, consistency, keysOnly, levels } = listing;
+  return pagesOf({ start: range.start, limit: listing.limit, revision: listing.rev }, async (wanted) => {
+    const limit = levels === undefined ? wanted.limit : Math.min(wanted.limit ?? Infinity, levelPageKeys);
+    const json = await listKeys(clientOf(context), { ...range, ...wanted, limit, consistency, keys_only: keysOnly });
+    const page = { revision: json.revision, items: json.kvs, next: nextKeyOf(json) };
+    return levels === undefined ? page : collapseDirectories(page, levels, range.end);
+  });
 }
 
 function listLine(kv: Readonly<Record<string, unknown>>, withValue: boolean): string {

@@ -3,7 +3,7 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
-import { listKeys, prefixRange } from "../../../src/client/http/kv_requests.ts";
+import { listKeys } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 
 const slash = "/".charCodeAt(0);
@@ -24,10 +24,9 @@ export async function prefixWithKeys(
   const now = performance.now();
   const client = clientOf(context, { deadline: now + Math.min(lookupTimeoutMs, (context.deadline - now) / 2) });
   try {
-    const { kvs } = await listKeys(client, {
-      range: prefixRange(hasSlash ? key : Uint8Array.from([...key, slash])),
-      ...{ limit: 1, keysOnly: true, consistency: "stale", revision: typed.revision ?? null },
-    });
+    const prefix = hasSlash ? key : Uint8Array.from([...key, slash]);
+    const query = { prefix, limit: 1, keys_only: true, consistency: "stale", revision: typed.revision } as const;
+    const { kvs } = await listKeys(client, query);
     return kvs.length === 0 ? null : hasSlash ? typed.text : `${typed.text}/`;
   } catch (error) {
     if (error instanceof ProaError) return null;

@@ -3,10 +3,9 @@ import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { putKey, type Condition, type LeaseChoice } from "../../../src/client/http/kv_requests.ts";
+import { putKey } from "../../../src/client/http/kv_requests.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { kvCommand, type TypedKeys } from "./hints.ts";
-import { revisionCondition } from "./range.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
@@ -30,22 +29,15 @@ export async function put(request: PutRequest, context: Context): Promise<void> 
   if (request.ttl !== undefined && request.lease !== undefined)
     throw usageError("kv put", "--ttl and --lease are mutually exclusive");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "put" });
-  const condition: Condition = request.ifAbsent ? { kind: "absent" } : revisionCondition(request.ifRev);
-  const value = readValueArgument(request.value, request);
+  const { ttl, lease, requestId } = request;
   const written = await putKey(clientOf(context), {
-    key,
-    value,
-    condition,
-    leaseChoice: leaseOptionsOf(request),
-    requestId: request.requestId,
+    query: { key, lease, ttl: ttl === undefined ? null : `${ttl}ms` },
+    body: readValueArgument(request.value, request),
+    expected: request.ifAbsent ? null : request.ifRev,
+    requestId,
   });
   const granted = written.lease === undefined ? "" : ` lease=${written.lease}`;
   context.output.confirmation(written, `ok rev=${written.revision}${granted}`);
-}
-
-function leaseOptionsOf({ ttl, lease }: Pick<PutRequest, "ttl" | "lease">): LeaseChoice {
-  if (ttl !== undefined) return { kind: "ttl", ttl: `${ttl}ms` };
-  return lease === undefined ? null : { kind: "lease", id: lease };
 }
 
 const stdin = 0;

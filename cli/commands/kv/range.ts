@@ -1,7 +1,8 @@
 /** The key range that the options select: a prefix, or a start and an end. */
 import { parseBound, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { prefixRange, type KeyRange, type Condition } from "../../../src/client/http/kv_requests.ts";
+import { prefixEnd } from "../../../src/lib/key_order.ts";
+import type { KeyRange } from "../../../src/wire/mod.ts";
 
 export interface RangeOptions {
   readonly prefix: string | undefined;
@@ -16,15 +17,13 @@ export function rangeFromOptions(request: RangeOptions, subcommand: string): Key
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
     throw usageError(`kv ${subcommand}`, "a prefix cannot be combined with --start and --end");
   }
-  if (prefix !== undefined) return prefixRange(parseBound({ text: prefix, encoding, verb: subcommand }));
+  if (prefix !== undefined) {
+    const first = parseBound({ text: prefix, encoding, verb: subcommand });
+    return { start: first, end: prefixEnd(first) };
+  }
   if (start === undefined && end === undefined) return null;
   return {
     start: parseBound({ text: start ?? "", encoding, verb: subcommand }),
     end: end === undefined ? null : parseBound({ text: end, encoding, verb: subcommand }),
   };
-}
-
-/** Null without a revision. */
-export function revisionCondition(revision: number | undefined): Condition {
-  return revision === undefined ? null : { kind: "revision", revision };
 }

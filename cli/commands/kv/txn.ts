@@ -5,11 +5,12 @@ import { escapeBytes } from "../../output/escape.ts";
 import { escapedField, FieldError } from "../../input/escaped_field.ts";
 import { lineWords, type LineWords } from "../../input/line_words.ts";
 import { readText } from "../../input/text_file.ts";
-import { isRecord, readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
+import { readJsonText, findDuplicateKey } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
-import { runTxn } from "../../../src/client/http/kv_requests.ts";
+import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { linesOf } from "../../../src/lib/text_encoding.ts";
+import type { Json } from "../../../src/api/types.ts";
 
 /** The largest request body that a node accepts. */
 const bodyBytesMax = 6 * 1024 * 1024;
@@ -24,8 +25,8 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export async function txn({ file, must, requestId }: TxnRequest, context: Context): Promise<void> {
   const text = readText(file, { what: "the transaction", bytesMax: bodyBytesMax });
-  const body = text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text);
-  const outcome = await runTxn(clientOf(context), { json: JSON.stringify(body), requestId });
+  const body = (text.trimStart().startsWith("{") ? jsonOf(text) : txnOfLines(text)) as Json<"txn">; // the node checks it
+  const outcome = await callKeyRoute(clientOf(context), "POST /v1/txn", { body, requestId }, "run the transaction");
   context.output.result(outcome, () => outcomeText(outcome));
   if (!must || outcome.succeeded) return;
   throw new ProaError("PRECONDITION_FAILED", "A comparison failed, so the transaction ran its else branch", {
@@ -142,26 +143,26 @@ function bytesField(name: string, text: string): Fields {
   return jsonBytes(name, escapedField(name, text));
 }
 
-function outcomeText({ succeeded, revision, results }: Awaited<ReturnType<typeof runTxn>>): string {
+function outcomeText({ succeeded, revision, results }: Json<"txnResult">): string {
   const head = `${succeeded ? "then" : "else"} rev=${revision}\n`;
   return head + results.map(resultText).join("");
 }
 
-function resultText(result: Fields): string {
+function resultText(result: Json<"txnResult">["results"][number]): string {
   const valueOf = (fields: Fields): string => escapeBytes(bytesOfJson("value", fields) ?? new Uint8Array());
-  switch (result["op"]) {
+  switch (result.op) {
     case "put":
       return "put\n";
     case "del":
-      return `del\t${String(result["deleted"])}\n`;
+      return `del\t${result.deleted}\n`;
     case "get":
-      return result["found"] === true ? `get\t${valueOf(result)}\n` : "get\n";
+      return result.found ? `get\t${valueOf(result)}\n` : "get\n";
     case "range": {
-      const kvs = Array.isArray(result["kvs"]) ? result["kvs"].filter(isRecord) : [];
+      const { kvs, more } = result;
       const lines = kvs.map((kv) => `\t${escapeBytes(bytesOfJson("key", kv) ?? new Uint8Array())}\t${valueOf(kv)}\n`);
-      return `range\t${kvs.length}${result["more"] === true ? "+" : ""}\n${lines.join("")}`;
+      return `range\t${kvs.length}${more ? "+" : ""}\n${lines.join("")}`;
     }
-    default:
+    case "omitted":
       return "omitted: the response exceeds the size limit\n";
   }
 }

@@ -190,26 +190,21 @@ export class Lab {
 
   /** Transfers leadership to node `to`. */
   async transfer(to: number): Promise<void> {
-    const request = { method: "POST", path: "/v1/leader/transfer", body: JSON.stringify({ to }) } as const;
-    await this.http(this.cluster.ids).write({ ...request, operationName: `transfer leadership to node ${to}` });
+    const operationName = `transfer leadership to node ${to}`;
+    await this.http(this.cluster.ids).call("POST /v1/leader/transfer", { body: { to } }, operationName);
   }
 
   /** Reads from node `id` alone. */
   async get(id: number, key: string): Promise<string> {
-    const { value } = await getKey(this.http([id]), {
-      key: Buffer.from(key),
-      consistency: "linearizable",
-      revision: null,
-    });
+    const { value } = await getKey(this.http([id]), { key: Buffer.from(key) });
     return new TextDecoder().decode(value);
   }
 
   /** Sends a write to node `id` alone, and only once. */
   async put(id: number, key: string, value: string): Promise<void> {
     await putKey(this.http([id], putTimeoutMs), {
-      key: Buffer.from(key),
-      value: Buffer.from(value),
-      condition: null,
+      query: { key: Buffer.from(key) },
+      body: Buffer.from(value),
       requestId: null,
     });
   }

@@ -18,8 +18,7 @@ export async function keepalive(request: KeepaliveRequest, context: Context): Pr
   await renew(request, context).catch(async (error: unknown) => {
     if (!(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
     // Only the HTTP response suggests a grant, because the library does not know the user's roles.
-    const path = `/v1/leases/${request.id}/keep-alive`;
-    await clientOf(context).write({ method: "POST", path, operationName: `renew lease ${request.id}` });
+    await clientOf(context).call("POST /v1/leases/{id}/keep-alive", { name: request.id }, `renew lease ${request.id}`);
     throw error;
   });
 }

@@ -5,11 +5,12 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { table } from "../../output/table.ts";
-import { bytesOfJson, percentEncode } from "../../../src/lib/key_text.ts";
-import { grantLease, listLeases, revokeLease, showLease } from "../../../src/client/http/lease_requests.ts";
-import type { LeaseInfo, LeasePage, LeasesPage } from "../../../src/client/http/lease_requests.ts";
+import { bytesOfJson } from "../../../src/lib/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
+import { callKeyRoute, nextKeyOf } from "../../../src/client/http/kv_requests.ts";
+import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
+import type { Json, QueryInput } from "../../../src/api/types.ts";
 
 export interface GrantRequest {
   /** Milliseconds. */
@@ -19,7 +20,8 @@ export interface GrantRequest {
 }
 
 export async function grant({ ttl, id, requestId }: GrantRequest, context: Context): Promise<void> {
-  const granted = await grantLease(clientOf(context), { ttl: `${ttl}ms`, id, requestId });
+  const input = { body: { ttl: `${ttl}ms`, id }, requestId };
+  const granted = await callKeyRoute(clientOf(context), "POST /v1/leases", input, "grant a lease");
   context.output.result(granted, () => `${granted.id}\n`);
 }
 
@@ -28,7 +30,8 @@ export async function revoke(
   context: Context,
 ): Promise<void> {
   await confirmAtTerminal({ yes }, context.output, () => revocationQuestion(id, requestId, context));
-  const revoked = await revokeLease(clientOf(context), { id, requestId });
+  const input = { name: id, requestId };
+  const revoked = await callKeyRoute(clientOf(context), "DELETE /v1/leases/{id}", input, `revoke lease ${id}`);
   context.output.confirmation(revoked, `ok rev=${revoked.revision} deleted=${revoked.deleted}`);
 }
 
@@ -38,13 +41,13 @@ const namedKeysMax = 3;
 async function revocationQuestion(id: number, requestId: string | undefined, context: Context): Promise<string> {
   const space = context.globals.space ?? "default";
   const revocation = `Revoke the lease ${id}${space === "default" ? "" : ` of the space ${space}`}`;
-  const page = await showLease(clientOf(context), { id, start: "", limit: namedKeysMax }).catch((error: unknown) => {
+  const page = await showLease(id, { limit: namedKeysMax }, context).catch((error: unknown) => {
     // A revocation needs no read permission, and a repeated request returns its result after the lease is gone.
     if (error instanceof ProaError && (error.code === "FORBIDDEN" || requestId !== undefined)) return null;
     return failAs(`revoke lease ${id}`)(error);
   });
   if (page === null) return `${revocation}, and delete its keys?`;
-  const count = page.lease.key_count;
+  const count = page.key_count;
   if (count === 0) return `${revocation}, which has no keys?`;
   if (count > page.keys.length) return `${revocation}, and delete its ${count} keys?`;
   const names = page.keys.map((key) => escapeBytes(bytesOfJson("key", key) ?? new Uint8Array()));
@@ -53,25 +56,19 @@ async function revocationQuestion(id: number, requestId: string | undefined, con
 
 export async function ls({ limit }: { readonly limit: number | undefined }, context: Context): Promise<void> {
   const { mode } = context.output;
-  const leases: LeaseInfo[] = [];
-  let remaining = limit ?? Infinity;
-  let page: LeasesPage;
-  let next: number | null = 0;
-  do {
-    page = await listLeases(clientOf(context), {
-      after: next,
-      limit: remaining === Infinity ? null : Math.min(remaining, pageMax),
-    });
+  const pages = pagesOf({ start: 0, limit }, async (wanted) => {
+    const query = { after: wanted.start || null, limit: wanted.limit && Math.min(wanted.limit, pageMax) };
+    const page = await callKeyRoute(clientOf(context), "GET /v1/leases", { query }, "list leases");
     if (mode === "jsonl") out(page.leases.map(jsonLine).join(""));
-    else for (const lease of page.leases) leases.push(lease);
-    remaining -= page.leases.length;
-    ({ next } = page);
-  } while (next !== null && remaining > 0);
-  const { count, revision } = page;
-  if (mode === "json") out(jsonLine({ revision, count, leases, more: next !== null }));
+    return { ...page, items: page.leases, next: page.next ?? null };
+  });
+  const { revision, count, items: leases, more } = await joinPages(pages);
+  if (mode === "json") out(jsonLine({ revision, count, leases, more }));
   if (mode === "table") out(leasesText(leases));
-  if (next !== null) context.output.note(`there are ${count} leases`);
+  if (more) context.output.note(`there are ${count} leases`);
 }
+
+const noKey: Uint8Array = new Uint8Array();
 
 /** The maximum page size of a node. */
 const pageMax = 10_000;
@@ -83,7 +80,7 @@ const columns = [
   { title: "KEYS", align: "right" },
 ] as const;
 
-function leasesText(leases: readonly LeaseInfo[]): string {
+function leasesText(leases: Json<"leasesPage">["leases"]): string {
   if (leases.length === 0) return "";
   return table(
     columns,
@@ -100,15 +97,12 @@ export async function ttl(
   { id, keys: withKeys }: { readonly id: number; readonly keys: boolean },
   context: Context,
 ): Promise<void> {
-  const keys: Readonly<Record<string, unknown>>[] = [];
-  let page: LeasePage;
-  let start: Uint8Array | null = new Uint8Array();
-  do {
-    page = await showLease(clientOf(context), { id, start: percentEncode(start), limit: withKeys ? null : 1 });
-    for (const key of page.keys) keys.push(key);
-    start = page.next;
-  } while (withKeys && start !== null);
-  const { lease, revision } = page;
+  const pages = pagesOf({ start: noKey }, async ({ start }) => {
+    const page = await showLease(id, { start, limit: withKeys ? null : 1 }, context);
+    return { ...page, items: page.keys, next: withKeys ? nextKeyOf(page) : null };
+  });
+  const { ttl_ms, remaining_ms, bound, key_count, revision, items: keys } = await joinPages(pages);
+  const lease = { id, ttl_ms, remaining_ms, bound, key_count };
   context.output.result({ ...lease, revision, ...(withKeys && { keys }) }, () => {
     const times = `ttl=${durationText(lease.ttl_ms)} left=${remainingText(lease.remaining_ms)}`;
     const lines = withKeys ? keys.map((key) => `${escapeBytes(bytesOfJson("key", key) ?? new Uint8Array())}\n`) : [];
@@ -119,4 +113,9 @@ export async function ttl(
 /** The remaining time in seconds, as text. */
 function remainingText(remainingMs: number): string {
   return `${(remainingMs / 1000).toFixed(1)}s`;
+}
+
+/** One lease, with a page of its keys. Throws LEASE_NOT_FOUND. */
+function showLease(id: number, query: QueryInput<"GET /v1/leases/{id}">, context: Context): Promise<Json<"leasePage">> {
+  return callKeyRoute(clientOf(context), "GET /v1/leases/{id}", { name: id, query }, `show lease ${id}`);
 }

@@ -50,7 +50,7 @@ async function probeOnce(
   const client = clientOf(context, { deadline: performance.now() + timeoutMs });
   const value = new TextEncoder().encode(`${number} ${new Date(sentAt).toISOString()}`);
   try {
-    const { revision } = await putKey(client, { key, value, condition: null, requestId: null });
+    const { revision } = await putKey(client, { query: { key }, body: value, requestId: null });
     return { number, sentAt, endedAt: wallClock(), outcome: "ok", revision, reason: null };
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;

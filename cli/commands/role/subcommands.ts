@@ -5,7 +5,6 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { permissionCells } from "./permission_text.ts";
-import { showLease } from "../../../src/client/http/lease_requests.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
@@ -71,9 +70,10 @@ async function leaseKeys(
   id: number,
   context: Context,
 ): Promise<readonly { readonly key: Readonly<Record<string, string>>; readonly granted: Access | undefined }[]> {
-  const { keys, next } = await showLease(clientOf(context), { id, start: "", limit: leaseKeysMax });
-  if (keys.length === 0 || next !== null) {
-    const reason = next === null ? "no keys" : `more than ${leaseKeysMax} keys`;
+  const input = { name: id, query: { limit: leaseKeysMax } };
+  const { keys, more } = await clientOf(context).call("GET /v1/leases/{id}", input, `show lease ${id}`);
+  if (keys.length === 0 || more) {
+    const reason = more ? `more than ${leaseKeysMax} keys` : "no keys";
     throw new ProaError("USAGE", `Cannot change the role ${role}: lease ${id} has ${reason}`, {
       hint: `specify a key or a prefix; to list the keys: proa lease ttl ${id} --keys`,
     });

@@ -50,9 +50,6 @@ export interface ClientRequest extends HttpRequest {
   readonly once?: { readonly id: string | undefined };
 }
 
-/** The request id for retries of a write. Undefined: generate one. Null: never retry after an unknown outcome. */
-export type RequestIdChoice = string | null | undefined;
-
 /** A request and what its attempts have shown so far. */
 interface RequestState {
   readonly request: ClientRequest;
@@ -350,11 +347,6 @@ function requireRetry(state: RequestState, endpoint: string, failure: Failure): 
   const verdict = state.attempts.after(state.kind, endpoint, failure);
   if (verdict === "retry") return;
   throw verdict === "fail" && failure.kind === "refused" ? failure.error : uncertainError(state);
-}
-
-/** The `once` option of a write with this request id. */
-export function idempotencyOf(requestId: RequestIdChoice): Pick<ClientRequest, "once"> {
-  return requestId === null ? {} : { once: { id: requestId } };
 }
 
 /** Generates a request id that begins with the applied index reported by `response`. */

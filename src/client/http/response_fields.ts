@@ -1,4 +1,4 @@
-/** Reads required fields and headers of HTTP responses. Errors name the missing one. */
+/** Reads the JSON of HTTP responses. Errors name what is missing. */
 import { ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import type { HttpResponse } from "./exchange.ts";
@@ -8,20 +8,6 @@ export function jsonBody(response: HttpResponse): Readonly<Record<string, unknow
   const body = parseJson(response.body);
   if (!isRecord(body)) throw malformedResponse(response, "a JSON object");
   return body;
-}
-
-/** The numeric field `name` of a response. */
-export function numberField(response: HttpResponse, body: Readonly<Record<string, unknown>>, name: string): number {
-  const value = body[name];
-  if (typeof value !== "number") throw malformedResponse(response, name);
-  return value;
-}
-
-/** The numeric header `name` of a response. */
-export function numberHeader(response: HttpResponse, name: string): number {
-  const text = response.headers.get(name) ?? "";
-  if (!/^\d{1,16}$/.test(text)) throw malformedResponse(response, name);
-  return Number(text);
 }
 
 /** The error for a request that succeeded, but whose response is missing a field that this version expects. */

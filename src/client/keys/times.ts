@@ -2,12 +2,12 @@
 import { ProaError } from "../../lib/errors.ts";
 import { type Moment, momentForms, parseMoment } from "../../lib/moment.ts";
 import { typeName, wrongType } from "../arguments.ts";
-import type { HistoryPage as HistoryJson } from "../http/kv_requests.ts";
 import { invalidCall } from "../outcomes.ts";
 import { systemZone } from "../system_zone.ts";
 import { bytesOfJson } from "../../lib/key_text.ts";
 import { KeyValue } from "./key_value.ts";
 import type { HistoryPage, KeyVersion } from "./operations.ts";
+import type { Json } from "../../api/types.ts";
 
 /** Parses the option `at`. Throws INVALID_REQUEST. */
 export function momentOf(at: Date | string, nowMs: number): Moment {
@@ -22,23 +22,17 @@ export function momentOf(at: Date | string, nowMs: number): Moment {
 }
 
 /** Converts a response of `GET /v1/history`. */
-export function historyPageOf(key: Uint8Array, page: HistoryJson): HistoryPage {
-  const { revision, compacted_revision: compactedRevision, below } = page;
+export function historyPageOf(key: Uint8Array, page: Json<"history">): HistoryPage {
+  const { revision, compacted_revision: compactedRevision, below = null } = page;
   return { revision, compactedRevision, versions: page.versions.map((json) => versionOf(key, json)), below };
 }
 
-function versionOf(key: Uint8Array, json: HistoryJson["versions"][number]): KeyVersion {
-  const { mod_revision, create_revision, version, lease, deleted, time } = json;
+function versionOf(key: Uint8Array, json: Json<"history">["versions"][number]): KeyVersion {
+  const { mod_revision: modRevision, time } = json;
   const timeMs = typeof time === "string" ? Date.parse(time) : null;
-  const modRevision = Number(mod_revision);
-  if (deleted === true) return { revision: modRevision, item: null, timeMs };
+  if ("deleted" in json) return { revision: modRevision, item: null, timeMs };
   const value = bytesOfJson("value", json);
   if (value === null) throw new ProaError("INTERNAL", "Cannot read the history: a version has no value");
-  const stamps = {
-    modRevision,
-    createRevision: Number(create_revision),
-    version: Number(version),
-    lease: Number(lease),
-  };
+  const stamps = { modRevision, createRevision: json.create_revision, version: json.version, lease: json.lease };
   return { revision: modRevision, item: new KeyValue(key, value, stamps), timeMs };
 }

@@ -2,7 +2,7 @@
 import type { RouteDefinition } from "../../../api/route_definition.ts";
 import { type RouteName, apiRoutes, spaceRoutes } from "../../../api/routes.ts";
 import type { HttpRequest, HttpResponse } from "../../../client/http/exchange.ts";
-import { jsonBytes, percentEncode } from "../../../lib/key_text.ts";
+import { jsonBytes } from "../../../lib/key_text.ts";
 import { ProaError } from "../../../lib/errors.ts";
 import { parseJson } from "../../../lib/json.ts";
 import { keyBytes } from "../../../wire/mod.ts";
@@ -12,6 +12,8 @@ import type { Call } from "../checks/calls.ts";
 import { matches, show } from "../checks/matches.ts";
 import { errorOfCall } from "../clients/session.ts";
 import type { Draws } from "./draws.ts";
+import { requestOf } from "../../../api/build_request.ts";
+import type { RouteInput } from "../../../api/types.ts";
 
 export interface RouteArguments {
   /** Replaces the placeholder in the path. */
@@ -42,21 +44,12 @@ export function routeCall(draw: Draws, route: RouteName, input: RouteArguments):
   return { ...call, host, send: () => session.http(host, request).then(bodyOf) };
 }
 
-export function httpRequestOf(
-  route: RouteName,
-  { name = "", query = {}, headers = {}, body }: RouteArguments,
-): HttpRequest {
-  const [method, template] = route.split(" ") as [HttpRequest["method"], string];
-  const encode = (value: string | number | boolean | Date): string =>
-    percentEncode(keyBytes(value instanceof Date ? value.toISOString() : String(value)));
-  const parameters = Object.entries(query).flatMap(([key, value]) =>
-    value === undefined ? [] : `${key}=${encode(value)}`,
-  );
-  const path =
-    template.replace(/\{\w+\}/, () => encode(name)) + (parameters.length === 0 ? "" : `?${parameters.join("&")}`);
-  if (body === undefined) return { method, path, headers };
-  const bytes = body instanceof Uint8Array ? new Uint8Array(body) : JSON.stringify(body);
-  return { method, path, headers: { "content-type": "application/json", ...headers }, body: bytes };
+/** The strings of the simulator have one character for each byte. */
+export function httpRequestOf(route: RouteName, { name = "", query = {}, ...rest }: RouteArguments): HttpRequest {
+  const encode = (value: string | number | boolean | Date | undefined): Uint8Array | undefined =>
+    value === undefined ? value : keyBytes(value instanceof Date ? value.toISOString() : String(value));
+  const parameters = Object.fromEntries(Object.entries(query).map(([key, value]) => [key, encode(value)]));
+  return requestOf(route, { ...rest, name: encode(name), query: parameters } as RouteInput<RouteName>);
 }
 
 /** The query parameters that select these keys. */
