@@ -19,11 +19,9 @@ import { unreachable } from "../src/lib/assert.ts";
 import { ProaError } from "../src/lib/errors.ts";
 import type { Runtime } from "../src/runtime/runtime.ts";
 import { setProcessAuthorization } from "../src/client/credentials.ts";
-import { hideProxyVariables } from "../src/runtime/proxy_variables.ts";
 
 /** Runs the command line of this process and ends it; never returns. */
 export async function main(runtime: Runtime): Promise<never> {
-  hideProxyVariables();
   // The name of a link is in argv0 for the executable, and in argv[1] for a script.
   const isEtcd = [process.argv0, process.argv[1] ?? ""].some((path) => /(?:^|[/\\])etcd(?:\.exe)?$/.test(path));
   const argv = [...(isEtcd ? ["etcd"] : []), ...process.argv.slice(2)];

@@ -11,7 +11,6 @@ import { Layout } from "./layout.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
 import type { Json } from "../api/types.ts";
-import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
 import { isSameFile } from "../lib/same_file.ts";
 
 /** What `proa demo` printed, and its exit status. */
@@ -68,5 +67,5 @@ export class DemoController {
 
 /** The environment without proa's variables, because the arguments specify everything. */
 function plainEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(inheritedEnvironment()).filter(([name]) => !name.startsWith("PROA_")));
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

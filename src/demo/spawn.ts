@@ -3,7 +3,6 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { assert } from "../lib/assert.ts";
-import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
 
 export interface SpawnOptions {
   /** The program and its arguments. */
@@ -64,5 +63,5 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
 
 /** The environment without proa's variables, because a node receives all settings as arguments. */
 function nodeEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(inheritedEnvironment()).filter(([name]) => !name.startsWith("PROA_")));
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

@@ -89,6 +89,16 @@ export const exitOfCode = {
 
 export type ErrorCode = keyof typeof exitOfCode;
 
+/** Why a backup target in S3 cannot be used, if the cause is not the store itself. */
+const targetCauses = [
+  "no_credentials",
+  "credential_program_failed",
+  "token_denied",
+  "token_service_failed",
+  "proxy_failed",
+  "certificate_refused",
+] as const;
+
 /** Causes that a program can tell apart within one code. Code branches on these, never on a message. */
 export const errorReasons = [
   "address_taken",
@@ -110,6 +120,7 @@ export const errorReasons = [
   "other_history",
   "unreliable_time",
   ...alarmCauses,
+  ...targetCauses,
 ] as const;
 
 export type ErrorReason = (typeof errorReasons)[number];

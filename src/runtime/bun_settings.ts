@@ -1,7 +1,6 @@
 /** The engine settings of a node. Bun reads them from the environment, and only at process start. */
 import { realpathSync } from "node:fs";
 import type { MemoryMode } from "./runtime.ts";
-import { inheritedEnvironment } from "./proxy_variables.ts";
 
 /** Each group but the last saves more than 10% of CPU time or memory on a workload of bench/compare.ts. */
 const normal: Readonly<Record<string, string>> = {
@@ -51,7 +50,7 @@ export function applyEngineSettings(args: readonly string[], memory: MemoryMode)
   if (missing.length === 0 || platform === "win32" || typeof process.execve !== "function") return;
   try {
     process.execve(invokedPath(), [process.argv0, ...args], {
-      ...inheritedEnvironment(),
+      ...process.env,
       ...Object.fromEntries(missing),
     });
   } catch {

@@ -18,6 +18,9 @@ export interface SingleRequest {
   readonly tls?: ClientMaterial | null;
 }
 
+/** The options of an agent that connects directly. With `NODE_USE_ENV_PROXY`, Deno's agents read the proxy variables. */
+export const withoutProxy: object = { proxyEnv: {} };
+
 /**
  * Resolves as soon as the response starts, and follows no redirects. `url` starts with `http://` even with TLS. Rejects
  * with an error that `classifyFetchFailure` understands.
@@ -41,12 +44,13 @@ async function fetchByNode(
   { method, headers, body, signal }: SingleRequest,
   tls: ClientMaterial | null,
 ): Promise<Response> {
-  const { request } = tls === null ? await import("node:http") : await import("node:https");
+  const { request, Agent } = tls === null ? await import("node:http") : await import("node:https");
   const target = tls === null ? url : withTls(url);
   const { Readable } = await import("node:stream");
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const secure = tls === null ? {} : connectionOptions(tls);
-    const outgoing = request(target, { ...secure, method, headers, signal, agent: false }, resolve);
+    const agent = new Agent(withoutProxy);
+    const outgoing = request(target, { ...secure, method, headers, signal, agent }, resolve);
     outgoing.on("error", reject);
     outgoing.end(body);
   });

@@ -1,7 +1,7 @@
 /**
  * A direct WebSocket from a client to a node. Bun never uses a proxy. Deno honors `HTTP_PROXY` unless it is given the
- * socket to use. On Node.js, our own adapter is used. Deno uses that adapter with a CA file, because its own WebSocket
- * trusts the public CAs in addition to the given CAs.
+ * socket to use. On Node.js, our own adapter is used. Deno uses that adapter for TLS, because its own WebSocket
+ * then honors `HTTPS_PROXY`, and trusts the public CAs in addition to the given CAs.
  */
 import type { ClientMaterial } from "../net/tls/credentials.ts";
 import { NodeWebSocket } from "./node_web_socket.ts";
@@ -37,7 +37,7 @@ export function openWebSocket(
   const url = `${tls === null ? "ws" : "wss"}://${endpoint}${path}`;
   const { Deno: deno } = globalThis as { readonly Deno?: DenoClients };
   // The adapter implements what a client uses. Its package reads environment variables when it is loaded.
-  if (onNode || (tls?.ca !== undefined && deno?.permissions.querySync({ name: "env" }).state === "granted"))
+  if (onNode || (tls !== null && deno?.permissions.querySync({ name: "env" }).state === "granted"))
     return new NodeWebSocket(url, { ...(tls !== null && connectionOptions(tls)), headers }) as unknown as WebSocket;
   const Socket = WebSocket as unknown as WebSocketConstructor;
   // The node declines the compression that Bun offers.

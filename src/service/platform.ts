@@ -4,7 +4,6 @@ import { type Platform, systemPlatform } from "../runtime/platform.ts";
 import { openTarget } from "./backup/open_target.ts";
 import type { BackupTarget, TargetOptions } from "./backup/target.ts";
 import { resolveHost } from "./join/host_lookup.ts";
-import { inheritedEnvironment } from "../runtime/proxy_variables.ts";
 
 export interface ServicePlatform extends Platform {
   readonly passwords: PasswordHasher;
@@ -18,5 +17,5 @@ export const systemServicePlatform: ServicePlatform = {
   passwords: scryptHasher,
   residentBytes: () => process.memoryUsage.rss(),
   resolveHost,
-  openBackupTarget: (address, options) => openTarget(address, { ...options, env: inheritedEnvironment() }),
+  openBackupTarget: (address, options) => openTarget(address, { ...options, env: process.env }),
 };

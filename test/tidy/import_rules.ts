@@ -104,11 +104,10 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
     because: "it shares the targets and the encryption of scheduled backups",
   },
   {
-    from: /^src\/(demo\/|service\/(platform|backup\/s3_transport)\.ts$)/,
-    to: /^src\/runtime\/proxy_variables\.ts$/,
-    because: "requests to S3 use the host's proxies",
+    from: /^src\/service\/backup\//,
+    to: /^src\/runtime\/(bundled_require|credential_program|fetch_once)\.ts$/,
+    because: "they adapt the AWS SDK",
   },
-  { from: /^src\/service\/backup\//, to: /^src\/runtime\/bundled_require\.ts$/, because: "the AWS SDK is CommonJS" },
   {
     from: /^src\/ui\/page\//,
     to: /^src\/(client\/leases\/lock_entries|net\/tls\/instant)\.ts$/,
@@ -177,7 +176,7 @@ const packages: readonly { readonly name: string; readonly in: RegExp }[] = [
   { name: "smol-toml", in: /^cli\/(config|import)\// },
   { name: "yaml", in: /^cli\/(import|export|commands\/etcd)\// },
   { name: "sorted-btree", in: /^src\/(store\/|lib\/sorted_map\.ts$)/ },
-  { name: "@aws-sdk/client-s3", in: /^src\/service\/backup\/s3_target\.ts$/ },
+  { name: "@aws-sdk/client-s3", in: /^src\/service\/backup\/s3_(target|errors)\.ts$/ },
   { name: "http-proxy-agent", in: /^src\/service\/backup\/s3_transport\.ts$/ },
   { name: "https-proxy-agent", in: /^src\/service\/backup\/s3_transport\.ts$/ },
   { name: "age-encryption", in: /^src\/service\/backup\/encryption\.ts$/ },

@@ -11,7 +11,6 @@ import { adminOf } from "../../client/client.ts";
 import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { listBackups } from "../../../src/service/backup/listing.ts";
-import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 import { readText } from "../../input/text_file.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { sizeText } from "../../../src/lib/size.ts";
@@ -72,7 +71,7 @@ export async function listAt({ address }: { readonly address: string | undefined
 
 export function backupAccessOf({ env, globals, output }: Context, identityFiles: readonly string[] = []): BackupAccess {
   return {
-    env: { ...inheritedEnvironment(), ...env },
+    env,
     timeoutMs: globals.timeoutMs ?? 60_000,
     identities: identityFiles.flatMap(readIdentities),
     note: (text) => output.note(text),

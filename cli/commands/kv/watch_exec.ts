@@ -11,7 +11,6 @@ import { HandlerProcesses, variableBytesMax } from "../../process/handler_proces
 import { displayKey, utf8Text } from "../../../src/lib/key_text.ts";
 import type { WatchEvent } from "../../../src/client/watch/watch.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 
 export interface ExecRequest {
@@ -145,7 +144,7 @@ export class EventHandler {
     { event, revision }: HandledEvent,
     files: { readonly key: string; readonly value?: string },
   ): NodeJS.ProcessEnv {
-    const env = inheritedEnvironment();
+    const env = { ...process.env };
     for (const name of eventVariables) Reflect.deleteProperty(env, name);
     env["PROA_EVENT"] = event.kind;
     env["PROA_REVISION"] = String(revision);

@@ -13,7 +13,6 @@ import { describeHolders, type LockState } from "../../../src/client/leases/lock
 import { ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
-import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 import { isOtherHistory } from "../../../src/client/history_pin.ts";
 
 export interface LockRequest {
@@ -55,7 +54,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
     });
   context.output.trace(`holds ${name}, token ${lock.token}, key ${lock.key}`);
   const env = {
-    ...inheritedEnvironment(),
+    ...process.env,
     PROA_LOCK_NAME: name,
     PROA_LOCK_KEY: lock.key,
     PROA_LOCK_TOKEN: String(lock.token),

@@ -14,7 +14,6 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { utf8Text } from "../../../src/lib/key_text.ts";
 import type { KeyValue } from "../../../src/client/keys/key_value.ts";
-import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 
 interface RunRequest extends NamingOptions {
   readonly cmd: readonly string[];
@@ -106,7 +105,7 @@ class Program {
     for (;;) {
       const status = await this.processes.run({
         command,
-        env: { ...inheritedEnvironment(), ...this.variables },
+        env: { ...process.env, ...this.variables },
         stdin: 0,
       });
       clearTimeout(this.killTimer);

@@ -12,7 +12,6 @@ import { Prompt, runWords, wordsOf } from "./prompt.ts";
 import { processAuthorization } from "../../../src/client/credentials.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { demoDirectory } from "../../../src/demo/paths.ts";
-import { inheritedEnvironment } from "../../../src/runtime/proxy_variables.ts";
 import { clusterLookup, promptTimeoutMs } from "../completion/cluster_lookup.ts";
 
 export async function shell(context: Context): Promise<void> {
@@ -55,7 +54,7 @@ function environmentOf(context: Context): NodeJS.ProcessEnv {
   const { context: name, output, timeoutMs, quiet, verbose, color } = context.globals;
   const [scheme, encoded = ""] = processAuthorization()?.split(" ") ?? [];
   return {
-    ...inheritedEnvironment(),
+    ...process.env,
     PROA_ENDPOINTS: endpointsOf(context).join(","),
     ...connectionVariables(context),
     ...(name !== undefined && { PROA_CONTEXT: name }),

@@ -48,7 +48,7 @@ export class BackupRun {
   /** The spaces that the file lacks. */
   private missing: readonly string[] = [];
   /** Null for a step that has succeeded. */
-  private readonly errors = new Map<Step, string | null>();
+  private readonly errors = new Map<Step, Error | null>();
   private warning: string | null;
   private unpruned: string | null;
   private foreignUpTo: number | null;
@@ -83,7 +83,9 @@ export class BackupRun {
     const { errors, file, missing, startedAt, durationMs, warning, unpruned, foreignUpTo, last } = this;
     const outcomeOf = (step: Step): boolean | null => (errors.has(step) ? errors.get(step) === null : null);
     const reasons = [
-      ...[...errors].flatMap(([step, error]) => (error === null ? [] : [`${step} failed: ${error.slice(0, 1000)}`])),
+      ...[...errors].flatMap(([step, error]) =>
+        error === null ? [] : [`${step} failed: ${error.message.slice(0, 1000)}`],
+      ),
       ...(file === null || missing.length === 0 ? [] : [`${file.name} is missing these spaces: ${missing.join(", ")}`]),
     ];
     return {
@@ -92,6 +94,7 @@ export class BackupRun {
       recordsRevision: this.recordsRevision,
       failures: file === null || missing.length > 0 ? this.earlierFailures + 1 : 0,
       error: reasons.length === 0 ? null : `node ${this.options.context.node.id}: ${reasons.join("; ")}`.slice(0, 4000),
+      reason: [...errors.values()].find((error) => error instanceof ProaError)?.reason,
     };
   }
 
@@ -176,7 +179,7 @@ export class BackupRun {
       this.errors.set(step, null);
     } catch (error) {
       this.isOutOfRoom ||= error instanceof ProaError && error.code === "DISK_FAILED";
-      this.errors.set(step, isError(error) ? error.message : String(error));
+      this.errors.set(step, isError(error) ? error : new Error(String(error)));
     }
   }
 

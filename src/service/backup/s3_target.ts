@@ -10,15 +10,16 @@ import {
   ListObjectsV2Command,
   PutObjectCommand,
   S3Client,
-  S3ServiceException,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { createHash } from "node:crypto";
 import type { TargetOptions, BackupTarget, StoredFile } from "./target.ts";
 import type { S3Address } from "./s3_address.ts";
+import { credentialsError, type FailedCall, storeError, targetError } from "./s3_errors.ts";
 import { S3Transport } from "./s3_transport.ts";
 import { ProaError } from "../../lib/errors.ts";
 import { withBundledRequire } from "../../runtime/bundled_require.ts";
+import { credentialProgramFailure } from "../../runtime/credential_program.ts";
 import { isError } from "../../lib/system_errors.ts";
 
 export interface S3Options extends TargetOptions {
@@ -35,7 +36,10 @@ const abortTimeoutMs = 5000;
 export class S3Target implements BackupTarget {
   private readonly client: S3Client;
   private readonly prefix: string;
-  private readonly endpoint: string | undefined;
+  /** What messages call the target. */
+  private readonly where: string;
+  private readonly transport: S3Transport;
+  private programFailure: string | null = null;
   private readonly timeoutMs: number;
   private readonly sendOptions: { readonly abortSignal?: AbortSignal };
 
@@ -49,14 +53,19 @@ export class S3Target implements BackupTarget {
     this.timeoutMs = timeoutMs;
     this.sendOptions = signal === undefined ? {} : { abortSignal: signal };
     const endpoint = address.endpoint ?? variable("AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
-    this.endpoint = endpoint;
+    this.where = `s3://${address.bucket}/${this.prefix}${endpoint === undefined ? "" : ` at ${endpoint}`}`;
+    this.transport = new S3Transport(variable, timeoutMs);
     if (endpoint !== undefined && !(/^https?:/.test(endpoint) && URL.canParse(endpoint)))
-      throw this.error("USAGE", "the endpoint is not an HTTP or HTTPS URL");
+      throw targetError("USAGE", `use ${this.where}`, "the endpoint is not an HTTP or HTTPS URL");
     const [accessKeyId, secretAccessKey] = [variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")];
     const sessionToken = variable("AWS_SESSION_TOKEN");
     const hasKey = accessKeyId !== undefined && secretAccessKey !== undefined;
     if (!hasKey && (accessKeyId ?? secretAccessKey) !== undefined)
-      throw this.error("USAGE", "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set");
+      throw targetError("USAGE", `use ${this.where}`, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are not both set");
+    const ignore = (): void => undefined;
+    const debug = (line: unknown): void => {
+      this.programFailure = credentialProgramFailure(line) ?? this.programFailure;
+    };
     this.client = new S3Client({
       // Without a region, the SDK would ask the instance metadata service, even for a store elsewhere.
       region: address.region ?? variable("AWS_REGION", "AWS_DEFAULT_REGION") ?? "us-east-1",
@@ -67,14 +76,20 @@ export class S3Target implements BackupTarget {
         credentials: { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) },
       }),
       maxAttempts: attemptsMax,
-      requestHandler: new S3Transport(variable, timeoutMs),
+      requestHandler: this.transport,
+      // The credential providers receive these options too. Single sign-on takes its handler only from `clientConfig`.
+      ...{ clientConfig: { requestHandler: this.transport } },
+      logger: { debug, info: ignore, warn: ignore, error: ignore },
       // Many stores reject the SDK's default checksums. All accept Content-MD5, which also satisfies Object Lock.
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       expectContinueHeader: false,
     });
     // The SDK loads its credential providers during a request.
-    this.client.middlewareStack.add((next) => (args) => withBundledRequire(() => next(args)), { priority: "high" });
+    this.client.middlewareStack.add(
+      (next) => (args) => withBundledRequire(() => this.obtainCredentials().then(() => next(args))),
+      { priority: "high" },
+    );
   }
 
   addressOf(name: string): string {
@@ -174,27 +189,20 @@ export class S3Target implements BackupTarget {
     return { Bucket: this.address.bucket, Key: this.prefix + name };
   }
 
+  /** The SDK caches them. Obtaining them before the request keeps their errors apart from those of the store. */
+  private async obtainCredentials(): Promise<void> {
+    this.transport.last = null;
+    await this.client.config.credentials().catch((cause: unknown) => {
+      throw isError(cause) ? credentialsError(cause, this.failedCall()) : cause;
+    });
+  }
+
   private readonly fail = (cause: unknown, name?: string): never => {
-    if (cause instanceof ProaError || !isError(cause)) throw cause;
-    const [message = ""] = cause.message.split("\n");
-    if (cause.name === "CredentialsProviderError") {
-      const hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or AWS_PROFILE, or give this host a role";
-      throw this.error("USAGE", `no credentials were found (${message})`, hint);
-    }
-    const { $metadata, $response }: Partial<S3ServiceException> = cause;
-    const status = $metadata?.httpStatusCode;
-    if (status === undefined) throw this.error("UNREACHABLE", message);
-    const isExplained = cause instanceof S3ServiceException && cause.name !== "Unknown";
-    const explanation = isExplained ? `${cause.name}: ${message}` : "without an error in the format of S3";
-    const region = $response?.headers["x-amz-bucket-region"];
-    const where = region !== undefined && status < 403 ? ` (the bucket is in the region ${region})` : "";
-    const code = status === 404 ? "NOT_FOUND" : status === 401 || status === 403 ? "FORBIDDEN" : "UNREACHABLE";
-    throw this.error(code, `${name === undefined ? "" : `${name}: `}status ${status}, ${explanation}${where}`);
+    throw cause instanceof ProaError || !isError(cause) ? cause : storeError(cause, this.failedCall(), name);
   };
 
-  private error(code: ProaError["code"], reason: string, hint?: string): ProaError {
-    const where = `s3://${this.address.bucket}/${this.prefix}${this.endpoint === undefined ? "" : ` at ${this.endpoint}`}`;
-    return new ProaError(code, `Cannot use ${where}: ${reason.replace(/\p{Cc}+/gu, " ").slice(0, 1000)}`, { hint });
+  private failedCall(): FailedCall {
+    return { where: this.where, request: this.transport.last, programFailure: this.programFailure };
   }
 }
 

@@ -1,10 +1,10 @@
 /**
- * Sends the requests of the AWS SDK. The SDK's own handler uses neither proxies nor `AWS_CA_BUNDLE`, and its time limits
- * do not follow the progress of an upload.
+ * Sends the requests of the AWS SDK, to the store and to token services. These are the only requests that use a proxy. The
+ * SDK's own handler uses neither proxies nor `AWS_CA_BUNDLE`, and its time limits do not follow the progress of an upload.
  */
 import { readFileSync } from "node:fs";
-import { type Agent, type IncomingMessage, request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { Agent as HttpAgent, type IncomingMessage, request as httpRequest } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { BlockList, isIP } from "node:net";
 import { Readable } from "node:stream";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
@@ -12,7 +12,8 @@ import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { systemCaCertificates, trustOnly } from "../../net/tls/trust.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { errorCode } from "../../lib/system_errors.ts";
+import { errorCode, isError } from "../../lib/system_errors.ts";
+import { withoutProxy } from "../../runtime/fetch_once.ts";
 
 /** Returns the first of these environment variables that is set. */
 type Variable = (...names: readonly string[]) => string | undefined;
@@ -34,10 +35,28 @@ interface SdkResponse {
   readonly body: Readable;
 }
 
+/** How far a request has come. The SDK's errors do not tell a proxy or a token service from the store. */
+export interface LastRequest {
+  /** `host:port`, as is `proxy`. */
+  readonly server: string;
+  proxy?: string;
+  /** For TLS through a proxy: whether the proxy has connected to the server. */
+  hasTunnel?: boolean;
+  /** The status with which the proxy itself responded. */
+  proxyStatus?: number;
+  status?: number;
+  /** Why no response arrived. */
+  error?: Error;
+}
+
+/** The statuses with which a proxy rejects a request without TLS, or reports that it cannot reach the server. */
+const proxyStatuses = [403, 407, 502, 503, 504];
+
 /** An upload makes progress each time that the socket accepts this much. */
 const sliceBytes = 64 * 1024;
 
 export class S3Transport {
+  last: LastRequest | null = null;
   private ca: string | null | undefined;
   /** Whether the last request timed out. Only one such request in a row is repeated. */
   private hasStalled = false;
@@ -49,14 +68,29 @@ export class S3Transport {
   ) {}
 
   handle(
-    { protocol, hostname, port, method, path, query = {}, headers, body = "" }: SdkRequest,
+    request: SdkRequest,
     { abortSignal }: { readonly abortSignal?: unknown } = {},
+  ): Promise<{ readonly response: SdkResponse }> {
+    const port = request.port ?? (request.protocol === "https:" ? 443 : 80);
+    const last: LastRequest = (this.last = { server: `${request.hostname}:${port}` });
+    return this.send(request, { port, last, abortSignal }).catch((error: unknown) => {
+      if (isError(error)) last.error = error;
+      throw error;
+    });
+  }
+
+  private send(
+    { protocol, hostname, method, path, query = {}, headers, body = "" }: SdkRequest,
+    { port, last, abortSignal }: { readonly port: number; readonly last: LastRequest; readonly abortSignal: unknown },
   ): Promise<{ readonly response: SdkResponse }> {
     return new Promise((resolve, reject) => {
       const isSecure = protocol === "https:";
       const host = hostname.replace(/^\[|\]$/g, "");
       const ca = isSecure ? this.trustedCas() : null;
-      const agent = this.proxyAgent(isSecure, { host, port: port ?? (isSecure ? 443 : 80) });
+      const proxy = this.proxyFor(isSecure, { host, port });
+      if (proxy !== null) Object.assign(last, { proxy: proxy.host }, isSecure && { hasTunnel: false });
+      const [Direct, Proxied] = isSecure ? [HttpsAgent, HttpsProxyAgent] : [HttpAgent, HttpProxyAgent];
+      const agent = proxy === null ? new Direct(withoutProxy) : new Proxied(proxy);
       const signal = abortSignal instanceof AbortSignal ? abortSignal : undefined;
       const options = { host, port, method, path: path + queryText(query), headers, agent, signal };
       // Behind a proxy, Node.js and Deno would check the certificate of an IP address against the name localhost.
@@ -75,10 +109,20 @@ export class S3Transport {
         clearTimeout(timer);
         reject(error);
       });
+      request.on("proxyConnect", ({ statusCode }: { readonly statusCode: number }) => {
+        if (statusCode === 200) last.hasTunnel = true;
+        else last.proxyStatus = statusCode;
+      });
       request.on("response", (response) => {
         clearTimeout(timer);
         this.hasStalled = false;
         const { statusCode = 0 } = response;
+        last.status = statusCode;
+        const isFromService =
+          /[/+](xml|json|x-amz)/.test(response.headers["content-type"] ?? "") ||
+          Object.keys(response.headers).some((name) => name.startsWith("x-amz"));
+        if (proxy !== null && !isSecure && !isFromService && proxyStatuses.includes(statusCode))
+          last.proxyStatus = statusCode;
         // The SDK would read a web page as an empty listing.
         if (statusCode === 200 && "list-type" in query && response.headers["content-type"]?.includes("html") === true) {
           response.destroy();
@@ -137,15 +181,14 @@ export class S3Transport {
     }
   }
 
-  /** False selects a direct connection that ends with the request. */
-  private proxyAgent(isSecure: boolean, server: { readonly host: string; readonly port: number }): Agent | false {
+  private proxyFor(isSecure: boolean, server: { readonly host: string; readonly port: number }): URL | null {
     const name = isSecure ? "https_proxy" : "http_proxy";
     const proxy = this.variable(name, name.toUpperCase());
-    if (proxy === undefined || isExempt(server, this.variable("no_proxy", "NO_PROXY") ?? "")) return false;
+    if (proxy === undefined || isExempt(server, this.variable("no_proxy", "NO_PROXY") ?? "")) return null;
     const url = proxy.includes("://") ? proxy : `http://${proxy}`;
     if (!/^https?:/i.test(url) || !URL.canParse(url))
       throw new ProaError("USAGE", `${name.toUpperCase()} is not an HTTP or HTTPS URL`); // the value may hold a password
-    return isSecure ? new HttpsProxyAgent(url) : new HttpProxyAgent(url);
+    return new URL(url);
   }
 }
 

@@ -1,5 +1,6 @@
 /** The backup schedule, its recipients and the result of its last run. All are cluster records, so every node can report them. */
 import { z } from "zod";
+import { errorReasons } from "../../lib/errors.ts";
 import { readJsonText } from "../../lib/json.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { Json } from "../../api/types.ts";
@@ -48,6 +49,8 @@ const resultShape = z.object({
   /** The time of the newest backup that an earlier cluster with the same id has written. */
   foreignUpTo: z.number().nullable().default(null),
   error: z.string().nullable(),
+  /** Of the first error. A reason that only a newer node knows is dropped. */
+  reason: z.enum(errorReasons).optional().catch(undefined),
   /** The last complete, verified backup. */
   last: z.object({ at: z.number(), address: z.string(), bytes: z.number(), node: z.number() }).nullable(),
 });
@@ -118,6 +121,7 @@ export function backupStatus(node: NodeService, now: number): BackupStatus {
       pruned: run.pruned,
     },
     error,
+    ...(run?.reason && { reason: run.reason }),
     warning: run?.warning ?? null,
     ...(run?.unpruned && { unpruned: run.unpruned }),
   };

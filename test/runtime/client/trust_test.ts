@@ -11,6 +11,7 @@ import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 import { certificateOf } from "../../../src/net/tls/explain.ts";
 import type { NodeTlsSettings } from "../../../src/net/tls/node_tls.ts";
 import { secureNode } from "../../../src/server/secure_node.ts";
+import { freePort } from "../../helpers/free_port.ts";
 import { run } from "../../helpers/run.ts";
 import { runFile } from "../../helpers/runtime.ts";
 import { inTempDirectory } from "../../helpers/temp_directory.ts";
@@ -151,6 +152,8 @@ if ("Deno" in globalThis)
           ).stdout.trim();
         };
         expect(await put({}, ["--cert", root.cert])).toBe("ok");
+        const proxy = { HTTPS_PROXY: `http://127.0.0.1:${await freePort()}`, NODE_USE_ENV_PROXY: "1" };
+        expect(await put({}, ["--cert", root.cert], proxy)).toBe("ok");
         expect(await put({}, [], { DENO_TLS_CA_STORE: "system", SSL_CERT_FILE: root.cert })).toBe("ok");
         expect(await put({ ca: mid.cert }, ["--cert", root.cert])).toBe("TLS_FAILED");
       }),
