@@ -12,6 +12,9 @@ export class DeadlineHeap<Item extends HeapItem> {
   /** Invariant: no item is due before its parent at `(place - 1) >> 1`. */
   private items: Item[] = [];
 
+  /** `isBefore` may order items that have the same deadline. */
+  constructor(private readonly isBefore = (a: Item, b: Item): boolean => a.due < b.due) {}
+
   get length(): number {
     return this.items.length;
   }
@@ -55,12 +58,16 @@ export class DeadlineHeap<Item extends HeapItem> {
   }
 
   private siftUp(item: Item): void {
-    for (let parent = this.parentOf(item); parent !== undefined && parent.due > item.due; parent = this.parentOf(item))
+    for (
+      let parent = this.parentOf(item);
+      parent !== undefined && this.isBefore(item, parent);
+      parent = this.parentOf(item)
+    )
       this.swap(item, parent);
   }
 
   private siftDown(item: Item): void {
-    for (let child = this.firstChildOf(item); child !== undefined && child.due < item.due;) {
+    for (let child = this.firstChildOf(item); child !== undefined && this.isBefore(child, item);) {
       this.swap(item, child);
       child = this.firstChildOf(item);
     }
@@ -74,7 +81,7 @@ export class DeadlineHeap<Item extends HeapItem> {
   private firstChildOf({ heapIndex: index }: Item): Item | undefined {
     const left = this.items[2 * index + 1];
     const right = this.items[2 * index + 2];
-    return left !== undefined && right !== undefined && right.due < left.due ? right : left;
+    return left !== undefined && right !== undefined && this.isBefore(right, left) ? right : left;
   }
 
   private swap(a: Item, b: Item): void {
