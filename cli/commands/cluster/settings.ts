@@ -55,6 +55,11 @@ export async function set(
       `history is kept for at least ${settings.history_age}, as long as it fits in history_bytes (${bytes}) and in memory`,
     );
   }
+  if (
+    !("backup_to" in { ...changes, ...settings }) &&
+    Object.keys(changes).some((name) => settingRows.get(name)?.field)
+  )
+    noteCommand("no backups are scheduled; to start them: proa cluster set backup_to=ADDRESS", context);
   if ("backup_to" in changes && "backup_to" in settings)
     noteCommand("the first backup starts now; see its result with proa backup status", context);
 }

@@ -100,8 +100,8 @@ function scheduleAfter(
   const { backup_to: to = "none", ...others } = settings;
   if (Object.keys(others).length === 0 && to === "none") return current;
   const [{ clusterId }, since] = [node, platform.wallTime()];
-  const base = to === "none" ? current : { ...fieldsOf(settingDefaults), ...current, to, since, clusterId };
-  if (base === null) throw invalid("the interval and the retention need a target in backup_to");
+  const base =
+    to === "none" && current !== null ? current : { ...fieldsOf(settingDefaults), ...current, to, since, clusterId };
   const isSameTarget = current?.to === base.to && current.clusterId === base.clusterId;
   const keepsUpTo = isSameTarget ? current.keepsUpTo : { index: node.view(groupZero).appliedIndex, at: since };
   return scheduleShape.parse({

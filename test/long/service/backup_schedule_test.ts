@@ -23,7 +23,6 @@ test("a node validates the settings, writes private files and reports the state 
       const headers = basic("root");
       const set = (body: unknown) => send(url, "PATCH /v1/settings", { body, headers });
       for (const [body, reason] of [
-        [{ backup_keep: 2 }, "need a target"],
         [{ backup_to: "relative" }, "absolute"],
         [{ backup_to: "s3://key:secret@bucket" }, "bucket name"],
         [{ backup_to: directory, backup_interval: 60 }, "a duration"],
@@ -31,10 +30,11 @@ test("a node validates the settings, writes private files and reports the state 
         [{ backup_to: directory, history_revisions: 0 }, "history_revisions"],
       ] as const)
         expect(errorIn((await set(body)).answer).message).toContain(reason);
+      expect((await set({ backup_interval: "1w" })).answer).toMatchObject({ backup_interval: "7d", backup_keep: 24 });
       expect(backupStatus(node, Date.now()).state).toBe("off");
 
       writeFileSync(join(directory, "file"), "");
-      await set({ backup_to: join(directory, "file", "below") });
+      expect((await set({ backup_to: join(directory, "file", "below") })).answer["backup_interval"]).toBe("7d");
       await until(() => backupStatus(node, Date.now()).state === "failing");
       expect((await send(url, "GET /v1/backup", { headers })).answer["error"]).toContain("below");
 
