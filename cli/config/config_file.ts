@@ -43,12 +43,12 @@ export function readConfig(path: string): ConfigResult {
   const base = isPipe(path) ? "." : dirname(path);
   const values = new Map<NodeSettingName, FileValue>();
   for (const name of settingNames) {
-    const { shape } = settingOf(name);
+    const { shape } = settingOf(name).type;
     const key = keysOf(name).find((each) => valueAt(document.value, each.split(".")) !== undefined);
     if (key === undefined) continue;
     const valueText = textOf(valueAt(document.value, key.split(".")));
     const line = lineOf(lines, key) ?? 0;
-    values.set(name, { text: shape.kind === "path" ? resolve(base, homePath(valueText)) : valueText, line });
+    values.set(name, { text: shape === "path" ? resolve(base, homePath(valueText)) : valueText, line });
   }
   return { ok: true, file: { path, values } };
 }

@@ -1,9 +1,10 @@
 /** The schema of a configuration file, derived from the table of settings, and validation against it. */
 import { z } from "zod";
 import { InvalidValueError } from "../parser/command.ts";
+import type { SettingType } from "./setting_types.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { nearest } from "../../src/lib/suggestion.ts";
-import { keysOf, settingNames, settingOf, type NodeSettingName, type Shape } from "./node_settings.ts";
+import { keysOf, settingNames, settingOf, type NodeSettingName } from "./node_settings.ts";
 
 /** One validation error. */
 export interface ConfigIssue {
@@ -40,9 +41,9 @@ function fieldsBelow(prefix: string): Record<string, z.ZodType> {
 }
 
 function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
-  const { key, option, shape, sample } = settingOf(name);
+  const { key, option, type, sample } = settingOf(name);
   const { description, defaultText } = option;
-  const validated = typeOf(shape).superRefine((value, context) => {
+  const validated = typeOf(type).superRefine((value, context) => {
     try {
       option.read([textOf(value)]);
     } catch (error) {
@@ -54,8 +55,9 @@ function leafSchema(name: NodeSettingName, givenKey: string): z.ZodType {
   return validated.meta({ description, ...(defaultText === null ? { examples: [sample] } : { default: sample }) });
 }
 
-function typeOf(shape: Shape): z.ZodType<string | number | boolean | readonly string[]> {
-  switch (shape.kind) {
+function typeOf({ shape, parse }: SettingType<unknown>): z.ZodType<string | number | boolean | readonly string[]> {
+  const { words = [] } = parse;
+  switch (shape) {
     case "integer":
       return z.int({ error: "expected an integer" });
     case "switch":
@@ -66,7 +68,7 @@ function typeOf(shape: Shape): z.ZodType<string | number | boolean | readonly st
     case "list":
       return z.union([z.string(), z.array(z.string())], { error: "expected a list of strings, or one string" });
     case "choice":
-      return z.enum(shape.words, { error: `expected one of ${shape.words.join(", ")}, in quotes` });
+      return z.enum(words, { error: `expected one of ${words.join(", ")}, in quotes` });
   }
 }
 

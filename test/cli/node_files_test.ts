@@ -48,7 +48,7 @@ test("--join and --advertise take hosts without ports", () => {
     "[::1]:5001",
     "[fd00::1:2]:5001",
   ]);
-  const advertised = (text: string): unknown => advertise.toml(advertise.option.read([text]));
+  const advertised = (text: string): unknown => advertise.type.toml(advertise.option.read([text]));
   expect([" A ", "a:4002", "a,b:443", "::1"].map(advertised)).toEqual([
     "a:4001,a:5001",
     "a:4002,a:5002",

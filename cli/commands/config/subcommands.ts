@@ -6,9 +6,9 @@ import {
   settingOf,
   type NodeSettingName,
   type NodeSettingValues,
-  type TomlValue,
 } from "../../config/node_settings.ts";
 import { conflictOf, sourcedSettings, valuesOf, variableOf } from "../../config/resolve.ts";
+import type { TomlValue } from "../../config/setting_types.ts";
 import { jsonSchema } from "../../config/schema.ts";
 import { kebabCase } from "../../parser/command.ts";
 import type { Context } from "../../context.ts";
@@ -37,7 +37,7 @@ export function printConfig(
   const resolved = sourcedSettings({ typed: options, env, file: configFileOf(options, env) });
   const rows = [...resolved].map(([name, { value, source }]) => {
     const setting = settingOf(name);
-    return { name, key: setting.key, value: setting.toml(value), source };
+    return { name, key: setting.key, value: setting.type.toml(value), source };
   });
   const json = Object.fromEntries(
     rows.flatMap(({ name, value, source }) => keysOf(name).map((key) => [key, { value, source }])),

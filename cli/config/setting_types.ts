@@ -1,0 +1,126 @@
+/** The types of node settings. A type says how a value is parsed, named in the help, and written in a configuration file. */
+import { formatListenAddress, parseListenAddress } from "../../src/api/listen_address.ts";
+import {
+  defaultPeerPort,
+  formatHostPort,
+  formatServers,
+  parseServers,
+  servicePortOffset,
+  withDefaultPort,
+} from "../../src/api/server_list.ts";
+import { durationText } from "../../src/lib/duration.ts";
+import { ProaError } from "../../src/lib/errors.ts";
+import { isWildcard, parseAllowedHost } from "../../src/lib/hosts.ts";
+import { addressOfUrl } from "../../src/lib/member_url.ts";
+import type { Addresses } from "../../src/server/settings.ts";
+import { InvalidValueError, type Parse } from "../parser/command.ts";
+import { pathText } from "../parser/home_path.ts";
+import { choice, endpoint, endpointList, list, switchText } from "../parser/values.ts";
+
+export type TomlValue = string | number | boolean | readonly string[];
+
+export interface SettingType<V> {
+  /** The TOML type. A `path` is relative to the file's directory; a `list` may also be a single string. */
+  readonly shape: "integer" | "text" | "path" | "list" | "switch" | "choice";
+  readonly placeholder: string;
+  readonly parse: Parse<V>;
+  toml(value: V): TomlValue;
+}
+
+export function textOf<V>(
+  placeholder: string,
+  parse: Parse<V>,
+  toml: (value: V) => TomlValue = String,
+): SettingType<V> {
+  return { shape: "text", placeholder, parse, toml };
+}
+
+export function integerOf(placeholder: string, parse: Parse<number>): SettingType<number> {
+  return { shape: "integer", placeholder, parse, toml: Number };
+}
+
+export function durationOf(parse: Parse<number>): SettingType<number> {
+  return textOf("duration", parse, (ms) => durationText(ms));
+}
+
+export function pathOf(placeholder: string): SettingType<string> {
+  return { ...textOf(placeholder, pathText), shape: "path" };
+}
+
+export function listOf<V>(placeholder: string, parse: Parse<V>, toml?: (value: V) => TomlValue): SettingType<V> {
+  return { ...textOf(placeholder, parse, toml), shape: "list" };
+}
+
+export function choiceOf<const Word extends string>(placeholder: string, words: readonly Word[]): SettingType<Word> {
+  return { ...textOf(placeholder, choice(...words)), shape: "choice" };
+}
+
+/** A flag without a value, which variables and files can set, too. */
+export const onOrOff: SettingType<boolean> = {
+  shape: "switch",
+  placeholder: "",
+  parse: (value) => value === "" || switchText(value),
+  toml: Boolean,
+};
+
+export const servers = listOf("list", parseServers, (all) => all.map((server) => formatServers([server])));
+
+export const listenAddress = textOf("address", parseListenAddress, formatListenAddress);
+
+export const advertised = textOf(
+  "address",
+  advertisedAddresses,
+  ({ replicate, service }) => `${formatHostPort(replicate)},${formatHostPort(service)}`,
+);
+
+export const certificateNames = Object.assign((value: string) => list(",", hostName)(value.replaceAll(";", ",")), {
+  separator: ",",
+});
+
+export function joinAddresses(value: string): readonly string[] {
+  return endpointList(value.replace(/[^,;\s]+/g, (host) => withDefaultPort(host, defaultPeerPort + servicePortOffset)));
+}
+
+/** Restricted because the name appears in the files and messages of all nodes. */
+const clusterNamePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
+
+export function clusterName(value: string): string {
+  if (clusterNamePattern.test(value)) return value;
+  throw new ProaError(
+    "USAGE",
+    `Cannot use the cluster name ${JSON.stringify(value)}: expected 1 to 63 letters, digits, dots, dashes or underscores`,
+    {
+      hint: "the name must begin with a letter or a digit",
+    },
+  );
+}
+
+function advertisedAddresses(value: string): Addresses {
+  const [peer = "", ...rest] = value.split(",");
+  const addresses = [withDefaultPort(peer, defaultPeerPort), ...rest].map(endpoint);
+  const [server] = parseServers(`1,${addresses.join(",")}`);
+  if (server === undefined || [server.replicate, server.service].some(({ host }) => isWildcard(host)))
+    throw new InvalidValueError("expected an address that other hosts can reach; to bind all interfaces, use --listen");
+  return { replicate: server.replicate, service: server.service };
+}
+
+function hostName(value: string): string {
+  const name = value
+    .trim()
+    .toLowerCase()
+    .replace(/^\[|\]$/g, "");
+  if (/^(\*\.)?[\w.-]{1,253}$/.test(name) || URL.canParse(`http://[${name}]`)) return name;
+  throw new InvalidValueError("expected host names or IP addresses without ports");
+}
+
+/** Validates each name, and returns the names as typed. */
+export function hostNames(value: string): readonly string[] {
+  const names = value.split(/[,;]/).map((name) => name.trim());
+  for (const name of names) parseAllowedHost(name);
+  return names;
+}
+
+export function memberUrl(value: string): string {
+  if (addressOfUrl(value) === null) throw new InvalidValueError("expected a URL such as https://10.0.0.1:2379");
+  return value;
+}
