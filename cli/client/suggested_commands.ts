@@ -1,5 +1,5 @@
 /** Makes the commands in hints and findings go to the same cluster as the command that printed them. */
-import { ProaError } from "../../src/lib/errors.ts";
+import { type Hint, hintText, ProaError } from "../../src/lib/errors.ts";
 import { quoteLine } from "../../src/lib/shell_quote.ts";
 import type { Context } from "../context.ts";
 import { stderrIsTerminal, stdoutIsTerminal } from "../output/output.ts";
@@ -34,8 +34,8 @@ export function withConnection(
 }
 
 /** Prints a note that suggests a command. */
-export function noteCommand(text: string, context: Context): void {
-  context.output.note(withConnection(text, context, { isTerminal: stderrIsTerminal() }));
+export function noteCommand(text: Hint, context: Context): void {
+  context.output.note(withConnection(hintText(text), context, { isTerminal: stderrIsTerminal() }));
 }
 
 /** The same error, with the names that the user typed and the connection flags in its hint. `args` are the command's. */

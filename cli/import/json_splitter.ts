@@ -4,7 +4,7 @@
  * skips the comments between values.
  */
 import { badLine } from "./pair.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { proa, ProaError } from "../../src/lib/errors.ts";
 
 /** The maximum size of one JSON value: a record of 7.5 MiB with each byte escaped as `\u00NN`. Bytes. */
 const valueBytesMax = 48 * 1024 * 1024;
@@ -61,7 +61,7 @@ export class JsonSplitter {
     if (this.pendingBytes <= valueBytesMax) return pieces;
     const reason = `the value that begins there has more than ${valueBytesMax} bytes`;
     throw new ProaError("TOO_LARGE", `Cannot import line ${this.pendingLine}: ${reason}`, {
-      hint: "put each key on its own line: jq -c 'to_entries[]' FILE | proa kv import",
+      hint: ["put each key on its own line: jq -c 'to_entries[]' FILE | ", proa`kv import`],
     });
   }
 

@@ -1,6 +1,7 @@
 /**
  * Extracts keys and values from the JSON of other tools: a ConfigMap or Secret of kubectl, or the output of etcdctl 2.
  */
+import { proa } from "../../src/lib/errors.ts";
 import { badLine, type Gap } from "./pair.ts";
 import { isRecord } from "../../src/lib/json.ts";
 
@@ -55,7 +56,7 @@ function kubernetesRecords(value: Fields, line: number): readonly Fields[] {
     const [only, ...others] = items.filter(isRecord);
     if (only === undefined) return [];
     if (others.length === 0) return kubernetesRecords({ kind: String(kind).replace(/List$/, ""), ...only }, line);
-    const hint = "import one after another: kubectl get configmap NAME -o json | proa kv import";
+    const hint = ["import one after another: kubectl get configmap NAME -o json | ", proa`kv import`];
     throw badLine(line, `it is a list of ${items.length} objects, whose keys may collide`, hint);
   }
   if (kind !== "ConfigMap" && kind !== "Secret")

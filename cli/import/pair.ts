@@ -1,7 +1,7 @@
 /** One key to import, the common result of all formats: a put of `kv batch`, and its position in the input. */
 import { escapeControls } from "../output/escape.ts";
 import { putCommandOf } from "../../src/client/keys/batch_operations.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../src/lib/errors.ts";
 import type { PutCommand } from "../../src/wire/mod.ts";
 import { warn } from "../output/output.ts";
 
@@ -36,7 +36,7 @@ export function isKnownField(name: string): boolean {
 export function pairOf(fields: Fields, line: number): Pair {
   const { op = "put", lease, ...put } = fields;
   if (op !== "put")
-    throw badLine(line, `its op is ${JSON.stringify(op)}, and only puts are imported`, "proa kv batch runs it");
+    throw badLine(line, `its op is ${JSON.stringify(op)}, and only puts are imported`, [proa`kv batch`, " runs it"]);
   const unknown = Object.keys(put).find((name) => !isKnownField(name));
   if (unknown !== undefined) {
     throw badLine(
@@ -59,17 +59,14 @@ function commandOf(put: Fields, line: number): PutCommand {
     return putCommandOf(put, warn);
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
-    throw badLine(
-      line,
-      error.message.replace(/^Cannot [^:]*: /, () => (line === 0 ? `${JSON.stringify(put["key"])}: ` : "")),
-    );
+    throw badLine(line, line === 0 ? `${JSON.stringify(put["key"])}: ${error.problem}` : error.problem);
   }
 }
 
 /** Why a line cannot be imported. `reason` and `hint` may quote the input. */
-export function badLine(line: number, reason: string, hint = "see proa help kv import"): ProaError {
+export function badLine(line: number, reason: string, hint: Hint = "see proa help kv import"): ProaError {
   return new ProaError("USAGE", `Cannot import${line === 0 ? "" : ` line ${line}`}: ${escapeControls(reason)}`, {
-    hint: escapeControls(hint),
+    hint: [hint].flat().map((part) => (typeof part === "string" ? escapeControls(part) : part)),
   });
 }
 

@@ -16,7 +16,7 @@ import { ignoredColumns, pairsOfTable } from "./table_pairs.ts";
 import { nullNotes } from "./tree.ts";
 import { linesIn } from "../input/line_reader.ts";
 import { decodeChunks } from "../input/text_chunks.ts";
-import type { ProaError } from "../../src/lib/errors.ts";
+import { type Hint, proa, type ProaError } from "../../src/lib/errors.ts";
 import { quoteWord } from "../../src/lib/shell_quote.ts";
 import { notUtf8 } from "../../src/lib/text_encoding.ts";
 import { readDocument, type DocumentOptions } from "./documents.ts";
@@ -109,14 +109,14 @@ function isJsonFormat(form: ImportFormat): form is JsonFormat {
 }
 
 /** Hints for unsupported inputs that can be recognized by their first line. */
-const formatHints: readonly (readonly [RegExp, string])[] = [
-  [/^(?:put|get|del)[ \t]/, "proa kv batch runs such lines"],
+const formatHints: readonly (readonly [RegExp, Hint])[] = [
+  [/^(?:put|get|del)[ \t]/, [proa`kv batch`, " runs such lines"]],
   [/^"ClusterID" *:/, 'import the output of etcdctl get --prefix "" -w json'],
   [/^\d+\) |^\*\d+$|^SET /, "import the output of redis-cli --json; see docs/guides/importing.md"],
   [/^</, "it is an HTML page, possibly an error page"],
 ];
 
-const addHeaderHint = "for a table without a header: (echo key,value; cat FILE) | proa kv import";
+const addHeaderHint = ["for a table without a header: (echo key,value; cat FILE) | ", proa`kv import`];
 
 /** The first line that is neither empty nor a comment, and its number. */
 interface FirstLine {
@@ -135,15 +135,16 @@ function noKeyColumnError(
     value === undefined
       ? `a header names the columns, such as key and value, with ${from === "tsv" ? "tabs" : "commas or semicolons"} between`
       : `select the columns, as in --key-column ${quoteWord(key)} --value-column ${quoteWord(value)}`;
-  const hint = `it begins with ${JSON.stringify(shown)}; ${suggestion}; ${addHeaderHint}`;
+  const hint = [`it begins with ${JSON.stringify(shown)}; ${suggestion}; `, ...addHeaderHint];
   return badLine(line, `the table has no column called ${keyColumn}`, hint);
 }
 
 function unknownFormatError({ first, line }: FirstLine): ProaError {
   const shown = JSON.stringify(first.slice(0, 40));
-  const hint =
-    formatHints.find(([form]) => form.test(first))?.[1] ??
-    `specify the format with --from, or the columns of a table with --key-column and --value-column; ${addHeaderHint}`;
+  const hint = formatHints.find(([form]) => form.test(first))?.[1] ?? [
+    "specify the format with --from, or the columns of a table with --key-column and --value-column; ",
+    ...addHeaderHint,
+  ];
   return badLine(line, `it is not a JSON object, a table header or NAME=VALUE: ${shown}`, hint);
 }
 

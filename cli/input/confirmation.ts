@@ -44,8 +44,17 @@ export async function requireConfirmation(question: string): Promise<void> {
 export function failAs(operation: string): (error: unknown) => never {
   return (error) => {
     if (!(error instanceof ProaError)) throw error;
-    throw error.with({ message: error.message.replace(/^Cannot [^:]*/, () => `Cannot ${operation}`) });
+    const problem = lookupProblem(error);
+    throw problem === null ? error : error.with({ message: { action: operation, problem } });
   };
+}
+
+/** Null if the node's own message is needed, as for a denial. */
+function lookupProblem({ code, revision, action, problem }: ProaError): string | null {
+  if (["NOT_FOUND", "NO_SPACE", "LEASE_NOT_FOUND"].includes(code)) return "it does not exist";
+  if (code === "FUTURE_REVISION") return `the store is at revision ${revision}`;
+  if (code === "COMPACTED") return `the history starts at revision ${revision}`;
+  return action === undefined ? null : problem;
 }
 
 /** Whether the answer to `question` is yes. */

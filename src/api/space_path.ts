@@ -1,5 +1,5 @@
 /** Maps the service port's paths for the space `default` to the prefixed paths of other spaces, and back. */
-import { ProaError } from "../lib/errors.ts";
+import { proa, ProaError } from "../lib/errors.ts";
 
 const prefix = "/v1/spaces/";
 
@@ -36,7 +36,7 @@ export function withSpacesUpgradeError(
 ): ProaError {
   if (error.reason !== "unknown_route" || !path.startsWith(prefix.slice(0, -1))) return error;
   return new ProaError("UPGRADE_NEEDED", `Cannot use spaces: the node at ${endpoint} runs a version without spaces`, {
-    hint: "upgrade all nodes first: proa cluster status --json shows their versions",
+    hint: ["upgrade all nodes first: ", proa`cluster status --json`, " shows their versions"],
   });
 }
 

@@ -1,5 +1,5 @@
 /** Decides which cluster a client belongs to if its endpoints lead to several, so that it never mixes their data. */
-import { ProaError } from "../lib/errors.ts";
+import { proa, ProaError } from "../lib/errors.ts";
 import type { EndpointFailure } from "../api/endpoints.ts";
 
 /** Identifies the cluster in every HTTP response. Nodes up to 0.2.0 omit it. */
@@ -60,7 +60,7 @@ export class ClusterChoice {
       this.reported.clear(); // a later call asks the endpoints again
       this.hasSurveyed = false;
       throw new ProaError("USAGE", `The endpoints belong to different clusters: ${lists}`, {
-        hint: "list the endpoints of one cluster; proa node status -e ENDPOINT shows the members of each",
+        hint: ["list the endpoints of one cluster; ", proa`node status -e ENDPOINT`, " shows the members of each"],
       });
     }
     if (this.chosen === null || this.hasMajority) this.chosen = first[0]?.[1] ?? null;

@@ -34,7 +34,7 @@ export function rejectionError(
       return new ProaError("NOT_LEADER", `${action}: this node is not the leader`, { hint });
     }
     case "noLeader":
-      return new ProaError("NO_LEADER", `${action}: no leader is known`, { hint: "proa cluster status" });
+      return new ProaError("NO_LEADER", `${action}: no leader is known`, { hint: proa`cluster status` });
     case "transferring":
       return new ProaError("TRANSFERRING", `${action}: leadership is being transferred`, { hint: retryHint });
     case "overloaded":
@@ -77,7 +77,7 @@ export function forwardingDetail(cause: AttemptCause | undefined): ErrorDetail {
 /** The error for a request that timed out while it waited for a leader. */
 export function heldError(kind: RequestKind, held: HeldReason, timeoutMs: number): ProaError {
   const action = `Cannot ${actions[kind]}`;
-  const hint = "proa cluster status";
+  const hint = proa`cluster status`;
   if (held.kind === "unreachable") {
     const reason = `the leader, node ${held.leader}, could not be reached within ${timeoutMs} ms (${held.detail})`;
     return new ProaError("NO_LEADER", `${action}: ${reason}`, forwardingDetail(held.cause));
@@ -110,7 +110,7 @@ export function notCaughtUpError(kind: RequestKind, { node, group }: ServedGroup
     hint:
       leader === null && applied >= committed
         ? "try another node; if the majority is lost, stop this one and run: proa backup save FILE --data DIR"
-        : "try another node, or wait for this one: proa wait ready",
+        : ["try another node, or wait for this one: ", proa`wait ready`],
   });
 }
 
@@ -161,7 +161,7 @@ export function installingError(node: NodeId, timeoutMs: number): ProaError {
     "READ_TIMEOUT",
     `Cannot read: node ${node} is still installing a snapshot after ${timeoutMs} ms`,
     {
-      hint: "try another node, or wait for this one: proa wait ready",
+      hint: ["try another node, or wait for this one: ", proa`wait ready`],
     },
   );
 }
@@ -171,7 +171,7 @@ export function readTimeoutError(
   leader: { readonly id: NodeId | null; readonly isSelf: boolean },
   timeoutMs: number,
 ): ProaError {
-  const hint = "proa cluster status; or read with consistency=stale";
+  const hint = [proa`cluster status`, "; or read with consistency=stale"];
   if (leader.id === null) {
     return new ProaError("NO_LEADER", `Cannot read: no leader was found within ${timeoutMs} ms`, { hint });
   }
@@ -186,7 +186,7 @@ export function readTimeoutError(
  */
 export function otherLeaderError(leader: NodeId, to: NodeId): ProaError {
   return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership to node ${to}: node ${leader} was elected`, {
-    hint: `try again: proa leader transfer --to ${to}`,
+    hint: ["try again: ", proa`leader transfer --to ${to}`],
     passing: true,
   });
 }
@@ -216,7 +216,7 @@ export function transferError(
       }[outcome.reason];
       const isTransient = outcome.reason === "transferring";
       return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${detail}`, {
-        hint: "proa cluster status",
+        hint: proa`cluster status`,
         passing: isTransient,
         final: !isTransient,
       });
@@ -224,14 +224,16 @@ export function transferError(
     case "timedOut": {
       if (outcome.leader === node.id) {
         return new ProaError("TRANSFER_REFUSED", `Cannot transfer leadership: ${target} did not take over in time`, {
-          hint:
-            `node ${node.id} is still the leader; check with proa cluster status whether the target is up ` +
-            "and caught up",
+          hint: [
+            `node ${node.id} is still the leader; check with `,
+            proa`cluster status`,
+            " whether the target is up and caught up",
+          ],
           passing: true,
         });
       }
       const now = outcome.leader === null ? "no leader is known" : `node ${outcome.leader} leads`;
-      return new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: ${now}`, { hint: "proa leader show" });
+      return new ProaError("OUTCOME_UNKNOWN", `Cannot confirm the transfer: ${now}`, { hint: proa`leader show` });
     }
   }
 }

@@ -1,7 +1,7 @@
 /** The last step of a write on a node that hosts its space: the checks that need the leader's state, then the proposal. */
 import type { Rules } from "../auth/rules.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
-import { invalidRequest, ProaError } from "../lib/errors.ts";
+import { invalidRequest, proa, ProaError } from "../lib/errors.ts";
 import { type Clock, mayScan, type NodeService, type WriteOutcome, type WriteCheck } from "../store/groups/mod.ts";
 import {
   areSingleKeyCommands,
@@ -146,9 +146,12 @@ function* quotaError({ node, group }: ServedGroup, commands: Uint8Array): Steps<
     "QUOTA_EXCEEDED",
     `Cannot write: it adds ${growth} bytes, and the space ${name} has ${bytes} of its quota of ${quotaBytes}`,
     {
-      hint:
-        `delete keys: proa kv del --space ${name} KEY, or raise the quota: proa space set ${name} ` +
-        `--quota ${suggestedQuota(quotaBytes, bytes + growth)}`,
+      hint: [
+        "delete keys: ",
+        proa`kv del --space ${name} KEY`,
+        ", or raise the quota: ",
+        proa`space set ${name} --quota ${suggestedQuota(quotaBytes, bytes + growth)}`,
+      ],
     },
   );
 }

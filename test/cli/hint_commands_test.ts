@@ -15,6 +15,8 @@ function textOf(code: string): string {
   let text = code
     .replaceAll(/^\s*\/\*[^]*?\*\/|(?:^| )\/\/ .*/gm, "")
     .replaceAll(/["`] \+\s+["`]/g, "")
+    .replaceAll(/: ["`],\s+proa`/g, ": proa ")
+    .replaceAll("proa`", "proa ")
     .replaceAll(/'[^'\n" ]*'/g, "VALUE");
   for (let depth = 0; depth < 3; depth++) text = text.replaceAll(/\$\{(?:(?!proa )[^{}])*\}/g, "VALUE");
   return text;
@@ -59,6 +61,7 @@ function problemsIn(code: string): readonly string[] {
 }
 
 test("the check finds aliases, unknown words and incomplete commands", () => {
+  expect(problemsIn('const hint = ["renew it: ", proa`lease grant`, proa`cluster memberlist`];').length).toBe(2);
   for (const hint of [
     "run proa snapshot save ${file}",
     "proa cluster set 1,2",

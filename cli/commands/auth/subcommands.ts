@@ -1,6 +1,6 @@
 /** Implements `proa auth`. */
 import type { Context } from "../../context.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { durationText } from "../../../src/lib/duration.ts";
@@ -32,10 +32,15 @@ export async function token({ ttl }: { readonly ttl: number | undefined }, conte
   const { user: userArgument, tls } = context.globals;
   if (userArgument === null && typeof tls?.cert === "string")
     throw new ProaError("USAGE", "Cannot sign in: a token requires a password, not a client certificate", {
-      hint: "run proa auth token --user NAME; to create a user with a password: proa user add NAME --role ROLE",
+      hint: [
+        "run ",
+        proa`auth token --user NAME`,
+        "; to create a user with a password: ",
+        proa`user add NAME --role ROLE`,
+      ],
     });
   if (userArgument === null)
-    throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: "proa auth token --user NAME" });
+    throw new ProaError("USAGE", "Cannot sign in: no user was given", { hint: proa`auth token --user NAME` });
   const [user, password] = await credentials(userArgument, context);
   const body = { user, password, ...(ttl !== undefined && { ttl: durationText(ttl) }) };
   const response = await adminOf(context).signIn(body);

@@ -5,7 +5,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { TemporaryCluster } from "../../process/temporary_cluster.ts";
 import { FrameBuilder } from "./frames.ts";
 import { KeyHistory } from "./history.ts";
@@ -122,6 +122,6 @@ function notLinearizableError(keys: readonly string[]): ProaError {
 
 function noResponseError(): ProaError {
   return new ProaError("READ_TIMEOUT", "The benchmark has no result: no request completed during the measurement", {
-    hint: "measure for longer with --duration and --timeout, or see proa cluster status",
+    hint: ["measure for longer with --duration and --timeout, or see ", proa`cluster status`],
   });
 }

@@ -5,7 +5,7 @@ import type { Context } from "../../context.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { durationText } from "../../../src/lib/duration.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 import { nodesText } from "../../../src/doctor/finding.ts";
 import { Admin } from "../../../src/client/admin.ts";
@@ -89,7 +89,10 @@ function report(status: CaStatus, features: ClusterFeatures, context: Context): 
   if (!isExposed) context.output.confirmation(status, `ok the new CA is ${fingerprint.slice(0, 16)}…, and ${old}`);
   noteEffects(status, features, context);
   if (!isExposed) return;
-  const hint = `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: proa cert rotate`;
+  const hint = [
+    `replace the new CA too${previous === null ? "" : ", once this rotation has ended"}: `,
+    proa`cert rotate`,
+  ];
   throw new ProaError("CHECK_FAILED", `The CA is still exposed: ${exposureText(status)}`, { applied: "yes", hint });
 }
 
@@ -137,6 +140,6 @@ export function unfinishedError(status: CaStatus | null, force: boolean): ProaEr
     applied: "yes",
     hint: force
       ? "every space needs a majority with new certificates: start the missing nodes, and the rotation continues"
-      : "it continues when all nodes run; otherwise remove the missing nodes, or use proa cert rotate --force",
+      : ["it continues when all nodes run; otherwise remove the missing nodes, or use ", proa`cert rotate --force`],
   });
 }

@@ -9,7 +9,7 @@ import { usageError } from "../../parser/usage_error.ts";
 import { eventLine } from "../../output/event_line.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { type EventKind, kindNames, kindsNamed, type ReceivedEvent } from "../../../src/events/mod.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import type { MemberReference } from "../../../src/client/admin.ts";
@@ -81,7 +81,7 @@ async function readAll(cluster: ClusterEvents, context: Context): Promise<void> 
   if (nodes > 0) return;
   if (unsupported > 0) {
     throw new ProaError("UPGRADE_NEEDED", "Cannot show events: all nodes run a version of proa without events", {
-      hint: "upgrade the nodes one at a time; proa cluster status --json shows their versions",
+      hint: ["upgrade the nodes one at a time; ", proa`cluster status --json`, " shows their versions"],
     });
   }
   // Throws the underlying error, such as a missing password.

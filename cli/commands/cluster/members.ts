@@ -4,7 +4,7 @@ import type { Context } from "../../context.ts";
 import { isTypedCommand } from "../../input/typed_command.ts";
 import { canAsk, requireConfirmation } from "../../input/confirmation.ts";
 import { table } from "../../output/table.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseServers, addressesOf } from "../../../src/api/server_list.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
@@ -71,12 +71,15 @@ export async function add(
 }
 
 /** The error for a node that was added as a learner but not promoted. */
-function notPromotedError(id: number, { code, message, tried }: ProaError, context: Context): ProaError {
-  const reason = code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : message;
-  return new ProaError(code, `Cannot promote learner ${id} yet: ${reason}`, {
-    hint: `start it with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: proa cluster promote ${id} --timeout 1m`,
+function notPromotedError(id: number, error: ProaError, context: Context): ProaError {
+  const reason = error.code === "NOT_CAUGHT_UP" ? "it is not up, or has not caught up" : error.message;
+  return error.with({
+    message: `Cannot promote learner ${id} yet: ${reason}`,
+    hint: [
+      `start it with proa node start --id ${id} --join ${endpointsOf(context).join(",")} --data n${id}, then: `,
+      proa`cluster promote ${id} --timeout 1m`,
+    ],
     applied: "yes",
-    tried,
   });
 }
 
@@ -108,7 +111,7 @@ export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptio
   if (space !== null && space !== "default") {
     const message = `Cannot set the voters of the space ${space}: this command changes the members of the cluster`;
     throw new ProaError("USAGE", message, {
-      hint: `proa space set ${space} --voters ${ids}; for the cluster: --space default`,
+      hint: [proa`space set ${space} --voters ${ids}`, "; for the cluster: --space default"],
     });
   }
   const wanted = await adminOf(context).idsOf(votersIn(ids));
@@ -125,7 +128,10 @@ export async function setVoters(ids: string, { dryRun: plan, yes }: RemovalOptio
   const { learners } = change.after;
   if (!plan && !change.changed && learners.length > 0)
     noteCommand(
-      `still members, as learners: ${learners.join(",")}; to remove one: proa cluster remove ${learners[0]}`,
+      [
+        `still members, as learners: ${learners.join(",")}; to remove one: `,
+        proa`cluster remove ${learners.slice(0, 1).map(String)}`,
+      ],
       context,
     );
 }
@@ -154,7 +160,7 @@ function votersIn(ids: string): readonly MemberReference[] {
   } catch (error) {
     if (!(error instanceof InvalidValueError)) throw error;
     throw new ProaError("USAGE", `Cannot set the voters ${ids}: ${error.message}`, {
-      hint: "specify each voter once: proa cluster set-voters 1,2,4",
+      hint: ["specify each voter once: ", proa`cluster set-voters 1,2,4`],
     });
   }
 }
@@ -185,7 +191,10 @@ function unlessDone(
 function printChange(context: Context, change: Change, text: string): void {
   context.output.confirmation(change, text);
   if (change.needs_ca_rotation === true)
-    noteCommand("a removed host keeps the CA key, and with it full access, until you run: proa cert rotate", context);
+    noteCommand(
+      ["a removed host keeps the CA key, and with it full access, until you run: ", proa`cert rotate`],
+      context,
+    );
 }
 
 function showPlan(change: Change, context: Context): void {

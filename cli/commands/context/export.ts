@@ -11,7 +11,7 @@ import { out, stdoutIsTerminal } from "../../output/output.ts";
 import { namesStdout, OutputStream } from "../../output/output_stream.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { isLoopbackName, parseHost } from "../../../src/lib/hosts.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { orNull } from "../../../src/lib/system_errors.ts";
@@ -117,16 +117,16 @@ async function credentialsFor(
     const { password } = await admin.user(user).catch((error: unknown) => {
       if (!(error instanceof ProaError) || error.code !== "NOT_FOUND") throw error;
       throw error.with({
-        hint: `add the user first: proa user add ${quoteWord(user)}${canSign ? " --no-password" : ""}`,
+        hint: ["add the user first: ", proa`user add ${user} ${canSign ? ["--no-password"] : []}`],
       });
     });
     if (!canSign && password && (caKey ?? days) === undefined) return { user };
   }
   if (!canSign) {
     const reason = ca === null ? "this connection has no CA file" : `there is no ca.key next to ${ca}`;
-    const withPassword = `omit --ca-key and --days, and set a password: proa user passwd ${quoteWord(user)}`;
+    const withPassword = ["omit --ca-key and --days, and set a password: ", proa`user passwd ${user}`];
     throw new ProaError("USAGE", `Cannot issue a certificate for ${user}: ${reason}`, {
-      hint: ca === null ? withPassword : `specify the CA's key with --ca-key, or ${withPassword}`,
+      hint: ca === null ? withPassword : ["specify the CA's key with --ca-key, or ", ...withPassword],
     });
   }
   const signer = readSigner(dirname(ca), { ca, key: caKey ?? null });

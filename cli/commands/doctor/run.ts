@@ -5,7 +5,7 @@ import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
 import { type Finding, type Severity, nodesText } from "../../../src/doctor/finding.ts";
 import type { Output, Style } from "../../output/output.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** Throws CHECK_FAILED when something is wrong. */
 export async function runDoctor(context: Context): Promise<void> {
@@ -36,7 +36,7 @@ export async function runDoctor(context: Context): Promise<void> {
       "CHECK_FAILED",
       `The cluster is not healthy: ${failures.length} finding${failures.length === 1 ? "" : "s"}`,
       {
-        hint: "fix the first finding and run proa doctor again; it may be the cause of the others",
+        hint: ["fix the first finding and run ", proa`doctor`, " again; it may be the cause of the others"],
       },
     );
   }

@@ -14,7 +14,7 @@ import type { Operation } from "../../../src/client/operation.ts";
 import { readJson, findDuplicateKey } from "../../../src/lib/json.ts";
 import { bytesOfJson, jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { runsOf } from "../../../src/client/rpc/runs.ts";
-import { ProaError, invalidRequest } from "../../../src/lib/errors.ts";
+import { invalidRequest, ProaError } from "../../../src/lib/errors.ts";
 import { notUtf8 } from "../../../src/lib/text_encoding.ts";
 
 export interface BatchRequest {
@@ -193,9 +193,8 @@ class Tally {
     if (this.worst === null) return null;
     const { line, error } = this.worst;
     const text = `Cannot run ${this.failed} of ${this.lines} lines, ${rest}; line ${line}: ${error.message}`;
-    const { hint, tried, code } = error;
     const applied = this.failed < this.lines && error.applied === "no" ? "unknown" : error.applied;
-    return new ProaError(code, text, { applied, tried, ...(hint === undefined ? {} : { hint }) });
+    return error.with({ message: text, applied });
   }
 }
 

@@ -258,13 +258,8 @@ function commandOf({ command }: Pair, { ifAbsent }: ImportRequest): Pair["comman
 }
 
 function itemOf(pair: Pair, request: ImportRequest): Item {
-  try {
-    return { operation: putOperation(commandOf(pair, request), { large: true }) };
-  } catch (error) {
-    if (!(error instanceof ProaError)) throw error;
-    const location = pair.line === 0 ? `the key "${displayKey(pair.command.key)}"` : `line ${pair.line}`;
-    throw new ProaError(error.code, `Cannot import ${location}: ${error.message.replace(/^Cannot [^:]*: /, "")}`);
-  }
+  const action = pair.line === 0 ? `import the key "${displayKey(pair.command.key)}"` : `import line ${pair.line}`;
+  return { operation: putOperation(commandOf(pair, request), { large: true, action }) };
 }
 
 async function write(client: Client, run: readonly Item[], progress: Progress): Promise<void> {
@@ -292,12 +287,9 @@ export async function runWithRetries(client: Client, operation: Operation<Comman
 
 function withProgress(error: ProaError, { imported, skipped }: Progress): ProaError {
   if (imported + skipped === 0) return error;
-  const { code, message, tried, cause } = error;
-  return new ProaError(code, message, {
+  return error.with({
     hint: `${imported} keys were already imported; it is safe to repeat the import`,
     applied: "unknown",
-    tried,
-    cause,
   });
 }
 

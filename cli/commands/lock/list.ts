@@ -14,7 +14,7 @@ export async function listLocks(name: string | undefined, context: Context): Pro
   using client = libraryClient(context);
   const locks = await client.locks({ name }).catch((error: unknown) => {
     if (name !== undefined || !(error instanceof ProaError) || error.code !== "FORBIDDEN") throw error;
-    throw error.with({ hint: `add the name of a lock to list only that lock; for all locks, ${error.hint}` });
+    throw error.with({ hint: ["add the name of a lock to list only that lock; for all locks, ", ...error.hintParts] });
   });
   if (output.mode === "jsonl") return out(locks.map(lockJson).map(jsonLine).join(""));
   output.result({ locks: locks.map(lockJson) }, () => (locks.length === 0 ? "" : locksText(locks)));

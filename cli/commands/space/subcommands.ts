@@ -3,10 +3,11 @@ import type { Context } from "../../context.ts";
 import { requireConfirmation, failAs, canAsk } from "../../input/confirmation.ts";
 import { fieldLines, table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import type { MemberReference, Admin } from "../../../src/client/admin.ts";
 import type { Json } from "../../../src/api/types.ts";
 import { defaultSpace } from "../../../src/wire/mod.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { adminOf } from "../../client/client.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 
@@ -30,8 +31,9 @@ export async function set(options: SpaceOptions, context: Context): Promise<void
   if (Object.keys(body).length === 0) throw usageError("space set", "neither --quota nor --voters is given");
   const space = await adminOf(context).changeSpace(name, body);
   if (space.moving === true)
-    context.output.note(
-      `the space ${name} is still moving: keep its old voters running, and see proa space show ${name}`,
+    noteCommand(
+      [`the space ${name} is still moving: keep its old voters running, and see `, proa`space show ${name}`],
+      context,
     );
   context.output.confirmation(space, `ok space ${name} voters=${votersText(space)} quota=${quotaText(space)}`);
 }
@@ -95,7 +97,7 @@ async function confirm(name: string, context: Context): Promise<void> {
   const lost = keys === null ? "all of its keys" : keys === 1 ? "its key" : `its ${keys} keys`;
   if (!canAsk(context.output))
     throw new ProaError("USAGE", `Cannot remove the space ${name} without --yes: ${lost} would be lost`, {
-      hint: `nothing was changed; to continue anyway: proa space rm ${name} --yes`,
+      hint: ["nothing was changed; to continue anyway: ", proa`space rm ${name} --yes`],
     });
   await requireConfirmation(`Remove the space ${name} with ${lost}?`);
 }

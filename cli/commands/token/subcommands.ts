@@ -5,7 +5,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { readText } from "../../input/text_file.ts";
 import { table } from "../../output/table.ts";
 import { adminOf } from "../../client/client.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { readOnce } from "../../../src/lib/pipes.ts";
 
 export async function create(
@@ -37,7 +37,7 @@ export async function revoke(
     const operation = `revoke the join token ${id}`;
     const { tokens } = await adminOf(context).joinTokens().catch(failAs(operation));
     if (tokens.some((each) => each.id === id)) return `Revoke the join token ${id}, so that no host can join with it?`;
-    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: "proa token ls" });
+    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: proa`token ls` });
   });
   context.output.confirmation(await adminOf(context).revokeJoinToken(id), `ok revoked join token ${id}`);
 }

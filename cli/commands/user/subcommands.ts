@@ -4,7 +4,7 @@ import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { newPassword } from "../../input/password.ts";
 import { table } from "../../output/table.ts";
 import { permissionCells } from "../role/permission_text.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { adminOf } from "../../client/client.ts";
 
 interface PasswordRequest {
@@ -85,10 +85,10 @@ async function removalQuestion(name: string, context: Context): Promise<string> 
   const [{ users }, { enabled }] = await Promise.all([admin.users(), admin.auth()]).catch(failAs(operation));
   const user = users.find((each) => each.name === name);
   if (user === undefined)
-    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: "proa user ls" });
+    throw new ProaError("NOT_FOUND", `Cannot ${operation}: it does not exist`, { hint: proa`user ls` });
   if (enabled && !users.some((each) => each !== user && each.roles.includes("root")))
     throw new ProaError("INVALID_REQUEST", `Cannot ${operation}: no user with the role root would be left`, {
-      hint: "give the role to another user first, or: proa auth disable",
+      hint: ["give the role to another user first, or: ", proa`auth disable`],
     });
   return `Delete the user ${name} (roles: ${user.roles.join() || "none"}), and invalidate its tokens?`;
 }

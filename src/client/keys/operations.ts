@@ -39,14 +39,16 @@ const overheadBytes = 32;
 const getBytes = 256;
 const rangeBytes = 64 * 1024;
 
+/** `action` follows "Cannot" in the error for an invalid command. */
 export function putOperation(
   command: PutCommand,
-  options?: { readonly large?: boolean | undefined },
+  options?: { readonly large?: boolean | undefined; readonly action?: string },
 ): Operation<CommandResult> {
   const { key, value } = command;
   const limits = options?.large === true ? commandHardLimits : defaultCommandLimits;
-  check(validateKeyLength("put", key.length) ?? validateValueLength("put", value.length, limits));
-  if (command.ttlMs !== undefined) check(validateTtl("put", command.ttlMs));
+  const action = options?.action ?? "put";
+  check(validateKeyLength(action, key.length) ?? validateValueLength(action, value.length, limits));
+  if (command.ttlMs !== undefined) check(validateTtl(action, command.ttlMs));
   return new Put(command);
 }
 

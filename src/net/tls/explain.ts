@@ -1,7 +1,7 @@
 /** Diagnoses a failed TLS connection. Checks the local files first, and then the server's certificate. */
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { checkMaterial, hasSigned, issuerMismatch } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
@@ -44,7 +44,7 @@ export async function certificateOf(
   if (presented === "plain") throw plaintextServerError(endpoint);
   if (presented === null) {
     throw new ProaError("UNREACHABLE", `Cannot get the certificate of ${endpoint}: no TLS server responds`, {
-      hint: "allow a distant node more time with --timeout, or see which nodes serve: proa cluster status",
+      hint: ["allow a distant node more time with --timeout, or see which nodes serve: ", proa`cluster status`],
     });
   }
   const effective = ca === null ? { ...presented, isTrusted: true } : presented;

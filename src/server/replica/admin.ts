@@ -2,7 +2,7 @@
 import { exchange } from "../../client/http/exchange.ts";
 import { parseServerError } from "../../client/http/server_error.ts";
 import type { Security } from "../../client/security.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { parseJson } from "../../lib/json.ts";
 import { sleep } from "../../lib/sleep.ts";
 import type { MachineNode } from "../../raft_app/mod.ts";
@@ -122,7 +122,7 @@ export class ReplicaAdmin {
 function before<T>(deadline: number, start: (done: (outcome: T) => void) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = systemClock.at(deadline, () =>
-      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: "proa cluster status" })),
+      reject(new ProaError("OUTCOME_UNKNOWN", "The change was not confirmed in time", { hint: proa`cluster status` })),
     );
     start((outcome) => {
       cancel();

@@ -2,14 +2,13 @@
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import type { Rules } from "../../auth/rules.ts";
 import { displayKey } from "../../client/keys/key_text.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import { prefixEnd } from "../../lib/key_order.ts";
-import { quoteWord } from "../../lib/shell_quote.ts";
-import { asRoot, type Denial, keyGrantHint, leaseGrantHint } from "./grant_hints.ts";
+import { asRoot, type Denial, keyDenial, leaseDenial } from "./grant_hints.ts";
 
 const signInHint = "specify a user: --user NAME, or PROA_USER and PROA_PASSWORD; over HTTP with Authorization";
 
-export function unauthorized(reason: string, hint = signInHint): ProaError {
+export function unauthorized(reason: string, hint: Hint = signInHint): ProaError {
   return new ProaError("UNAUTHORIZED", `Cannot serve the request: ${reason}`, { hint });
 }
 
@@ -17,19 +16,19 @@ export const noUser = (): ProaError => unauthorized("authentication is required"
 
 /** An unknown name gets the same error, so that user names are not revealed. */
 export const wrongPassword = (): ProaError =>
-  unauthorized(wrongCredentials, "an administrator can set a new password: proa user passwd NAME");
+  unauthorized(wrongCredentials, ["an administrator can set a new password: ", proa`user passwd NAME`]);
 const wrongCredentials = "the name or the password is wrong";
 
 export const badToken = (): ProaError =>
   unauthorized("the token was not issued by this cluster, or the password has changed", newToken);
 export const expiredToken = (): ProaError => unauthorized("the token has expired", newToken);
-const newToken = "get a new token with POST /v1/auth/token, or: proa auth token --user NAME";
+const newToken = ["get a new token with POST /v1/auth/token, or: ", proa`auth token --user NAME`];
 
 /** Not a denial, so that the client tries another member. */
 export const unconfirmedToken = (): ProaError =>
   new ProaError("NO_LEADER", "Cannot check whether the token is still in use: most members do not respond", {
     reason: "token_unconfirmed",
-    hint: "try another node, or see which nodes are missing: proa cluster status",
+    hint: ["try another node, or see which nodes are missing: ", proa`cluster status`],
   });
 
 export const badAuthorization = (): ProaError =>
@@ -39,10 +38,10 @@ export const badAuthorization = (): ProaError =>
   );
 
 export const unknownCertificate = (name: string, rules: Rules): ProaError =>
-  unauthorized(
-    `the client certificate is for ${JSON.stringify(name)}, and there is no such user`,
-    `sign in with --user, or add the user: proa user add ${quoteWord(name)} --no-password${name === "admin" ? " --role root" : ""}${asRoot(rules)}`,
-  );
+  unauthorized(`the client certificate is for ${JSON.stringify(name)}, and there is no such user`, [
+    "sign in with --user, or add the user: ",
+    proa`user add ${name} --no-password ${name === "admin" ? ["--role", "root"] : []} ${asRoot(rules)}`,
+  ]);
 
 const tooManyFailures = (from: string): string =>
   `too many wrong passwords came from ${from === "" ? "this address" : from}`;
@@ -65,14 +64,18 @@ export const authBusyError = (): ProaError =>
 export function forbidden(user: string, missing: MissingPermission, denial: Denial): ProaError {
   if (missing.kind === "root") {
     return new ProaError("FORBIDDEN", `Permission denied: user ${user} does not have the role root`, {
-      hint: `ask a user with that role to do it, or to grant the role: proa user grant ${quoteWord(user)} root${asRoot(denial.rules)}`,
+      hint: [
+        "ask a user with that role to do it, or to grant the role: ",
+        proa`user grant ${user} root ${asRoot(denial.rules)}`,
+      ],
+      permission: { user, access: "root" },
     });
   }
   const subject = missing.kind === "key" ? displayKey(missing.key) : formatRange(missing.range);
   return new ProaError(
     "FORBIDDEN",
     `Cannot ${missing.access} ${subject}: user ${user} lacks permission to ${missing.access} it`,
-    { hint: keyGrantHint(user, missing, denial) },
+    keyDenial(user, missing, denial),
   );
 }
 
@@ -86,17 +89,20 @@ function formatRange({ start, end }: { readonly start: Uint8Array; readonly end:
 
 /** Names no key, because the user may not know that the key exists. */
 export function unreadableLease(user: string, id: number, denial: Denial): ProaError {
-  return new ProaError("FORBIDDEN", `Cannot show the lease: user ${user} lacks permission to read one of its keys`, {
-    hint: leaseGrantHint(user, { id, access: "read" }, denial),
-  });
+  return new ProaError(
+    "FORBIDDEN",
+    `Cannot show the lease: user ${user} lacks permission to read one of its keys`,
+    leaseDenial(user, { id, access: "read" }, denial),
+  );
 }
 
 /** The forwarding node considered the credential valid, so the two nodes disagree about the time. */
 export function expiredDelegationToken(): ProaError {
-  return unauthorized(
-    "a forwarded credential has expired, so the clocks of two nodes differ by more than 5 minutes",
-    "synchronize the clocks with NTP; proa doctor shows the difference",
-  );
+  return unauthorized("a forwarded credential has expired, so the clocks of two nodes differ by more than 5 minutes", [
+    "synchronize the clocks with NTP; ",
+    proa`doctor`,
+    " shows the difference",
+  ]);
 }
 
 /** A forwarded credential that was valid at first. It expires with the client's token, if the client has one. */

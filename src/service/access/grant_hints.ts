@@ -1,11 +1,11 @@
-/** Builds the commands with which root makes a denied request succeed. */
+/** The facts of a denial: the missing permission, and the commands with which root makes a denied request succeed. */
 import type { MissingPermission } from "../../auth/permission_checks.ts";
 import { Rights } from "../../auth/rights.ts";
 import { rootRole, type Rules } from "../../auth/rules.ts";
 import { percentEncode, utf8Text } from "../../lib/key_text.ts";
 import { lockNameOf, lockPrefix } from "../../client/leases/lock_entries.ts";
+import { type HintPart, type Permission, proa } from "../../lib/errors.ts";
 import { prefixEnd, successor } from "../../lib/key_order.ts";
-import { quoteLine } from "../../lib/shell_quote.ts";
 import { defaultSpace, type KeyRange, type Right } from "../../wire/mod.ts";
 
 /** A permission on a key or a range. */
@@ -19,14 +19,19 @@ export interface Denial {
   readonly missingWith?: (rights: Rights) => MissingPermission | null;
 }
 
+export interface DenialDetail {
+  readonly permission: Permission;
+  readonly hint: readonly HintPart[];
+}
+
 /** A request that needs more grants than this gets one grant on their common prefix. */
 const grantsMax = 4;
 /** Each round checks the whole request again. */
 const roundsMax = 12;
 
-/** The hint for a request that lacks `first`, and possibly more. */
-export function keyGrantHint(user: string, first: KeyPermission, denial: Denial): string {
-  const { rights, missingWith } = denial;
+/** For a request that lacks `first`. The hint also grants what the request lacks besides. */
+export function keyDenial(user: string, first: KeyPermission, denial: Denial): DenialDetail {
+  const { rights, missingWith, space = defaultSpace } = denial;
   let grants: Right[] = [];
   let missing: MissingPermission | null = first;
   for (let round = 0; round < roundsMax && missing !== null && missing.kind !== "root"; round++) {
@@ -40,22 +45,28 @@ export function keyGrantHint(user: string, first: KeyPermission, denial: Denial)
     ];
     missing = missingWith?.(new Rights({ roles: [rights, new Rights(grants)] })) ?? null;
   }
-  return grantHint(user, grants.map(grantArguments), denial);
+  const keys =
+    first.kind === "key"
+      ? { key: percentEncode(first.key) }
+      : { key: percentEncode(first.range.start), end: percentEncode(first.range.end ?? new Uint8Array(0)) };
+  const hint = grantHint(user, grants.map(grantArguments), denial);
+  return { permission: { user, access: first.access, space, ...keys }, hint };
 }
 
-/** The hint for a denial that concerns the keys of a lease. It names no key, because the user may not know of them. */
-export function leaseGrantHint(
+/** For a denial that concerns the keys of a lease. It names no key, because the user may not know of them. */
+export function leaseDenial(
   user: string,
   lease: { readonly id: number; readonly access: "read" | "write" },
   denial: Omit<Denial, "rights">,
-): string {
-  return grantHint(user, [[lease.access, "--lease", String(lease.id)]], denial);
+): DenialDetail {
+  const permission = { user, access: lease.access, space: denial.space ?? defaultSpace, lease: lease.id };
+  return { permission, hint: grantHint(user, [[lease.access, "--lease", String(lease.id)]], denial) };
 }
 
 /** The flag that runs a suggested command as root. Without a password, root signs in with its certificate instead. */
-export function asRoot({ users }: Rules): string {
+export function asRoot({ users }: Rules): readonly string[] {
   const root = users.get("root");
-  return root?.roles.includes(rootRole) === true && root.digest.length > 0 ? " --user root" : "";
+  return root?.roles.includes(rootRole) === true && root.digest.length > 0 ? ["--user", "root"] : [];
 }
 
 /** A client has another key in the queue of a lock each time, so a grant covers the whole queue. */
@@ -142,16 +153,16 @@ function grantHint(
   user: string,
   grants: readonly (readonly string[])[],
   { rules, space = defaultSpace }: Omit<Denial, "rights">,
-): string {
-  const command = (...args: readonly string[]): string => `proa ${quoteLine(args)}${asRoot(rules)}`;
+): readonly HintPart[] {
+  const root = asRoot(rules);
   const inSpace = space === defaultSpace ? [] : ["--space", space];
-  const grantTo = (role: string): string =>
-    grants.map((grant) => command("role", "grant", role, ...grant, ...inSpace)).join(" && ");
+  const grantTo = (role: string): readonly HintPart[] =>
+    grants.flatMap((grant) => [" && ", proa`role grant ${role} ${grant} ${inSpace} ${root}`]);
   const roles = rules.users.get(user)?.roles ?? [];
   const role = roles.find((name) => rules.roles.get(name)?.some((right) => right.space === space)) ?? roles[0];
-  if (role !== undefined) return `root can grant it to all users with the role ${role}: ${grantTo(role)}`;
+  if (role !== undefined) return [`root can grant it to all users with the role ${role}: `, ...grantTo(role).slice(1)];
   let name = user;
   for (let suffix = 2; name === rootRole || rules.roles.has(name); suffix++) name = `${user}-${suffix}`;
-  const commands = [command("role", "add", name), grantTo(name), command("user", "grant", user, name)];
-  return `root can grant it through a new role: ${commands.join(" && ")}`;
+  const [add, assign] = [proa`role add ${name} ${root}`, proa`user grant ${user} ${name} ${root}`];
+  return ["root can grant it through a new role: ", add, ...grantTo(name), " && ", assign];
 }

@@ -27,7 +27,7 @@ import { groupZero, spaceOf } from "../group.ts";
 import type { ServiceRequest } from "../request.ts";
 import type { Access } from "./access.ts";
 import { anonymousCaller } from "./caller.ts";
-import { type Denial, leaseGrantHint } from "./grant_hints.ts";
+import { type Denial, leaseDenial } from "./grant_hints.ts";
 import { mark } from "../../lib/simulation.ts";
 
 export interface GuardedWrite {
@@ -123,8 +123,10 @@ export class LeaseGuard {
 function foreignLeaseError(user: string, id: number, denial: Denial): ProaError {
   mark("access: key attached to a foreign lease");
   const reason = `user ${user} lacks permission to write a key that is attached to it`;
+  const { permission, hint } = leaseDenial(user, { id, access: "write" }, denial);
   return new ProaError("FORBIDDEN", `Cannot attach a key to lease ${id}: ${reason}`, {
-    hint: `use a lease of your own, or ${leaseGrantHint(user, { id, access: "write" }, denial)}`,
+    permission,
+    hint: ["use a lease of your own, or ", ...hint],
   });
 }
 

@@ -1,5 +1,5 @@
 /** Transfers the leadership of a space. */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import type { TransferOutcome } from "../../store/groups/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { type Call, remainingMs } from "../call.ts";
@@ -33,7 +33,7 @@ export const transferLeadership = operation<NodeId | null, TransferResult>({
   },
 });
 
-const showLeaderHint = "proa leader show";
+const showLeaderHint = proa`leader show`;
 
 /** If a slow transfer leaves the group without a leader, the next election determines its outcome. */
 async function transferAndAwaitLeader(call: Call, to: NodeId | null): Promise<TransferOutcome> {

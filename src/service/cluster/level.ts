@@ -3,7 +3,7 @@
  * when a request needs it and every member supports it, so nodes can be rolled back until then.
  */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { supportedLevel, readResult, writeLevel } from "../../wire/mod.ts";
 import { ownCaller } from "../access/access.ts";
 import { auditChange } from "../access/audit.ts";
@@ -65,7 +65,7 @@ async function rejectOldMembers(call: Call, level: number): Promise<void> {
       : `${isSingular ? "node" : "nodes"} ${outdated.map(({ id }) => id).join(", ")} ${isSingular ? "does" : "do"} not respond, and may run an older build`;
   const first = old.length > 0 ? "upgrade all members" : "start all members";
   throw new ProaError("UPGRADE_NEEDED", `Cannot continue: ${reason}`, {
-    hint: `${first} first, or remove those that are gone: proa cluster status`,
+    hint: [`${first} first, or remove those that are gone: `, proa`cluster status`],
     passing: old.length === 0,
   });
 }

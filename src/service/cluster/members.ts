@@ -1,5 +1,5 @@
 /** Changes the members of the cluster. */
-import { invalidRequest, ProaError } from "../../lib/errors.ts";
+import { type Hint, invalidRequest, proa, ProaError } from "../../lib/errors.ts";
 import { parseServers, addressPattern } from "../../api/server_list.ts";
 import { throwUncaught } from "../../net/http/failure_boundary.ts";
 import type { GuardedOutcome, MembershipRequest, SpaceVoters } from "../../store/groups/mod.ts";
@@ -55,8 +55,11 @@ export const changeMembers = operation<MemberChange, MemberChangeResult>({
 /** The second half of a removal. If this node has demoted itself, the requests go to the next leader. */
 async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<void> {
   const { node, clock, router } = call.context;
-  const commands = leaving.map((id) => `proa cluster remove ${id} --timeout 1m`).join("; ");
-  const hint = `node ${leaving.join(", ")} is a learner now and may hold needed data: keep it running, and finish with: ${commands}`;
+  const commands = leaving.flatMap((id) => ["; ", proa`cluster remove ${id} --timeout 1m`]).slice(1);
+  const hint = [
+    `node ${leaving.join(", ")} is a learner now and may hold needed data: keep it running, and finish with: `,
+    ...commands,
+  ];
   const deadline = clock.now() + nodeTimeoutMs(remainingMs(call));
   await awaitFollowers(call, hint);
   // This node goes last, because a removed node cannot forward requests.
@@ -77,7 +80,7 @@ async function removeDemoted(call: Call, leaving: readonly NodeId[]): Promise<vo
 }
 
 /** Waits for the spaces that use the voters of the cluster. */
-async function awaitFollowers(call: Call, hint: string): Promise<void> {
+async function awaitFollowers(call: Call, hint: Hint): Promise<void> {
   const lagging = await awaitSpaceVoters(call, ({ voters }) => voters === null);
   if (lagging.length === 0) return;
   const message = `The voters of the cluster have changed, but ${spacesNamed(lagging)} did not follow in time`;
@@ -157,7 +160,7 @@ function change(call: Call, desired: MemberChange): Promise<GuardedOutcome> {
           "OUTCOME_UNKNOWN",
           `Cannot confirm the change of members: it was not done within ${timeoutMs} ms`,
           {
-            hint: "the change continues: see proa cluster members",
+            hint: ["the change continues: see ", proa`cluster members`],
           },
         ),
       );

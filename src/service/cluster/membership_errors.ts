@@ -1,5 +1,5 @@
 /** Converts failed membership changes to user-facing errors. */
-import { ProaError } from "../../lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import type { GuardedOutcome, MembershipOutcome, NodeService } from "../../store/groups/mod.ts";
 import { type NodeAddresses, rejectionError } from "../errors.ts";
 
@@ -16,7 +16,7 @@ export function membershipError(
         "OUTCOME_UNKNOWN",
         "Cannot confirm the change of members: it was started, but this node does not know the outcome",
         {
-          hint: "the current leader will complete or discard it: see proa cluster members",
+          hint: ["the current leader will complete or discard it: see ", proa`cluster members`],
         },
       );
     case "refused":
@@ -31,25 +31,30 @@ export function blockedError(
 ): ProaError {
   const names = (blockerReason: string): readonly string[] =>
     blockers.flatMap(({ space, reason }) => (reason === blockerReason ? [space] : []));
-  const reject = (detail: string, hint: string, final = false): ProaError =>
+  const reject = (detail: string, hint: Hint, final = false): ProaError =>
     new ProaError("MEMBERSHIP_REFUSED", `Cannot change the members: ${detail}`, { hint, final, passing: !final });
   const [pinned] = names("pinned");
   if (pinned !== undefined) {
     const ids = leaving.filter((id) => spaces.named(pinned)?.voters?.includes(id));
-    const hint = `move it first: proa space set ${pinned} --voters IDS, or --voters all`;
+    const hint = ["move it first: ", proa`space set ${pinned} --voters IDS`, ", or --voters all"];
     return reject(`node ${ids.join(", ")} is a voter of ${spacesNamed(names("pinned"))}`, hint, true);
   }
   if (names("unconfirmed").length > 0) {
     return reject(
       `no leader of ${spacesNamed(names("unconfirmed"))} has confirmed that node ${leaving.join(", ")} is not needed`,
-      "start the nodes that are down; if a space has lost its majority permanently, save it with proa backup " +
-        "save --space NAME --consistency stale, then proa space rm NAME",
+      [
+        "start the nodes that are down; if a space has lost its majority permanently, save it with ",
+        proa`backup save --space NAME --consistency stale`,
+        ", then ",
+        proa`space rm NAME`,
+      ],
     );
   }
-  return reject(
-    `node ${leaving.join(", ")} still votes in ${spacesNamed(names("moving"))}`,
-    "the new voters must be up and catch up: see proa space ls, and repeat with a longer --timeout",
-  );
+  return reject(`node ${leaving.join(", ")} still votes in ${spacesNamed(names("moving"))}`, [
+    "the new voters must be up and catch up: see ",
+    proa`space ls`,
+    ", and repeat with a longer --timeout",
+  ]);
 }
 
 /** "the space a", or "the spaces a, b" with at most ten names. */
@@ -64,7 +69,7 @@ function rejectedError(
 ): ProaError {
   const isSingular = nodes.length === 1;
   const nodeList = `node${isSingular ? "" : "s"} ${nodes.join(", ")}`;
-  const reject = (code: ProaError["code"], detail: string, hint: string, { passing = false } = {}): ProaError =>
+  const reject = (code: ProaError["code"], detail: string, hint: Hint, { passing = false } = {}): ProaError =>
     new ProaError(code, `Cannot change the members: ${detail}`, {
       hint,
       passing,
@@ -76,15 +81,17 @@ function rejectedError(
     case "notReady":
       return reject("NO_LEADER", "the leader has only just been elected", "nothing was changed: try again");
     case "changing":
-      return reject("MEMBERSHIP_BUSY", "another change is in progress", "wait for it to finish: proa cluster members");
+      return reject("MEMBERSHIP_BUSY", "another change is in progress", [
+        "wait for it to finish: ",
+        proa`cluster members`,
+      ]);
     case "unchanged":
-      return reject("MEMBERSHIP_REFUSED", "the membership is already as requested", "see proa cluster members");
+      return reject("MEMBERSHIP_REFUSED", "the membership is already as requested", ["see ", proa`cluster members`]);
     case "noVoters":
-      return reject(
-        "MEMBERSHIP_REFUSED",
-        "no voter would be left",
-        "add another voter first: proa cluster add ID HOST:PORT",
-      );
+      return reject("MEMBERSHIP_REFUSED", "no voter would be left", [
+        "add another voter first: ",
+        proa`cluster add ID HOST:PORT`,
+      ]);
     case "retired":
       return reject(
         "MEMBERSHIP_REFUSED",
@@ -99,7 +106,7 @@ function rejectedError(
         isSingular
           ? `${nodeList} must be a learner that is up and has caught up before it votes`
           : `${nodeList} must be learners that are up and have caught up before they vote`,
-        "start the node with proa node start --join, and wait: proa cluster status",
+        ["start the node with proa node start --join, and wait: ", proa`cluster status`],
       );
     case "quorumLost":
       return reject(
@@ -107,13 +114,16 @@ function rejectedError(
         isSingular
           ? `${nodeList} does not respond, and without it there would be no majority`
           : `${nodeList} do not respond, and without them there would be no majority`,
-        "bring the missing nodes back first, or remove them: proa cluster status",
+        ["bring the missing nodes back first, or remove them: ", proa`cluster status`],
         { passing: true }, // it may only be busy, or just about to start
       );
     case "unknownNode":
-      return reject("NOT_FOUND", `there is no ${nodeList}`, "see the members: proa cluster members");
+      return reject("NOT_FOUND", `there is no ${nodeList}`, ["see the members: ", proa`cluster members`]);
     case "alreadyMember":
-      return reject("MEMBERSHIP_REFUSED", `${nodeList} belongs to the cluster already`, "see proa cluster members");
+      return reject("MEMBERSHIP_REFUSED", `${nodeList} belongs to the cluster already`, [
+        "see ",
+        proa`cluster members`,
+      ]);
     case "addressTaken":
       return reject("MEMBERSHIP_REFUSED", `${nodeList} has that address already`, "each node needs its own ports").with(
         { reason: "address_taken" },

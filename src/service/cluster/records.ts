@@ -1,6 +1,6 @@
 /** Reads and writes cluster records from any node. A change needs the role root. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import { featureLevels, readResult, type RecordChange, writeRecordChanges } from "../../wire/mod.ts";
 import { type Call, catchUp, inDefaultSpace, submit } from "../call.ts";
@@ -22,6 +22,6 @@ export async function changeRecords(call: Call, changes: readonly RecordChange[]
   if (status === "ok") return true;
   if ((await newestRecords(call)).after(changes) !== "full") return false;
   throw new ProaError("TOO_LARGE", "Cannot store the change: the cluster records are full", {
-    hint: "revoke unused join tokens: proa token ls",
+    hint: ["revoke unused join tokens: ", proa`token ls`],
   });
 }

@@ -2,7 +2,7 @@
  * Streams saved snapshots to clients. Limits concurrency, encodes at each client's pace, and cancels stalled streams.
  */
 import { nextTurn } from "../../lib/event_loop.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import type { Clock, NodeService, OpenImage } from "../../store/groups/mod.ts";
 import { SavedSnapshotEncoder, type SavedSnapshotMetadata } from "../../storage/saved_snapshot.ts";
 import { rejectionError } from "../errors.ts";
@@ -43,7 +43,7 @@ export class SnapshotStreams {
         "NO_LEADER",
         "Cannot save a snapshot: this node has not joined its cluster yet, or is still replaying its log",
         {
-          hint: "try another node, or wait: proa wait ready",
+          hint: ["try another node, or wait: ", proa`wait ready`],
         },
       );
     }

@@ -1,6 +1,6 @@
 /** The cluster records of a cluster that has its own CA: the CA and its rotation, join tokens and unfinished replacements. */
 import type { JoinToken } from "../../auth/join_token.ts";
-import { invalidRequest } from "../../lib/errors.ts";
+import { invalidRequest, proa } from "../../lib/errors.ts";
 import type { KeyPair } from "../../net/tls/issue.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { RecordChange } from "../../wire/mod.ts";
@@ -67,7 +67,7 @@ export function replacedKeyIds({ previous, ended = [] }: Authority): readonly st
 export function requireAuthority(records: Records): Authority {
   const authority = authorityIn(records);
   if (authority !== null) return authority;
-  const hint = "add members with proa cluster add, and start them with --id and --join";
+  const hint = ["add members with ", proa`cluster add`, ", and start them with --id and --join"];
   throw invalidRequest("use join tokens", "this cluster was not created with proa node start --init", hint);
 }
 

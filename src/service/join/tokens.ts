@@ -1,6 +1,6 @@
 /** Creates, lists, revokes and checks join tokens. */
 import { isSameSecret, type JoinToken, newJoinToken } from "../../auth/join_token.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { type Call, deny } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { operation } from "../operation.ts";
@@ -45,7 +45,7 @@ export const revokeToken = operation<string>({
   audit: (id) => ({ event: "join_token", change: "revoke", token_id: id }),
   async run(call, id) {
     if (!(await newestTokens(call)).some((token) => token.id === id))
-      throw new ProaError("NOT_FOUND", `There is no join token with the id ${id}`, { hint: "proa token ls" });
+      throw new ProaError("NOT_FOUND", `There is no join token with the id ${id}`, { hint: proa`token ls` });
     await changeRecords(call, [{ name: tokenRecordPrefix + id, value: null }]);
   },
 });
@@ -54,7 +54,10 @@ export const revokeToken = operation<string>({
 export async function checkToken(call: Call, token: JoinToken): Promise<void> {
   const stored = (await newestTokens(call)).find(({ verifier }) => isSameSecret(verifier, token.verifier));
   const reject = (message: string): ProaError =>
-    deny(call, new ProaError("UNAUTHORIZED", message, { hint: "create a new token on a member: proa token create" }));
+    deny(
+      call,
+      new ProaError("UNAUTHORIZED", message, { hint: ["create a new token on a member: ", proa`token create`] }),
+    );
   if (stored === undefined) throw reject("The cluster does not know this join token: it is wrong or was revoked");
   if (stored.expiresAt !== null && stored.expiresAt <= call.context.platform.wallTime())
     throw reject(`The join token expired at ${new Date(stored.expiresAt).toISOString()}`);

@@ -47,12 +47,7 @@ function ownResult(reader: ByteReader): CommandResult {
 /** With a request id, a write with an unknown outcome can be retried safely. */
 function withRetryHint(error: unknown): unknown {
   if (!(error instanceof ProaError) || error.code !== "OUTCOME_UNKNOWN") return error;
-  const { code, message, tried } = error;
-  return new ProaError(code, message, {
-    hint: "send it again with the same Idempotency-Key: it takes effect at most once",
-    tried,
-    cause: error,
-  });
+  return error.with({ hint: "send it again with the same Idempotency-Key: it takes effect at most once" });
 }
 
 /** A client's fingerprint can match the stored response to another kind of command, which no caller could decode. */

@@ -1,5 +1,5 @@
 /** Finds the time on the clock that dates the revisions of a space, and checks that clock against the other voters. */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import { clockSkewSecondsMax } from "../../wire/mod.ts";
@@ -50,7 +50,7 @@ export async function leaderClockAheadMs(call: Call, consistency: Consistency): 
   throw new ProaError(
     "TIME_UNKNOWN",
     `Cannot read by time: the clocks of the leader, node ${leader}, and of the other reachable nodes differ by ${difference}`,
-    { hint: "select a revision instead, and correct the clock that proa doctor names" },
+    { hint: ["select a revision instead, and correct the clock that ", proa`doctor`, " names"] },
   );
 }
 

@@ -12,7 +12,7 @@ import {
   writeLeaseQuery,
   writeLeasesQuery,
 } from "../../wire/mod.ts";
-import { leaseGrantHint } from "../access/grant_hints.ts";
+import { leaseDenial } from "../access/grant_hints.ts";
 import { type Call, query } from "../call.ts";
 import { submitCommand } from "./command.ts";
 
@@ -26,7 +26,7 @@ export async function changeLease(call: Call, action: string, command: LeaseComm
   if (error.code !== "FORBIDDEN" || !("id" in command)) throw error;
   const { access, space } = call.context;
   const lease = { id: command.id, access: "write" } as const;
-  throw error.with({ hint: leaseGrantHint(call.caller.user ?? "", lease, { rules: access.rules, space }) });
+  throw error.with(leaseDenial(call.caller.user ?? "", lease, { rules: access.rules, space }));
 }
 
 /** Reads a lease with one page of its keys. */

@@ -1,7 +1,7 @@
 /** Maps times to revisions and revisions to times, in the space of the call. */
 import { unreachable } from "../../lib/assert.ts";
 import { durationText } from "../../lib/duration.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { type Hint, proa, ProaError } from "../../lib/errors.ts";
 import { instantOf, type Moment, timeText } from "../../lib/moment.ts";
 import type { Consistency } from "../../store/groups/mod.ts";
 import {
@@ -40,16 +40,16 @@ async function revisionAt(call: Call, timeMs: number, consistency: Consistency, 
   const nowMs = now();
   const second = secondOf(timeMs);
   const horizon = secondOf(nowMs) + clockSkewSecondsMax;
-  const unknown = (reason: string, hint: string, revision?: number): ProaError =>
+  const unknown = (reason: string, hint: Hint, revision?: number): ProaError =>
     new ProaError("TIME_UNKNOWN", `Cannot read at ${timeText(1000 * second)}: ${reason}`, { hint, revision });
   if (!recordsTimes(call)) {
     await authorize(call, "user");
     if (consistency !== "stale") await awaitApplied(inDefaultSpace(call));
     if (!recordsTimes(call))
-      throw unknown(
-        `the cluster records times only from feature level ${featureLevels.time} on`,
-        "to record them from now on: proa cluster upgrade",
-      );
+      throw unknown(`the cluster records times only from feature level ${featureLevels.time} on`, [
+        "to record them from now on: ",
+        proa`cluster upgrade`,
+      ]);
   }
   if (second > horizon)
     throw unknown(

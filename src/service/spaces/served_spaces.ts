@@ -1,5 +1,5 @@
 /** Resolves the names of spaces, and holds the handler context of each space that this node serves. */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import type { NodeService } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import { defaultSpace } from "../../wire/mod.ts";
@@ -73,7 +73,7 @@ export class ServedSpaces<Context extends StoppableContext> {
     return new ProaError(
       "NO_SPACE",
       `Cannot find the space ${JSON.stringify(name.slice(0, 64))}: there is ${names.slice(0, namesMax).join(", ")}${more}`,
-      { hint: "proa space ls, or: proa space create NAME" },
+      { hint: [proa`space ls`, ", or: ", proa`space create NAME`] },
     );
   }
 

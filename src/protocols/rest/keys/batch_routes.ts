@@ -67,8 +67,7 @@ async function operationsOf(value: unknown, exchange: Exchange): Promise<readonl
       return { operation: batchOperation(operation, warn) };
     } catch (error) {
       if (!(error instanceof ProaError)) throw error;
-      const detail = error.hint === undefined ? {} : { hint: error.hint };
-      throw new ProaError(error.code, `${error.message} (operation ${at + 1} of the batch; nothing was run)`, detail);
+      throw error.with({ message: `${error.message} (operation ${at + 1} of the batch; nothing was run)` });
     }
   });
 }

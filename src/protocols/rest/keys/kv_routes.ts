@@ -1,5 +1,5 @@
 /** The routes under /v1/kv, for one key or a range of keys (docs/reference/http.md). */
-import { invalidRequest, ProaError } from "../../../lib/errors.ts";
+import { invalidRequest, proa, ProaError } from "../../../lib/errors.ts";
 import { timeText } from "../../../lib/moment.ts";
 import { prefixEnd } from "../../../lib/key_order.ts";
 import type { ServerResponse } from "../../../net/http/response.ts";
@@ -47,7 +47,7 @@ async function getKey(exchange: Exchange, key: Uint8Array, query: Query<"GET /v1
   if (state === null) {
     const atRevision = revision === null ? "" : ` at revision ${revision}`;
     throw new ProaError("NOT_FOUND", `Cannot get: there is no such key${atRevision}`, {
-      hint: "proa kv ls lists the keys",
+      hint: [proa`kv ls`, " lists the keys"],
     });
   }
   const { match, noneMatch } = conditions;
@@ -151,7 +151,7 @@ function requireApplied(action: "put" | "delete", result: CommandResult): Comman
 function preconditionFailed(action: string, reason: string, revision: number): ProaError {
   return new ProaError("PRECONDITION_FAILED", `Cannot ${action}: ${reason}`, {
     revision,
-    hint: "see the key's current value and revision: proa kv get --json KEY",
+    hint: ["see the key's current value and revision: ", proa`kv get --json KEY`],
   });
 }
 

@@ -33,7 +33,9 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   // What stands behind the name of a space is described by the same words, and served by the same code.
   // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
   const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service/;
-  expect(api.unseen().filter((missing) => !elsewhere.test(missing))).toEqual([]);
+  // These nodes have no users, and forward every request. The tests of hints cover those facts of an error.
+  const errorFacts = /\$\.error\.(?:attempts|permission)/;
+  expect(api.unseen().filter((missing) => !elsewhere.test(missing) && !errorFacts.test(missing))).toEqual([]);
 });
 
 async function documentOf({ url }: TestNode): Promise<Schema> {
