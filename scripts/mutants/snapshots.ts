@@ -85,6 +85,6 @@ export const snapshotsMutants: readonly Mutant[] = [
   mutant("request for an entry in a snapshot waits for ever", {
     file: "src/driver/group.ts",
     find: "this.writes.onSkipped(index);",
-    replace: "this.raft.view.log.hasPendingWrites;",
+    replace: "void index;",
   }),
 ];

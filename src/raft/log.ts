@@ -210,11 +210,6 @@ export class Log {
     return this.writtenIndex < this.lastIndex || this.truncateFrom !== null;
   }
 
-  /** Whether storage has unconfirmed writes. */
-  get hasPendingWrites(): boolean {
-    return this.writes.length > 0;
-  }
-
   /** Storage confirmed every write up to `seq`. */
   persisted(seq: number): void {
     for (let write = this.writes.peek(); write !== undefined && write.seq <= seq; write = this.writes.peek()) {
