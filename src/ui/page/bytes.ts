@@ -2,23 +2,14 @@
  * Pure helpers for byte strings. A key is a string with one character per byte, so order and prefixes match its bytes.
  */
 import type { KeyItem, Version } from "./shapes.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 
 export type Bytes = string;
 
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
 
 export function bytesOfText(text: string): Bytes {
   return fromUint8Array(encoder.encode(text));
-}
-
-/** Decodes UTF-8; null for invalid input. */
-export function textOf(bytes: Uint8Array): string | null {
-  try {
-    return decoder.decode(bytes);
-  } catch {
-    return null;
-  }
 }
 
 export function toUint8Array(bytes: Bytes): Uint8Array<ArrayBuffer> {
@@ -51,7 +42,7 @@ const namedEscapes: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r
 
 /** Formats bytes for one line. Control characters and invalid UTF-8 are escaped, as in `\x1F`. */
 export function displayText(bytes: Bytes): string {
-  const text = textOf(toUint8Array(bytes));
+  const text = utf8Text(toUint8Array(bytes));
   const escaped = (character: string): string =>
     namedEscapes[character] ?? `\\x${character.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
   return text === null ? bytes.replaceAll(/[^ -~]/g, escaped) : text.replaceAll(/[\0-\x1F\x7F]/g, escaped);

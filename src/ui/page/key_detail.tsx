@@ -4,7 +4,7 @@ import * as api from "./api.ts";
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { type Bytes, hexDump, fromUint8Array, displayText, textOf, valueOf } from "./bytes.ts";
+import { type Bytes, hexDump, fromUint8Array, displayText, valueOf } from "./bytes.ts";
 import { ErrorNotice, KeyForm, writeErrorText } from "./key_form.tsx";
 import { history, isConditional, loadHistory, mode, readError, writeError } from "./key_selection.ts";
 import { leaseExpiries, refresh, rows } from "./key_state.ts";
@@ -12,6 +12,7 @@ import { pastTime, selectedKey } from "./location.ts";
 import type { Version } from "./shapes.ts";
 import { duration, integer, moment } from "./texts.ts";
 import { sizeText } from "../../lib/size.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 
 /** The maximum number of bytes shown of a value. */
 const shownBytesMax = 16 * 1024;
@@ -173,7 +174,7 @@ function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly rev
 function Value({ version }: { readonly version: Version }): JSX.Element {
   const value = valueOf(version);
   const shown = value.subarray(0, shownBytesMax);
-  const isText = textOf(value) !== null;
+  const isText = utf8Text(value) !== null;
   // Truncation may split a character, so this decoder is lenient.
   const text = isText ? new TextDecoder().decode(shown) : hexDump(shown);
   const save = (): void => {

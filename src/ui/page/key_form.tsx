@@ -3,13 +3,14 @@ import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { isLargeValue } from "../../wire/limits.ts";
 import * as api from "./api.ts";
-import { type Bytes, bytesOfText, fromUint8Array, textOf, toUint8Array, valueOf } from "./bytes.ts";
+import { type Bytes, bytesOfText, fromUint8Array, toUint8Array, valueOf } from "./bytes.ts";
 import { Editor } from "./editor.tsx";
 import { isConditional, loadHistory, mode, selectKey, writeError } from "./key_selection.ts";
 import { refresh } from "./key_state.ts";
 import { withLineEndings } from "./line_endings.ts";
 import type { Version } from "./shapes.ts";
 import { jsonError, syntaxOf } from "./value_syntax.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 
 type Encoding = "text" | "base64" | "file";
 
@@ -27,7 +28,7 @@ export function KeyForm({
   readonly guard?: JSX.Element;
 }): JSX.Element {
   const value = useMemo(() => (edited === undefined ? new Uint8Array() : valueOf(edited.version)), [edited?.version]);
-  const original = useMemo(() => textOf(value), [value]);
+  const original = useMemo(() => utf8Text(value), [value]);
   const textIn = (chosen: Encoding): string => (chosen === "base64" ? btoa(fromUint8Array(value)) : (original ?? ""));
   const [encoding, setEncoding] = useState<Encoding>(original === null ? "base64" : "text");
   const [initial, setInitial] = useState(() => textIn(encoding));

@@ -1,13 +1,15 @@
 /** The state of the key browser: open folders, changes since the page was opened, and the values of visible rows. */
 import { effect, signal } from "@preact/signals";
 import * as api from "./api.ts";
-import { prefixEnd, type Bytes, bytesOfText, displayText, textOf, valueOf } from "./bytes.ts";
+import { prefixEnd, type Bytes, bytesOfText, displayText, valueOf } from "./bytes.ts";
 import { type Entry, type Level, levelBelow, type Source, sourceOf } from "./key_levels.ts";
 import { limitedTo, readableRanges } from "./key_ranges.ts";
 import type { KeyItem, Permission } from "./shapes.ts";
 import { pastTime, space } from "./location.ts";
 import { isBusy, latest } from "./state.ts";
 import { sizeText } from "../../lib/size.ts";
+import { BoundedMap } from "../../lib/bounded_map.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 
 export type Row =
   | { readonly kind: "key"; readonly depth: number; readonly key: Bytes; readonly item: KeyItem }
@@ -47,7 +49,7 @@ let linkedKey: Bytes = "";
 const entryLimits = new Map<Bytes, number>();
 
 /** For each key that changed while the page was open: its revision, and when that was first seen. */
-export const changes = new Map<Bytes, { readonly revision: number; readonly at: number }>();
+export const changes = new BoundedMap<Bytes, { readonly revision: number; readonly at: number }>(5000);
 let revisionAtStart: number | null = null;
 
 export function toggleFolder(path: Bytes): void {
@@ -213,9 +215,8 @@ function recordChanges(found: readonly Row[], revision: number): void {
     if (row.kind !== "key") continue;
     const { mod_revision: changed } = row.item;
     if (changed <= revisionAtStart || changes.get(row.key)?.revision === changed) continue;
-    changes.set(row.key, { revision: changed, at: Date.now() });
+    changes.renew(row.key, { revision: changed, at: Date.now() });
   }
-  if (changes.size > 5000) changes.clear();
 }
 
 /** The first characters of each key's value, with its revision. */
@@ -264,7 +265,7 @@ async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[])
 
 function preview(item: KeyItem): string {
   const value = valueOf(item);
-  const text = textOf(value);
+  const text = utf8Text(value);
   return text === null ? `${sizeText(value.length)}, binary` : displayText(bytesOfText(text.slice(0, previewLength)));
 }
 

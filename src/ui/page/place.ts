@@ -1,5 +1,6 @@
 /** What the page shows, as the query of its URL. Pure. */
-import { type Bytes, bytesOfText, displayText, percentEncoded, textOf, toUint8Array } from "./bytes.ts";
+import { type Bytes, bytesOfText, displayText, percentEncoded, toUint8Array } from "./bytes.ts";
+import { utf8Text } from "../../lib/key_text.ts";
 
 export const defaultSpace = "default";
 
@@ -22,7 +23,7 @@ export function placeOf(query: string): Place {
   };
   const text = (name: string): string | null => {
     const bytes = bytesOf(name);
-    return bytes === null ? null : (textOf(toUint8Array(bytes)) ?? displayText(bytes));
+    return bytes === null ? null : (utf8Text(toUint8Array(bytes)) ?? displayText(bytes));
   };
   return { space: text("space") ?? defaultSpace, key: bytesOf("key"), at: text("at") };
 }
