@@ -1,4 +1,4 @@
-/** The input of the checks. `proa doctor` and the dashboard each collect it from the nodes. */
+/** The input of the checks. `collect.ts` collects it from the nodes. */
 import type { Assessment, Survey } from "../api/cluster_view.ts";
 import type { NodeReport, PeerReport } from "../api/node_status.ts";
 import type { Json } from "../api/types.ts";
@@ -15,9 +15,13 @@ export interface Examination extends Survey, Assessment {
   readonly spaces: readonly SpaceReport[];
   /** Whether authentication is enabled; null if unknown. */
   readonly hasUsers: boolean | null;
-  /** Undefined without a leader, without the role root, and for older builds. */
+  /** The user of the requests; null without authentication. */
+  readonly user: string | null;
+  /** Whether that user may see the hosts and the backups. */
+  readonly isRoot: boolean;
+  /** Undefined without the role root, and for older builds. */
   readonly backup?: Json<"backupStatus"> | undefined;
-  /** Undefined as `backup` is, and for a cluster without its own CA. */
+  /** Undefined as `backup` is, without a leader, and for a cluster without its own CA. */
   readonly ca?: Json<"caStatus"> | undefined;
   /** For a cluster of `proa/raft`: the hashes of the states at one index. */
   readonly replicaHashes: readonly ReplicaHash[];

@@ -1,8 +1,11 @@
 /** The dashboard in a real browser, on a demo of real processes. */
 import { expect, test } from "bun:test";
+import { once } from "node:events";
 import type { Page } from "playwright-core";
 import { browserIsMissing, withPage } from "./browser.ts";
 import { ProcessCluster } from "../cluster/process_cluster.ts";
+import { spawn } from "../helpers/child_process.ts";
+import { withHosts } from "./host.ts";
 import { type LocalDemo, withDemo } from "./local_demo.ts";
 
 const name = `the dashboard shows what happens, and does what it is told${browserIsMissing === null ? "" : ` (${browserIsMissing})`}`;
@@ -23,6 +26,33 @@ test.skipIf(browserIsMissing !== null)(
     });
   },
   180_000,
+);
+
+test.skipIf(browserIsMissing !== null)(
+  "proa ui names a refused certificate, and continues when its context is imported again",
+  withHosts(async (host) => {
+    await host.start(`proa node start --init --advertise ${host.at}`);
+    const onLaptop = "env XDG_CONFIG_HOME=$HOME/laptop proa";
+    const renew = (): Promise<string> => host.ok(`proa context export | ${onLaptop} context import - --replace`);
+    await renew();
+    const ui = spawn("sh", ["-c", `exec ${onLaptop} ui --port 0 --print`], host.options);
+    let terminal = "";
+    ui.stderr.on("data", (text) => (terminal += String(text)));
+    const [link] = await once(ui.stdout, "data");
+    await withPage(String(link).trim(), async (page) => {
+      await page.getByRole("heading", { name: "Healthy" }).waitFor();
+      await host.ok("proa cert rotate --yes");
+      await page
+        .getByRole("alert")
+        .getByText(/certificate/)
+        .waitFor();
+      expect(await page.getByText("Unreachable").count()).toBe(0);
+      expect(terminal).toMatch(/warning: .*certificate/);
+      await renew();
+      await page.getByRole("heading", { name: "Healthy" }).waitFor();
+    }).finally(() => ui.kill("SIGINT"));
+  }),
+  120_000,
 );
 
 test("only browsers get the page at /, and demo commands require the secret", async () => {

@@ -22,7 +22,7 @@ interface Opened {
 
 const connect = (url: string, authorization: string | null): Promise<Forwarder> =>
   Forwarder.connect(
-    { endpoints: [new URL(url).host], security: plainHttp, authorization },
+    () => ({ endpoints: [new URL(url).host], security: plainHttp, authorization }),
     systemPlatform.clock.now() + 30_000,
   );
 
@@ -159,8 +159,10 @@ test("the gateway asks for a restart once the endpoints belong to another cluste
     const report = await (await fetch(`${url}/api/status`)).json();
     const reported: string[] = [];
     const connection = { endpoints: [new URL(url).host], security: plainHttp, authorization: null };
-    const forwarder = await Forwarder.connect(connection, performance.now() + 30_000, ({ message }) =>
-      reported.push(message),
+    const forwarder = await Forwarder.connect(
+      () => connection,
+      performance.now() + 30_000,
+      (problem) => reported.push(problem?.message ?? ""),
     );
     const { port } = service;
     await service.stop();

@@ -2,6 +2,7 @@
 import { ClusterChoice, clusterHeader, otherCluster } from "../../../src/client/cluster_choice.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import { type Exchange, exchange, type HttpRequest, type HttpResponse } from "../../../src/client/http/exchange.ts";
+import { parseServerError } from "../../../src/client/http/server_error.ts";
 import type { Security } from "../../../src/client/security.ts";
 import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
 import { attemptsOf } from "../../../src/api/cluster_view.ts";
@@ -28,26 +29,30 @@ const responseTimeoutMs = 35_000;
 
 export class Forwarder {
   private surveyedAt = systemPlatform.clock.now();
-  private hasReportedReplacement = false;
+  /** The last problem that was reported; null while the status polls succeed. */
+  private problem: ProaError | null = null;
 
   private constructor(
-    private readonly connection: Connection,
+    private readonly connection: () => Connection,
     private readonly members: Members,
-    private readonly onReplaced: (error: ProaError) => void,
+    private readonly onProblem: (error: ProaError | null) => void,
   ) {}
 
   /**
-   * Throws if no node responds before `deadline`, or if the cluster rejects the credentials. `onReplaced` is called once
-   * if another cluster takes over the endpoints.
+   * Throws if no node responds before `deadline`, or if the cluster rejects the credentials. `connection` gives the
+   * current credentials. `onProblem` is called when the nodes run but cannot be used, and with null when that ends.
    */
   static async connect(
-    connection: Connection,
+    connection: () => Connection,
     deadline: number,
-    onReplaced: (error: ProaError) => void = () => undefined,
+    onProblem: (error: ProaError | null) => void = () => undefined,
   ): Promise<Forwarder> {
-    const { endpoints } = connection;
+    const { endpoints } = connection();
     const clusters = new ClusterChoice(endpoints);
-    const { reports, silent } = await surveyDirectly(new HttpClient({ ...connection, deadline, clusters }), endpoints);
+    const { reports, silent } = await surveyDirectly(
+      new HttpClient({ ...connection(), deadline, clusters }),
+      endpoints,
+    );
     const [first] = reports;
     if (first === undefined) {
       const hint = ["diagnose the connection with: ", proa`doctor`];
@@ -55,14 +60,33 @@ export class Forwarder {
       throw rejection ?? unreachable("open the dashboard", attemptsOf(silent)).with({ hint });
     }
     const members = new Members(first.cluster_id, endpoints, (some) =>
-      queryAll(new HttpClient({ ...connection, deadline: systemPlatform.clock.now() + surveyTimeoutMs }), some),
+      queryAll(new HttpClient({ ...connection(), deadline: systemPlatform.clock.now() + surveyTimeoutMs }), some),
     );
     await members.refresh();
-    return new Forwarder(connection, members, onReplaced);
+    return new Forwarder(connection, members, onProblem);
   }
 
-  /** The response of node `id`, or of any member for null. Throws UNREACHABLE, OUTCOME_UNKNOWN or UNAUTHORIZED. */
+  /** The response of node `id`, or of any member for null. Throws UNREACHABLE, OUTCOME_UNKNOWN, TLS_FAILED or UNAUTHORIZED. */
   async send(id: number | null, request: HttpRequest): Promise<HttpResponse> {
+    // The status poll decides whether the cluster can be used. Other requests are denied for reasons of their own.
+    const isPoll = /^\/v1\/(spaces\/[^/]+\/)?nodes$/.test(request.path);
+    const response = await this.sendToMember(id, request).catch((error: unknown) => {
+      if (error instanceof ProaError && id === null && ["TLS_FAILED", "UNAUTHORIZED"].includes(error.code))
+        this.report(error);
+      throw error;
+    });
+    const { status, body } = response;
+    if (isPoll && status === 200) this.report(null);
+    if (isPoll && (status === 401 || status === 403)) this.report(parseServerError(body, status));
+    return response;
+  }
+
+  private report(problem: ProaError | null): void {
+    if (problem?.code !== this.problem?.code) this.onProblem(problem);
+    this.problem = problem;
+  }
+
+  private async sendToMember(id: number | null, request: HttpRequest): Promise<HttpResponse> {
     const { members } = this;
     if (systemPlatform.clock.now() > this.surveyedAt + membersAgeMsMax) {
       this.surveyedAt = systemPlatform.clock.now();
@@ -71,35 +95,35 @@ export class Forwarder {
     if (members.endpointsOf(null).length === 0) await members.refresh();
     const isWrite = request.method !== "GET";
     const attempts: Attempt[] = [];
+    let refusal: ProaError | null = null;
     for (const endpoint of members.endpointsOf(id)) {
       // A write cannot be repeated elsewhere, so it goes only to a node that has just responded as a member.
       const probe = isWrite ? await this.ask(endpoint, { method: "GET", path: "/livez" }, probeTimeoutMs) : null;
       const result = probe?.kind === "failed" ? probe : await this.ask(endpoint, request, responseTimeoutMs);
       if (result.kind === "answered") return result.response;
       members.markFailed(endpoint);
+      if (result.rejection?.code === "TLS_FAILED") refusal ??= result.rejection;
       if (isWrite && result !== probe && result.sent !== "no")
         throw new ProaError("OUTCOME_UNKNOWN", "The outcome is unknown: the request was sent, and no response arrived");
       attempts.push(attemptOf(endpoint, { ...result, reason: result.rejection?.message ?? result.reason }));
     }
     if (attempts.some(({ cause }) => cause === "other_cluster")) await members.refresh();
-    if (members.isReplaced) throw this.replacedError();
+    if (members.isReplaced) throw replacedError();
+    if (refusal !== null) throw refusal.with({ attempts });
     throw new ProaError("UNREACHABLE", id === null ? "No node responds" : `Node ${id} does not respond`, { attempts });
-  }
-
-  /** The session is for one cluster, so that no change that was prepared in the page reaches other data. */
-  private replacedError(): ProaError {
-    const message = "The endpoints now belong to another cluster, as after a restore or a recovery";
-    const error = new ProaError("UNAUTHORIZED", message, { hint: "stop the dashboard, and run proa ui again" });
-    if (!this.hasReportedReplacement) this.onReplaced(error);
-    this.hasReportedReplacement = true;
-    return error;
   }
 
   private async ask(endpoint: string, request: HttpRequest, timeoutMs: number): Promise<Exchange> {
     const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-    const result = await exchange(endpoint, request, limits, this.connection);
+    const result = await exchange(endpoint, request, limits, this.connection());
     const cluster = result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
     if (cluster === null || cluster === this.members.clusterId) return result;
     return { kind: "failed", sent: "maybe", cause: "other_cluster", reason: otherCluster.reason };
   }
+}
+
+/** The session is for one cluster, so that no change that was prepared in the page reaches other data. */
+function replacedError(): ProaError {
+  const message = "The endpoints now belong to another cluster, as after a restore or a recovery";
+  return new ProaError("UNAUTHORIZED", message, { hint: "stop the dashboard, and run proa ui again" });
 }

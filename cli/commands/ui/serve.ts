@@ -11,6 +11,11 @@ import { hasBrowser, openInBrowser } from "./browser.ts";
 import { type Connection, Forwarder } from "./forwarder.ts";
 import { Gateway } from "./gateway.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
+import { readContexts, type SavedContext } from "../../../src/client/contexts.ts";
+import { authorizationOf } from "../../../src/client/credentials.ts";
+import { processSecurity } from "../../../src/client/security.ts";
+import { ProaError } from "../../../src/lib/errors.ts";
+import { ClientFiles } from "../../../src/net/tls/client_files.ts";
 
 export interface ServeOptions {
   readonly connection: Connection;
@@ -25,15 +30,16 @@ export async function serveDashboard(
 ): Promise<void> {
   const { output, runtime, env } = context;
   const query = spaceQuery(context.globals.space);
+  const current = followContext(connection, context);
   let redirect: Redirect | null = null;
   const gateway: Gateway = await Gateway.start({
     runtime,
     port,
-    forwarder: await Forwarder.connect(connection, context.deadline, ({ message, hint }) =>
-      output.note(`proa: warning: ${message}; ${hint}`),
+    forwarder: await Forwarder.connect(current, context.deadline, (problem) =>
+      output.note(problemText(problem, context)),
     ),
     demoSecret,
-    certificate: () => ownCertificateOf(context),
+    certificate: () => ownCertificateOf(current()),
     onSignIn() {
       redirect?.remove();
       // A log file must not always end with a valid ticket.
@@ -55,6 +61,53 @@ export async function serveDashboard(
     redirect?.remove();
     await gateway.stop();
   }
+}
+
+function problemText(problem: ProaError | null, { globals: { context } }: Context): string {
+  if (problem === null) return "the cluster accepts the dashboard's requests again";
+  const hint = problem.hint === undefined ? "" : `; ${problem.hint}`;
+  const renewal =
+    context === undefined ? "" : `\nthe dashboard follows the context ${context}, if that is imported again`;
+  return `proa: warning: ${problem.message}${hint}${renewal}`;
+}
+
+/**
+ * Returns `first` with the certificates and the password or token that its context has now. Flags and variables keep
+ * their precedence. The credentials of a context that has moved to other endpoints are not used.
+ */
+function followContext(first: Connection, { globals: { context: name, tls }, env }: Context): () => Connection {
+  const read = (): SavedContext | undefined => {
+    try {
+      return name === undefined ? undefined : readContexts(env).contexts.get(name);
+    } catch (error) {
+      if (error instanceof ProaError) return undefined; // the file is being edited
+      throw error;
+    }
+  };
+  const initial = read();
+  if (initial === undefined) return () => first;
+  const hasSavedFiles =
+    first.security === processSecurity() && tls?.ca === (initial.ca ?? null) && tls.cert === (initial.cert ?? null);
+  const hasSavedUser = first.authorization === authorizationIn(initial);
+  let [used, current] = [JSON.stringify(initial), first];
+  return () => {
+    const saved = read();
+    if (JSON.stringify(saved) === used || saved?.endpoints.some((at) => initial.endpoints.includes(at)) !== true)
+      return current;
+    const { ca = null, cert = null, key = null } = saved;
+    used = JSON.stringify(saved);
+    current = {
+      ...first,
+      ...(hasSavedFiles && { security: new ClientFiles({ ca, cert, key }) }),
+      ...(hasSavedUser && { authorization: authorizationIn(saved) }),
+    };
+    return current;
+  };
+}
+
+function authorizationIn({ user, password, token }: SavedContext): string | null {
+  if (user !== undefined && password !== undefined) return authorizationOf({ user, password });
+  return token === undefined ? null : authorizationOf({ token });
 }
 
 interface Redirect {

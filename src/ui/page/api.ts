@@ -10,6 +10,7 @@ import type { DemoState, KeyItem, NodeReply, Permission, Version } from "./shape
 import { pathInSpace, space } from "./location.ts";
 import { type ApiRequest, requestOf } from "../../api/build_request.ts";
 import type { Examination } from "../../doctor/examination.ts";
+import { type ReportRoute, reportTimeoutMs } from "../../doctor/collect.ts";
 import type { RouteName } from "../../api/routes.ts";
 import type { RouteInput, ResponseBody, Json } from "../../api/types.ts";
 
@@ -191,19 +192,14 @@ export async function failOver(nodes: readonly NodeReply[]): Promise<boolean> {
   return found !== null;
 }
 
-/** The timeout of the requests of an examination, which may wait for a disk. Milliseconds. */
-const reportTimeoutMs = 1800;
-
 /** Reads a route in the space `default`, whichever space the page shows. Null if the request fails. */
-export async function getOfCluster<R extends `GET /v1/${"nodes" | "auth" | "members" | "backup" | "ca"}`>(
+export async function getReport<R extends ReportRoute | "GET /v1/nodes" | "GET /v1/members">(
   route: R,
+  query?: { readonly sync?: true },
+  at = base.value,
 ): Promise<ResponseBody<R> | null> {
-  const response = await request<ResponseBody<R>>(route.slice("GET ".length), { timeoutMs: reportTimeoutMs });
-  return response.ok ? response.value : null;
-}
-
-export async function getMachine(at: string, sync?: true): Promise<Json<"machine"> | null> {
-  const response = await call("GET /v1/machine", { query: { sync } }, { timeoutMs: reportTimeoutMs }, at);
+  const { path } = requestOf(route, { query } as RouteInput<R>);
+  const response = await request<ResponseBody<R>>(path, { timeoutMs: reportTimeoutMs }, at);
   return response.ok ? response.value : null;
 }
 

@@ -5,16 +5,15 @@ import { Charts } from "./charts.tsx";
 import type { ClusterView } from "./cluster_view.ts";
 import { FindingsPanel } from "./findings_panel.tsx";
 import { gatewayRejection } from "./gateway.ts";
-import { Header } from "./header.tsx";
+import { Header, OutageHint } from "./header.tsx";
 import { HostsPanel } from "./hosts_panel.tsx";
 import { KeysPanel } from "./keys_panel.tsx";
 import { defaultSpace } from "./location.ts";
 import { LocksPanel } from "./locks_panel.tsx";
 import { NodeTable } from "./node_table.tsx";
-import { OutageHint } from "./outage_hint.tsx";
 import { Ring } from "./ring.tsx";
 import { isSignInNeeded } from "./session.ts";
-import { GatewayRejection, SignIn } from "./sign_in.tsx";
+import { Rejection, SignIn } from "./sign_in.tsx";
 import { SpaceMembers } from "./space_members.tsx";
 import { MissingSpace, SpacesPanel } from "./spaces_panel.tsx";
 import { demoAccess, disconnectedSince, isDemo, spaceError, view } from "./state.ts";
@@ -30,7 +29,7 @@ const orders = {
 
 export function App(): JSX.Element {
   const cluster = view.value;
-  if (gatewayRejection.value !== null) return <GatewayRejection reason={gatewayRejection.value} />;
+  if (gatewayRejection.value !== null) return <Rejection reason={gatewayRejection.value} />;
   if (isSignInNeeded.value) return <SignIn />;
   if (spaceError.value !== null) return <MissingSpace />;
   if (cluster === null)

@@ -61,11 +61,13 @@ export interface ClusterView {
 }
 
 /** The input of the health model in the replies of `GET /v1/nodes`. */
-export function surveyOf(nodes: readonly NodeReply[]): model.Survey {
+export function surveyOf(nodes: readonly NodeReply[], demo?: Sample["demo"]): model.Survey {
+  const isPaused = (id: number): boolean =>
+    demo?.nodes.some((node) => node.id === id && node.state === "paused") === true;
   return {
     reports: nodes.flatMap(({ status }) => status ?? []),
-    silent: nodes.flatMap(({ service: endpoint, status, reason }) =>
-      status === null ? [{ endpoint, reason: reason ?? "timed out" }] : [],
+    silent: nodes.flatMap(({ id, service: endpoint, status, reason }) =>
+      status === null ? [{ endpoint, reason: reason ?? "timed out", isDown: !isPaused(id) }] : [],
     ),
   };
 }

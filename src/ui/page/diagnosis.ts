@@ -1,23 +1,13 @@
 /** Examines the cluster as `proa doctor` does, with the permissions of the page's user, and runs the same checks. */
 import { computed, effect, signal } from "@preact/signals";
-import { assessHealth, leaderOf } from "../../api/cluster_view.ts";
-import type { Json } from "../../api/types.ts";
 import { diagnose } from "../../doctor/diagnose.ts";
-import type { Examination, MachineReport } from "../../doctor/examination.ts";
+import type { Examination } from "../../doctor/examination.ts";
+import { collect } from "../../doctor/collect.ts";
 import type { Finding } from "../../doctor/finding.ts";
-import {
-  type AskMachine,
-  hasOwnCa,
-  laggingPeers,
-  measureSync,
-  readMachine,
-  roundTripsOf,
-} from "../../doctor/measurements.ts";
 import * as api from "./api.ts";
-import { viewOf } from "./cluster_view.ts";
+import { surveyOf, viewOf } from "./cluster_view.ts";
 import { defaultSpace } from "./location.ts";
-import type { NodeReply, Sample } from "./shapes.ts";
-import { spaces } from "./spaces.ts";
+import type { Sample } from "./shapes.ts";
 import { isDemo, isHidden, latest } from "./state.ts";
 import { session } from "./session.ts";
 
@@ -28,9 +18,6 @@ export interface Diagnosis {
   readonly findings: readonly Finding[];
   /** The names that members were started with. */
   readonly names: ReadonlyMap<number, string>;
-  readonly user: string | null;
-  /** Whether the user may see the hosts and change the members. */
-  readonly isRoot: boolean;
   /** False if a node responds, and yet a report that the user may see is missing. */
   readonly isComplete: boolean;
 }
@@ -81,75 +68,41 @@ export function watchDiagnosis(): void {
   });
 }
 
-/** Null if the connected node does not respond. Requests nothing that the node would deny and audit. */
+/** Null if the connected node does not respond. */
 async function examine(previous: Diagnosis | null): Promise<Diagnosis | null> {
-  const [survey, auth, members] = await Promise.all([
-    api.getOfCluster("GET /v1/nodes"),
-    api.getOfCluster("GET /v1/auth"),
-    api.getOfCluster("GET /v1/members"),
-  ]);
-  if (survey === null || auth === null) return null;
-  const sample: Sample = { ...survey, at: Date.now(), space: defaultSpace, demo: null, ownReads: 0 };
-  const isRoot = !auth.enabled || auth.roles.includes("root");
-  const reports = sample.nodes.flatMap(({ status }) => status ?? []);
-  const silent = sample.nodes.flatMap(({ service: endpoint, status, reason }) =>
-    status === null ? [{ endpoint, reason: reason ?? "no response", isDown: reason === "connection refused" }] : [],
-  );
-  const leader = leaderOf(reports);
+  let sample: Sample = { asked: 0, nodes: [], at: 0, space: defaultSpace, demo: null, ownReads: 0 };
   const wasSlow = previous?.findings.some(({ check }) => check === "fsync") === true;
-  const machines = await machinesOf(sample, isRoot ? (wasSlow ? 0 : syncIntervalMs) : null);
-  const isManaged = hasOwnCa(machines);
-  const [backup, ca, ownCertificate] = await Promise.all([
-    isRoot ? api.getOfCluster("GET /v1/backup") : null,
-    isManaged && leader !== null ? api.getOfCluster("GET /v1/ca") : null,
-    api.getOwnCertificate(),
-  ]);
+  const collected = await collect({
+    deadline: Infinity,
+    async survey() {
+      sample = { ...sample, nodes: [], ...(await api.getReport("GET /v1/nodes")), at: Date.now() };
+      return surveyOf(sample.nodes, latest.peek()?.demo);
+    },
+    async get(id, route, query) {
+      const node = sample.nodes.find((other) => other.id === id && id !== sample.asked);
+      const at = node === undefined ? api.base.peek() : api.baseUrlOf(node);
+      return at === null ? null : api.getReport(route, query, at);
+    },
+    async syncMsOf(id, measure) {
+      if (wasSlow || performance.now() > (syncTimes.get(id)?.at ?? -Infinity) + syncIntervalMs)
+        syncTimes.set(id, { ms: await measure(), at: performance.now() });
+      return syncTimes.get(id)?.ms ?? null;
+    },
+  });
+  const { reports, machines, leader, backup, isRoot, hasUsers } = collected;
+  if (reports.length === 0 || (leader !== null && hasUsers === null)) return null;
+  const [members, ownCertificate] = await Promise.all([api.getReport("GET /v1/members"), api.getOwnCertificate()]);
   const examination: Examination = {
+    ...collected,
     endpoints: sample.nodes.map(({ service }) => service),
-    reports,
-    silent,
-    ...assessHealth({ reports, silent }),
-    machines,
-    lagging: leader === null ? [] : laggingPeers(leader, previous?.examination.leader ?? null),
-    roundTrips: roundTripsOf(previous?.examination.reports ?? [], reports),
-    spaces: leader === null ? [] : spaces.peek().filter(({ id }) => id !== 0),
-    hasUsers: auth.enabled,
-    backup: backup ?? undefined,
-    ca: ca ?? undefined,
     replicaHashes: [],
     here: null,
     ownCertificate,
     version: reports[0]?.version ?? "",
     isDemo: isDemo.peek(),
-    isManaged,
   };
-  const isComplete =
-    machines.size === reports.length &&
-    (!isRoot ||
-      (backup !== null && [...machines.values()].every(({ disk, memory }) => disk !== null && memory !== null)));
-  const findings = diagnose(examination);
-  return { sample, examination, findings, names: namesOf(members), user: auth.user, isRoot, isComplete };
-}
-
-function namesOf(members: Json<"members"> | null): ReadonlyMap<number, string> {
-  return new Map(members?.servers.flatMap(({ id, name }) => (name === undefined ? [] : [[id, name] as const])));
-}
-
-/** Measures the disks whose last measurement is older than `syncAgeMsMax`; none for null. */
-async function machinesOf(
-  { nodes, asked }: Sample,
-  syncAgeMsMax: number | null,
-): Promise<ReadonlyMap<number, MachineReport>> {
-  const entryOf = async (node: NodeReply): Promise<readonly (readonly [number, MachineReport])[]> => {
-    const { id, status } = node;
-    const at = id === asked ? api.base.peek() : api.baseUrlOf(node);
-    if (status === null || at === null) return [];
-    const ask: AskMachine = (sync) => api.getMachine(at, sync);
-    const machine = await readMachine(ask);
-    if (machine?.node_id !== id) return []; // a load balancer may choose another node
-    if (syncAgeMsMax !== null && performance.now() > (syncTimes.get(id)?.at ?? -Infinity) + syncAgeMsMax)
-      syncTimes.set(id, { ms: await measureSync(ask), at: performance.now() });
-    return [[id, { ...machine, sync_ms: syncAgeMsMax === null ? null : (syncTimes.get(id)?.ms ?? null) }]];
-  };
-  return new Map((await Promise.all(nodes.map(entryOf))).flat());
+  const hasResources = [...machines.values()].every(({ disk, memory }) => disk !== null && memory !== null);
+  const isComplete = machines.size === reports.length && (!isRoot || (backup !== undefined && hasResources));
+  const names = new Map(members?.servers.flatMap(({ id, name }) => (name === undefined ? [] : [[id, name] as const])));
+  return { sample, examination, findings: diagnose(examination), names, isComplete };
 }

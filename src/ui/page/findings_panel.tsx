@@ -32,8 +32,8 @@ export function FindingsPanel(): JSX.Element {
 }
 
 function Findings({ result }: { readonly result: Diagnosis }): JSX.Element {
-  const { findings, examination, isRoot, user } = result;
-  const { reports, machines, backup, ownCertificate } = examination;
+  const { findings, examination } = result;
+  const { reports, machines, backup, ownCertificate, isRoot, user } = examination;
   const unchecked = reports.map(({ node_id }) => node_id).filter((id) => !machines.has(id));
   const authorities = [...machines.values()].flatMap(({ certificates }) =>
     certificates.flatMap(({ kind, until }) => (kind === "authority" ? Date.parse(until) : [])),

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 
 export const isGateway = document.body.hasAttribute("data-gateway");
 
-/** Why `proa ui` or the cluster rejects the requests of a page that `proa ui` serves; null while they succeed. */
+/** Why `proa ui` or the cluster rejects the page, if no password form can help; null while its requests succeed. */
 export const gatewayRejection = signal<string | null>(null);
 
 /** Storage belongs to one port, unlike cookies. All tabs share it, so that a link to a key opens in a new tab. */

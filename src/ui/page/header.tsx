@@ -1,22 +1,23 @@
 /** The summary at the top: the cluster's health, its leader, and how many more failures it tolerates. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
-import { base } from "./api.ts";
+import { base, homeUrl, isProxied } from "./api.ts";
+import { CommandLine } from "./command_line.tsx";
 import { diagnosis } from "./diagnosis.ts";
-import { OutageHint } from "./outage_hint.tsx";
+import { isGateway } from "./gateway.ts";
 import type { ClusterView, Level } from "./cluster_view.ts";
 import { setSession, session } from "./session.ts";
 import { shortcutsAreOn, toggleShortcuts } from "./shortcuts.ts";
 import { defaultSpace } from "./location.ts";
 import { SpaceSelector } from "./spaces_panel.tsx";
-import { latest, disconnectedSince, displayedTime } from "./state.ts";
+import { latest, disconnectedSince, displayedTime, isDemo, knownServices } from "./state.ts";
 import { clock, plural } from "./texts.ts";
 
 const levelIcons: Readonly<Record<Level, string>> = { ok: "✓", warn: "!", bad: "✕" };
 
 export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
   const { health, leader, term, name, version } = cluster;
-  const user = diagnosis.value?.user ?? null;
+  const user = diagnosis.value?.examination.user ?? null;
   const isLost = disconnectedSince.value !== null;
   const { level, verdict, sentence } = isLost ? unreachableHealth : health;
   const displayName = cluster.space === defaultSpace ? name : `${name}/${cluster.space}`;
@@ -69,6 +70,23 @@ export function Header({ cluster }: { readonly cluster: ClusterView }): JSX.Elem
         </div>
       </dl>
     </header>
+  );
+}
+
+/** Advice while no node responds. The page cannot know when an outage began, only when it lost contact. */
+export function OutageHint(): JSX.Element {
+  const services = knownServices();
+  const statusCommand = `proa cluster status -e ${services.length === 0 || isProxied ? homeUrl : services.join(",")}`;
+  const startsDemo = isDemo.value && !isGateway;
+  return (
+    <>
+      No node has responded to this page since {clock(disconnectedSince.value ?? Date.now(), { millis: false })}.{" "}
+      {isGateway && "If proa ui has stopped, or the cluster was restored or recovered, run it again. "}
+      {location.protocol === "https:" && "If the certificates have changed, reload the page. "}
+      {startsDemo ? "Start the nodes with" : "Check the cluster with"}{" "}
+      <CommandLine text={startsDemo ? "proa demo up" : isGateway ? "proa doctor" : statusCommand} />; the page
+      reconnects automatically.
+    </>
   );
 }
 

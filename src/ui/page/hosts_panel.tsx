@@ -15,7 +15,7 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
   const result = diagnosis.value;
   const cluster = shown.space === defaultSpace ? shown : result && viewOf(result.sample);
   if (cluster === null) return null;
-  const isRoot = result?.isRoot === true;
+  const isRoot = result?.examination.isRoot === true;
   const servers = cluster.nodes.flatMap(({ status }) => status?.servers ?? []);
   return (
     <section id="hosts" class="panel" aria-label="Hosts">
@@ -59,7 +59,7 @@ export function HostsPanel({ cluster: shown }: { readonly cluster: ClusterView }
 function Host({ node, peer }: { readonly node: NodeView; readonly peer: string | null }): JSX.Element {
   const { id, state, label, service, status, note } = node;
   const result = diagnosis.value;
-  const isRoot = result?.isRoot === true;
+  const isRoot = result?.examination.isRoot === true;
   const machine = status === null ? undefined : result?.examination.machines.get(id);
   return (
     <>

@@ -6,6 +6,7 @@ import { failureText, getAuth, signIn } from "./api.ts";
 import { CommandLine } from "./command_line.tsx";
 import { gatewayRejection } from "./gateway.ts";
 import { setSession } from "./session.ts";
+import { rejectionCode } from "./state.ts";
 
 const signInError = signal<string | null>(null);
 const isBusy = signal(false);
@@ -35,14 +36,23 @@ function CertificateSteps({ reason }: { readonly reason: string }): JSX.Element 
   );
 }
 
-/** Replaces the form on a page that `proa ui` serves, which never asks for a password. */
-export function GatewayRejection({ reason }: { readonly reason: string }): JSX.Element {
+const rejectionTitles: Partial<Record<string, string>> = {
+  UNAUTHORIZED: "Not signed in",
+  TLS_FAILED: "Certificate refused",
+};
+
+/** Replaces the page while the nodes run, but reject the page or `proa ui`. Their health is then unknown. */
+export function Rejection({ reason }: { readonly reason: string }): JSX.Element {
+  const title = rejectionTitles[rejectionCode.value] ?? "Access denied";
+  useEffect(() => {
+    document.title = `! ${title}`;
+  }, [title]);
   return (
-    <div class="panel form sign-in steps">
-      <h1>Not signed in</h1>
+    <div role="banner" class="panel form sign-in steps">
+      <h1>{title}</h1>
       <p role="alert">{reason}.</p>
       <p class="row dim">
-        To sign in again, run <CommandLine text="proa ui" />
+        This page continues when its access is restored. To start again, run <CommandLine text="proa ui" />
         <span class="grow" />
         <button type="button" onClick={() => (gatewayRejection.value = null)}>
           Retry

@@ -2,7 +2,7 @@
 import { computed, signal } from "@preact/signals";
 import * as api from "./api.ts";
 import { type ClusterView, asUnreachable, staleReason, viewOf } from "./cluster_view.ts";
-import { gatewayRejection } from "./gateway.ts";
+import { gatewayRejection, isGateway } from "./gateway.ts";
 import { type Span, spansOf } from "./history.ts";
 import { loadBetween } from "./load.ts";
 import { isSignInNeeded } from "./session.ts";
@@ -17,6 +17,8 @@ const busyPutsPerSecond = 2000;
 const busyPollIntervalMs = 2000;
 /** Polls faster without a leader, to show the election result quickly. */
 const leaderlessPollIntervalMs = 200;
+/** While the credentials are rejected: a repeated wrong password counts as guessing. Milliseconds. */
+const rejectedPollIntervalMs = 10_000;
 /** How far back the page can show the cluster. Milliseconds. */
 export const retentionMs = 10 * 60_000;
 
@@ -32,6 +34,9 @@ export const isHidden = signal(document.hidden);
 
 /** Since when no node has responded; null while one does. */
 export const disconnectedSince = signal<number | null>(null);
+
+/** The code of the error in `gatewayRejection`. */
+export const rejectionCode = signal("UNAUTHORIZED");
 
 /** Why the space in the URL cannot be shown; null if it can. */
 export const spaceError = signal<string | null>(null);
@@ -95,6 +100,9 @@ export async function watchCluster(): Promise<never> {
     if (!document.hidden) pollNow();
   });
   space.subscribe(() => pollNow());
+  gatewayRejection.subscribe((reason) => {
+    if (reason === null) pollNow();
+  });
   for (;;) {
     const startedAt = performance.now();
     await poll();
@@ -107,6 +115,7 @@ export async function watchCluster(): Promise<never> {
 
 /** The interval between the starts of two polls. */
 function currentPollIntervalMs(): number {
+  if (gatewayRejection.value !== null && rejectionCode.value !== "TLS_FAILED") return rejectedPollIntervalMs;
   if (isHidden.value) return hiddenPollIntervalMs;
   if (view.peek()?.leader === null) return leaderlessPollIntervalMs;
   return isBusy() ? busyPollIntervalMs : pollIntervalMs;
@@ -118,19 +127,26 @@ export function isBusy(): boolean {
 }
 
 async function poll(): Promise<void> {
-  // Repeating a rejected password would count as guessing.
-  if (isSignInNeeded.value || gatewayRejection.value !== null) return;
+  if (isSignInNeeded.value || (gatewayRejection.value !== null && isHidden.value)) return;
   const { value: asked } = space;
   const [response, demo] = await Promise.all([api.getNodes(), pollDemo()]);
   if (asked !== space.value) return poll();
   spaceError.value = !response.ok && response.code === "NO_SPACE" ? response.message : null;
   if (!response.ok) {
+    if (response.status === 401) rejectionCode.value = "UNAUTHORIZED";
     if (response.status === 401 || spaceError.value !== null) return;
     if (await api.failOver(latest.value?.nodes ?? [])) return poll();
-    disconnectedSince.value ??= Date.now();
+    if (isGateway && api.base.value !== "") {
+      api.base.value = ""; // one node may be down while the others refuse the certificate
+      return poll();
+    }
+    const isRefused = response.status === 403 || response.code === "TLS_FAILED";
+    rejectionCode.value = isRefused ? response.code : "UNAUTHORIZED";
+    gatewayRejection.value = isRefused ? api.failureText(response) : null;
+    disconnectedSince.value = isRefused ? null : (disconnectedSince.value ?? Date.now());
     return;
   }
-  disconnectedSince.value = null;
+  disconnectedSince.value = gatewayRejection.value = null;
   const sample = { at: Date.now(), space: asked, ...response.value, demo, ownReads: api.ownReads };
   if (latest.value !== null && latest.value.space !== asked) clearSamples();
   samples.push(sample);
