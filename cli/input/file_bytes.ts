@@ -1,7 +1,7 @@
 /** Reads a file named on the command line, up to a size limit. */
 import { closeSync, openSync } from "node:fs";
 import { readFully } from "../process/descriptors.ts";
-import { errorCode } from "../../src/lib/system_errors.ts";
+import { readFailure } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 
 export interface FileRequest {
@@ -18,23 +18,8 @@ export function fileBytes(path: string, { what, bytesMax, hint }: FileRequest): 
     descriptor = openSync(path, "r");
     return readFully(descriptor, bytesMax);
   } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    throw new ProaError("USAGE", `Cannot read ${what} from ${path}: ${readErrorText(code)}`, {
-      ...(hint !== undefined && { hint }),
-      cause: error,
-    });
+    throw new ProaError("USAGE", `Cannot read ${what} from ${path}: ${readFailure(error)}`, { hint, cause: error });
   } finally {
     if (descriptor !== null) closeSync(descriptor);
   }
-}
-
-/** Why a file cannot be read, by system error code. */
-export function readErrorText(code: string): string {
-  const reasons: Readonly<Record<string, string>> = {
-    ENOENT: "there is no such file",
-    EISDIR: "it is a directory",
-    EACCES: "permission denied",
-  };
-  return reasons[code] ?? code;
 }

@@ -1,7 +1,6 @@
 /** Streams text from a file or stdin as UTF-8 without a byte-order mark, in bounded memory. */
 import { createReadStream } from "node:fs";
-import { errorCode } from "../../src/lib/system_errors.ts";
-import { readErrorText } from "./file_bytes.ts";
+import { readFailure } from "../../src/lib/system_errors.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { firstInvalidLine, notUtf8, unsupportedFormatReason, detectEncoding } from "../../src/lib/text_encoding.ts";
 
@@ -34,9 +33,7 @@ export async function* readTextChunks(path: string): AsyncGenerator<Uint8Array, 
     if (decode !== null) yield decode(null);
     else if (head.length > 0) yield head.subarray(detectEncoding(head).markBytes);
   } catch (error) {
-    const code = errorCode(error);
-    if (code === null || error instanceof ProaError) throw error;
-    throw new ProaError("USAGE", `Cannot read ${name}: ${readErrorText(code)}`, { cause: error });
+    throw new ProaError("USAGE", `Cannot read ${name}: ${readFailure(error)}`, { cause: error });
   }
 }
 

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
 import { ProaError } from "../lib/errors.ts";
 import { isRecord, readJson } from "../lib/json.ts";
-import { errorCode } from "../lib/system_errors.ts";
+import { readFailure } from "../lib/system_errors.ts";
 import { hasSecureScheme, readClientEndpoint } from "../api/endpoints.ts";
 
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -103,7 +103,7 @@ export function readContexts(env: Variables): Contexts {
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw invalid(errorCode(error) ?? String(error));
+    throw invalid(readFailure(error));
   }
   const result = readJson(bytes);
   if (!result.ok) throw invalid(result.reason);

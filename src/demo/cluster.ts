@@ -9,7 +9,7 @@ import { clusterView } from "../api/cluster_view.ts";
 import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Runtime } from "../runtime/runtime.ts";
-import { directoryInUse, type DirectoryLock, lockDirectory } from "../storage/mod.ts";
+import { directoryInUse, type DirectoryLock, tryLockDirectory } from "../storage/mod.ts";
 import { ClientFiles } from "../net/tls/client_files.ts";
 import { type ClusterFile, etcdPorts, readClusterFile, writeClusterFile } from "./cluster_file.ts";
 import { readFaults } from "./fault_files.ts";
@@ -22,6 +22,7 @@ import { processIsPaused, signalProcess } from "../host/processes.ts";
 import { demoTlsPaths } from "./paths.ts";
 import { formatHostPort, formatServers, type ServerAddress } from "../api/server_list.ts";
 import { type NodeChild, spawnNode } from "./spawn.ts";
+import { wrapWriteErrors } from "../lib/system_errors.ts";
 import { replaceFile } from "../lib/atomic_file.ts";
 import { waitFor, waitUntil } from "../host/wait.ts";
 
@@ -81,18 +82,18 @@ export class LocalCluster {
    */
   tryLock(): DirectoryLock | null {
     const { directory } = this.layout;
-    try {
+    const prepare = (): void => {
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       accessSync(directory, constants.W_OK);
-    } catch (error) {
-      throw unusableDirectoryError(directory, error);
-    }
-    return this.lockOn(directory);
+    };
+    const hint = "specify a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME";
+    wrapWriteErrors(`a cluster to ${directory}`, prepare, hint);
+    return tryLockDirectory({ runtime: this.runtime, directory });
   }
 
   /** Takes the lock for changing faults; null if another process holds it. The faults directory must exist. */
   tryLockFaults(): DirectoryLock | null {
-    return this.lockOn(this.layout.faultsDirectory);
+    return tryLockDirectory({ runtime: this.runtime, directory: this.layout.faultsDirectory });
   }
 
   /** The same, but waits for the lock until `deadline`. */
@@ -303,15 +304,6 @@ export class LocalCluster {
     return null;
   }
 
-  private lockOn(directory: string): DirectoryLock | null {
-    try {
-      return lockDirectory({ runtime: this.runtime, directory });
-    } catch (error) {
-      if (error instanceof ProaError && error.code === "DATA_LOCKED") return null;
-      throw error;
-    }
-  }
-
   private publishEndpoints({ servers, secure = false }: ClusterFile): void {
     const lines = servers.map(({ service }) => `${secure ? "https://" : ""}${formatHostPort(service)}\n`);
     replaceFile(this.layout.endpointsFile, lines.join(""), { isVolatile: true });
@@ -334,14 +326,6 @@ export function leaderOf(states: readonly NodeState[]): number | null {
   }
   const leaders = states.flatMap(({ view }) => (view?.role === "leader" ? [view] : []));
   return leaders.toSorted((a, b) => b.term - a.term)[0]?.id ?? null;
-}
-
-function unusableDirectoryError(directory: string, cause: unknown): ProaError {
-  const reason = cause instanceof Error && "code" in cause ? String(cause.code) : String(cause);
-  return new ProaError("LOCAL_RESOURCE", `Cannot store a cluster in ${directory}: ${reason}`, {
-    hint: "specify a directory that can be written, with --dir DIRECTORY or the variable XDG_STATE_HOME",
-    cause,
-  });
 }
 
 function cannotStopError(processes: readonly { readonly pid: number }[]): ProaError {

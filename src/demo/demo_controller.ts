@@ -8,6 +8,7 @@ import { readJsonText } from "../lib/json.ts";
 import { readClusterFile } from "./cluster_file.ts";
 import { faultJson, readFaults } from "./fault_files.ts";
 import { Layout } from "./layout.ts";
+import { withoutProaVariables } from "./spawn.ts";
 import { readNodeFile } from "../host/node_file.ts";
 import { processIsPaused, processIsRunning } from "../host/processes.ts";
 import type { Json } from "../api/types.ts";
@@ -50,7 +51,7 @@ export class DemoController {
       const child = spawn(program, args, {
         detached: true,
         stdio: ["ignore", "pipe", "pipe"],
-        env: plainEnvironment(),
+        env: withoutProaVariables(),
       });
       let [stdout, stderr] = ["", ""];
       child.stdout.setEncoding("utf8").on("data", (text: string) => (stdout += text));
@@ -63,9 +64,4 @@ export class DemoController {
       });
     });
   }
-}
-
-/** The environment without proa's variables, because the arguments specify everything. */
-function plainEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

@@ -7,10 +7,10 @@ import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { LinkFault } from "../faults/link_faults.ts";
 import { ProaError } from "../lib/errors.ts";
-import { isRecord } from "../lib/json.ts";
+import { isCount, isRecord } from "../lib/json.ts";
 import { replaceFile } from "../lib/atomic_file.ts";
 import { wrapWriteErrors } from "../lib/system_errors.ts";
-import { isPositiveInteger, readJsonObject } from "../host/state_file.ts";
+import { readJsonObject } from "../host/state_file.ts";
 
 /** One direction of a link, as it appears in files, HTTP responses and `--json`. */
 export interface LinkFaultJson {
@@ -64,5 +64,5 @@ function isLinkFault(value: unknown): value is LinkFaultJson {
   if (!isRecord(value)) return false;
   const { from, to, cut, delay_ms: delayMs, jitter_ms: jitterMs, drop } = value;
   const areNumbers = [delayMs, jitterMs, drop].every((number) => typeof number === "number" && number >= 0);
-  return isPositiveInteger(from) && isPositiveInteger(to) && typeof cut === "boolean" && areNumbers;
+  return isCount(from, 1) && isCount(to, 1) && typeof cut === "boolean" && areNumbers;
 }

@@ -1,8 +1,7 @@
 /** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
 import { exchange, type HttpResponse } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
-import { isRecord, parseJson } from "../lib/json.ts";
-import { isPositiveInteger } from "../host/state_file.ts";
+import { isCount, isRecord, parseJson } from "../lib/json.ts";
 import { type NodeReport, parseNodeReport } from "../api/node_status.ts";
 
 export type NodeView = Pick<NodeReport, "pid" | "role" | "term"> & {
@@ -26,7 +25,7 @@ export async function nodeView(service: string, security?: Security): Promise<No
 function anonymousView(response: HttpResponse | null): NodeView | null {
   const number = (name: string): number => Number(response?.headers.get(name) ?? 0);
   const [id, pid] = [number("X-Proa-Node"), number("X-Proa-Pid")];
-  if (!isPositiveInteger(id) || !isPositiveInteger(pid)) return null;
+  if (!isCount(id, 1) || !isCount(pid, 1)) return null;
   return { id, pid, role: number("X-Proa-Leader") === id ? "leader" : "follower", term: number("X-Proa-Term") };
 }
 

@@ -39,7 +39,7 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
     const child = spawn(program, programArguments, {
       detached: true,
       stdio: [attached ? "pipe" : "ignore", output, output],
-      env: { ...env, ...nodeEnvironment() },
+      env: { ...env, ...withoutProaVariables() },
     });
     let end: ProcessEnd | null = null;
     child.once("exit", (code, signal) => {
@@ -61,7 +61,7 @@ export async function spawnNode({ command, log, attached, env }: SpawnOptions): 
   }
 }
 
-/** The environment without proa's variables, because a node receives all settings as arguments. */
-function nodeEnvironment(): NodeJS.ProcessEnv {
+/** The environment without proa's variables, because the arguments of the child specify everything. */
+export function withoutProaVariables(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("PROA_")));
 }

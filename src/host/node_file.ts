@@ -5,7 +5,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../lib/atomic_file.ts";
-import { isPositiveInteger, readJsonObject } from "./state_file.ts";
+import { isCount } from "../lib/json.ts";
+import { readJsonObject } from "./state_file.ts";
 
 export interface NodeFile {
   readonly pid: number;
@@ -32,7 +33,7 @@ export function readNodeFile(directory: string): NodeFile | null {
   const object = readJsonObject(pathIn(directory));
   if (object === null) return null;
   const { pid, id, service, replicate, service_here: localService, started_at: startedAt } = object;
-  if (!isPositiveInteger(pid) || !isPositiveInteger(id)) return null;
+  if (!isCount(pid, 1) || !isCount(id, 1)) return null;
   if (typeof service !== "string" || typeof replicate !== "string" || typeof startedAt !== "string") return null;
   return { pid, id, service, replicate, ...(typeof localService === "string" && { localService }), startedAt };
 }

@@ -13,8 +13,3 @@ export function readJsonObject(path: string): Readonly<Record<string, unknown>> 
   const value = parseJson(bytes);
   return isRecord(value) ? value : null;
 }
-
-/** Whether `value` can be a process id or a node id. */
-export function isPositiveInteger(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value > 0;
-}

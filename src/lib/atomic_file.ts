@@ -268,7 +268,7 @@ function targetOf(givenPath: string, options: FileOptions): Target {
   const path = isRedirected ? givenPath : (chain.at(-1) ?? givenPath);
   const target = { ...newTarget(path, options), exists: status !== undefined };
   if (status?.isFile() !== true || isRedirected || options.isEnforced === true) return target;
-  if (options.isSecret === true && status.uid !== process.getuid?.() && isSharedDirectory(dirname(path))) return target;
+  if (options.isSecret === true && isSharedDirectory(dirname(path)) && status.uid !== process.getuid?.()) return target;
   const isExposed = options.isSecret === true && (status.mode & 0o006) !== 0;
   return { ...target, mode: 0o600, access: { owner: status, mode: isExposed ? 0o600 : status.mode & 0o777 } };
 }

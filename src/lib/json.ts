@@ -15,6 +15,17 @@ export function parseJson(bytes: Uint8Array): unknown {
   return result.ok ? result.value : undefined;
 }
 
+/** The fields of the JSON object in `text`; none for any other text. */
+export function fieldsIn(text: string): Readonly<Record<string, unknown>> {
+  const result = readJsonText(text);
+  return result.ok && isRecord(result.value) ? result.value : {};
+}
+
+/** Whether `value` is a safe integer of at least `min`. */
+export function isCount(value: unknown, min = 0): value is number {
+  return typeof value === "number" && Number.isSafeInteger(value) && value >= min;
+}
+
 /** The value that `bytes` hold, or why they are not JSON. */
 export function readJson(bytes: Uint8Array): JsonParseResult {
   const decoded = decodeText(bytes);

@@ -49,6 +49,13 @@ export const fileErrors: Readonly<Record<string, readonly [reason: string, hint:
   EIO: ["disk I/O error", "check the system log"],
 };
 
+/** Why a file cannot be read, to follow "Cannot read FILE: ". Throws `error` again unless it is a system error. */
+export function readFailure(error: unknown): string {
+  const code = errorCode(error);
+  if (code === null) throw error;
+  return code === "ENOENT" ? "there is no such file" : (fileErrors[code]?.[0] ?? code);
+}
+
 /** Converts a system error to LOCAL_RESOURCE, and returns any other error unchanged. `what` is usually a path. */
 export function writeError(cause: unknown, what: string, hint?: string): unknown {
   const code = errorCode(cause);
@@ -67,11 +74,22 @@ export function wrapWriteErrors<T>(what: string, work: () => T, hint?: string): 
   }
 }
 
-/** Runs `work`, which writes in the system's temporary `directory`. Converts system errors to LOCAL_RESOURCE. */
+/** Like {@link writeError}, for a file in the system's temporary `directory`. */
+export function temporaryFileError(cause: unknown, directory: string): unknown {
+  const code = errorCode(cause);
+  if (code === null) return cause;
+  const message = `Cannot write a temporary file in ${directory}: ${fileErrors[code]?.[0] ?? code}`;
+  return new ProaError("LOCAL_RESOURCE", message, {
+    hint: "set TMPDIR to a writable directory with enough room",
+    cause,
+  });
+}
+
+/** Runs `work`, and converts its errors with {@link temporaryFileError}. */
 export function wrapTemporaryFileErrors<T>(directory: string, work: () => T): T {
-  return wrapWriteErrors(
-    `a temporary file in ${directory}`,
-    work,
-    "set TMPDIR to a writable directory with enough room",
-  );
+  try {
+    return work();
+  } catch (cause) {
+    throw temporaryFileError(cause, directory);
+  }
 }

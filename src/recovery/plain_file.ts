@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { setImmediate } from "node:timers/promises";
 import zlib from "node:zlib";
 import { PassThrough, Readable, type Transform } from "node:stream";
-import { errorCode, fileErrors, wrapTemporaryFileErrors } from "../lib/system_errors.ts";
+import { errorCode, temporaryFileError } from "../lib/system_errors.ts";
 import { ProaError } from "../lib/errors.ts";
 import { binaryFormatOf, unsupportedFormatReason } from "../lib/text_encoding.ts";
 import { decrypt } from "../service/backup/encryption.ts";
@@ -68,7 +68,7 @@ export async function withPlainFile<T>(
 async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassThrough()): Promise<RandomAccessFile> {
   let copy: UnnamedFile | null = null;
   try {
-    copy = wrapTemporaryFileErrors(tmpdir(), () => new UnnamedFile(tmpdir()));
+    copy = new UnnamedFile(tmpdir());
     pipeline(chunks, stage).catch(() => undefined); // the loop receives the same error
     for await (const chunk of stage as Chunks) {
       copy.append(chunk);
@@ -77,7 +77,7 @@ async function copyOf(name: string, chunks: Chunks, stage: Transform = new PassT
     return copy;
   } catch (error) {
     copy?.close();
-    throw toProaError(error, name, tmpdir());
+    throw toProaError(error, name);
   }
 }
 
@@ -90,17 +90,10 @@ function zstdDecompressor(name: string): Transform {
   });
 }
 
-function toProaError(error: unknown, path: string, directory: string): unknown {
-  const code = errorCode(error);
-  if (code === null || error instanceof ProaError) return error;
-  if (/^(?:Z_|ZSTD_|ERR_)/.test(code)) {
-    return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is corrupt or truncated`, {
-      hint: "use another copy, or save a new one with proa backup save",
-      cause: error,
-    });
-  }
-  return new ProaError("LOCAL_RESOURCE", `Cannot copy ${path} to ${directory}: ${fileErrors[code]?.[0] ?? code}`, {
-    hint: "set TMPDIR to a writable directory with enough room",
+function toProaError(error: unknown, path: string): unknown {
+  if (!/^(?:Z_|ZSTD_|ERR_)/.test(errorCode(error) ?? "")) return temporaryFileError(error, tmpdir());
+  return new ProaError("DATA_CORRUPT", `Cannot unpack ${path}: it is corrupt or truncated`, {
+    hint: "use another copy, or save a new one with proa backup save",
     cause: error,
   });
 }

@@ -2,9 +2,8 @@
 import { existsSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { AuditLog } from "../auth/audit_log.ts";
-import { ProaError } from "../lib/errors.ts";
 import type { Logger } from "../lib/logger.ts";
-import { errorCode } from "../lib/system_errors.ts";
+import { wrapWriteErrors } from "../lib/system_errors.ts";
 import { formatHostPort } from "../api/server_list.ts";
 import { spareDescriptors } from "../net/http/descriptors.ts";
 import { containInternalErrors } from "../net/http/failure_boundary.ts";
@@ -118,16 +117,8 @@ export async function openClientPorts(
 function auditOf({ id, auditLog, auditWrites = false }: NodeSettings, logger: Logger): AuditLog | null {
   if (auditLog === undefined) return null;
   const audit = { path: resolve(auditLog), writes: auditWrites };
-  try {
-    return new AuditLog({ ...audit, node: id, logger });
-  } catch (error) {
-    const reason = errorCode(error);
-    if (reason === null) throw error;
-    throw new ProaError("LOCAL_RESOURCE", `Cannot open the audit log ${audit.path}: ${reason}`, {
-      hint: "create its directory, or specify another file with --audit-log",
-      cause: error,
-    });
-  }
+  const hint = "create its directory, or specify another file with --audit-log";
+  return wrapWriteErrors(`the audit log ${audit.path}`, () => new AuditLog({ ...audit, node: id, logger }), hint);
 }
 
 const listenOptions = { respondsToPlain: true, protocols: ["h2", "http/1.1"] };

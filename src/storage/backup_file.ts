@@ -14,7 +14,7 @@ import { createHash } from "node:crypto";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { isRecord, parseJson } from "../lib/json.ts";
+import { isCount, isRecord, parseJson } from "../lib/json.ts";
 import type { RandomAccessFile } from "./files.ts";
 import { paddingAfter, paddingTrailerBytes, sectorBytes, withoutFiller } from "./padded_snapshot.ts";
 import { digestBytes, SavedSnapshot, verifyDigest } from "./saved_snapshot.ts";
@@ -130,10 +130,6 @@ function isManifest(value: unknown, end: number): value is Manifest {
     const { offset, length } = extent;
     return isCount(offset) && isCount(length) && offset + length <= end;
   });
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
 }
 
 function slice(file: RandomAccessFile, { offset, length }: Omit<Extent, "space">): RandomAccessFile {

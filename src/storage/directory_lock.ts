@@ -32,14 +32,20 @@ const heldLocks = new Set<SqliteDatabase>();
  * one.
  */
 export function lockDirectory(location: DirectoryLocation): DirectoryLock {
-  const lock = tryLock(location);
-  makePrivate(join(location.directory, lockFile));
+  const lock = tryLockDirectory(location);
   if (lock !== null) return lock;
   throw new ProaError("DATA_LOCKED", `Cannot open ${location.directory}: another process holds it`, {
     hint:
       "choose another directory, or stop the node that runs on it: proa node stop " +
       `--data ${quoteWord(location.directory)}`,
   });
+}
+
+/** Like {@link lockDirectory}, but returns null if the lock is held. */
+export function tryLockDirectory(location: DirectoryLocation): DirectoryLock | null {
+  const lock = tryLock(location);
+  makePrivate(join(location.directory, lockFile));
+  return lock;
 }
 
 /** Like {@link lockDirectory}, but returns null if no node has used the directory, to avoid creating the lock file. */

@@ -10,6 +10,7 @@ import { assert } from "../lib/assert.ts";
 import { quoteWord } from "../lib/shell_quote.ts";
 import { replaceFile } from "../lib/atomic_file.ts";
 import { ProaError } from "../lib/errors.ts";
+import { fieldsIn, isCount } from "../lib/json.ts";
 import type { DirectoryNumber, NodeId } from "../raft/mod.ts";
 import { readTextFile } from "./files.ts";
 
@@ -81,16 +82,15 @@ export function rejectForeignDirectory(directory: string, found: Owner, expected
 
 /** Decodes the current or an earlier format of {@link encodeIdentity}. Throws like {@link readIdentity}. */
 export function decodeIdentity(directory: string, text: string): Identity {
-  const object = parseObject(text);
-  if (typeof object?.["format"] === "number" && object["format"] > format) {
-    throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${identityFile} has format ${object["format"]}`, {
+  const { format: found, cluster_id: clusterId, cluster, node_id: nodeId, directory_number: number } = fieldsIn(text);
+  if (typeof found === "number" && found > format) {
+    throw new ProaError("DATA_FOREIGN", `Cannot open ${directory}: ${identityFile} has format ${found}`, {
       hint: `this proa supports only format ${format}: start the node with the version that wrote it`,
     });
   }
-  const owner = { clusterId: object?.["cluster_id"], cluster: object?.["cluster"], nodeId: object?.["node_id"] };
-  const directoryNumber = object?.["format"] === formatWithoutNumber ? 0 : object?.["directory_number"];
-  const isKnown =
-    object?.["format"] === formatWithoutNumber || (object?.["format"] === format && directoryNumber !== 0);
+  const owner = { clusterId, cluster, nodeId };
+  const directoryNumber = found === formatWithoutNumber ? 0 : number;
+  const isKnown = found === formatWithoutNumber || (found === format && directoryNumber !== 0);
   if (isKnown && isOwner(owner) && isCount(directoryNumber)) return { ...owner, directoryNumber };
   throw new ProaError("DATA_CORRUPT", `Cannot open ${directory}: ${identityFile} is corrupt`, {
     hint:
@@ -99,28 +99,10 @@ export function decodeIdentity(directory: string, text: string): Identity {
   });
 }
 
-function parseObject(text: string): Readonly<Record<string, unknown>> | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : null;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null;
-}
-
 function isOwner(value: { readonly [field in keyof Owner]: unknown }): value is Owner {
   const { clusterId, cluster, nodeId } = value;
   if (typeof clusterId !== "string" || !/^[0-9a-f]{32}$/.test(clusterId)) return false;
-  return typeof cluster === "string" && isCount(nodeId) && nodeId > 0;
-}
-
-function isCount(value: unknown): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= 0;
+  return typeof cluster === "string" && isCount(nodeId, 1);
 }
 
 function nameOf({ nodeId, cluster }: Owner): string {

@@ -12,6 +12,7 @@ export {
   lockDirectory,
   lockFilesIn,
   lockUsedDirectory,
+  tryLockDirectory,
   type DirectoryLocation,
   type DirectoryLock,
   reservedNameError,

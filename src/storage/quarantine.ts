@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Alarm } from "../lib/alarms.ts";
-import { isRecord, parseJson } from "../lib/json.ts";
+import { fieldsIn } from "../lib/json.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
 import { replaceFile, syncDirectory } from "../lib/atomic_file.ts";
 import { wrapFileErrors, readTextFile } from "./files.ts";
@@ -21,8 +21,7 @@ export const quarantineFile = "quarantine.json";
 export function readQuarantine(directory: string, node: NodeId): Quarantine | null {
   const text = readTextFile(join(directory, quarantineFile));
   if (text === null) return null;
-  const json = parseJson(new TextEncoder().encode(text));
-  const { kind, message, group, boot } = isRecord(json) ? json : {};
+  const { kind, message, group, boot } = fieldsIn(text);
   const reason = typeof message === "string" ? message : `node ${node} is quarantined`;
   return {
     alarm: { kind: kind === "ROLLBACK" ? kind : "CORRUPT", node, message: reason },

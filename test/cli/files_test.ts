@@ -85,6 +85,18 @@ test("exports go to descriptors and pipes without replacing them, and a failed e
     }),
   ));
 
+test("a backup to a directory replaces no file if that of one space cannot be written", () =>
+  inTempDirectory((HOME) =>
+    withSingleNode(async ({ endpoint }) => {
+      const script = `p space create s; p backup save --all saved; cksum saved/* >before
+        p put a 1; head -c 90000 /dev/urandom | p put --space s big -
+        (trap '' XFSZ; ulimit -f 40; p backup save --all saved 2>&1 | head -1); cksum saved/* | cmp - before`;
+      expect(await shell(HOME, script, { PROA_ENDPOINTS: endpoint })).toBe(
+        "proa: error: Cannot write saved/s.snapshot: EFBIG\n",
+      );
+    }),
+  ));
+
 test.skipIf(notRoot !== null)(`every command keeps the owner and mode of a service's file${leftOut(notRoot)}`, () =>
   inTempDirectory((HOME) =>
     withSingleNode(async ({ endpoint }) => {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { type EtcdFlags, etcdUsageError, etcdDuration } from "./flags.ts";
 import type { JwtTokens, JwtOptions } from "../../../src/auth/jwt.ts";
 import { InvalidValueError } from "../../parser/command.ts";
-import { errorCode } from "../../../src/lib/system_errors.ts";
+import { readFailure } from "../../../src/lib/system_errors.ts";
 
 const ttlMsDefault = 5 * 60_000;
 const optionNames = ["sign-method", "priv-key", "pub-key", "ttl"];
@@ -49,7 +49,7 @@ function readKey(path: string | undefined, parse: (bytes: Buffer) => KeyObject):
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw new InvalidValueError(`cannot read ${path}: ${errorCode(error) ?? String(error)}`);
+    throw new InvalidValueError(`cannot read ${path}: ${readFailure(error)}`);
   }
   try {
     return parse(bytes);

@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { jsonLine } from "../../output/output.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { replaceFile } from "../../../src/lib/atomic_file.ts";
+import { isCount } from "../../../src/lib/json.ts";
 import { readJsonObject } from "../../../src/host/state_file.ts";
 import { HistoryPin } from "../../../src/client/history_pin.ts";
 
@@ -58,8 +59,7 @@ function readCursor(path: string): { readonly revision: number; readonly history
   if (status === undefined) return null;
   const object = status.isFile() ? readJsonObject(path) : null; // a pipe would never end
   const { revision, history } = object ?? {};
-  if (typeof revision === "number" && Number.isSafeInteger(revision) && revision >= 0)
-    return { revision, history: typeof history === "string" ? history : null };
+  if (isCount(revision)) return { revision, history: typeof history === "string" ? history : null };
   throw new ProaError("USAGE", `Cannot use ${path} as a cursor: it is not {"revision":N}`, {
     hint: "specify a file that does not exist, or one that an earlier run has written",
   });

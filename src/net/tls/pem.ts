@@ -5,7 +5,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { ProaError, type ErrorDetail } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
-import { errorCode } from "../../lib/system_errors.ts";
+import { hasCode, readFailure } from "../../lib/system_errors.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { readOnce } from "../../lib/pipes.ts";
 
@@ -153,13 +153,10 @@ function bytesOf(path: string): Uint8Array {
   try {
     if (statSync(path).size <= fileBytesMax) return readOnce(path, () => readFileSync(path));
   } catch (error) {
-    const code = errorCode(error);
-    if (code === null) throw error;
-    const hint =
-      code === "EACCES"
-        ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
-        : "proa cert makes certificates and keys";
-    throw tlsError(`Cannot read ${path}: ${readErrorMessages[code] ?? code}`, {
+    const hint = hasCode(error, "EACCES")
+      ? `give the file to this user: chown ${process.getuid?.() ?? "USER"} ${quoteWord(path)}`
+      : "proa cert makes certificates and keys";
+    throw tlsError(`Cannot read ${path}: ${readFailure(error)}`, {
       hint,
       reason: "unreadable_file",
       subject: path,
@@ -168,9 +165,3 @@ function bytesOf(path: string): Uint8Array {
   }
   throw tlsError(`Cannot use ${path}: it has more than ${fileBytesMax} bytes`, { hint: hintFor("", path) });
 }
-
-const readErrorMessages: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such file",
-  EISDIR: "it is a directory",
-  EACCES: "permission denied",
-};

@@ -12,7 +12,7 @@ import { HttpProxyAgent } from "http-proxy-agent";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { systemCaCertificates, trustOnly } from "../../net/tls/trust.ts";
 import { ProaError } from "../../lib/errors.ts";
-import { errorCode, isError } from "../../lib/system_errors.ts";
+import { isError, readFailure } from "../../lib/system_errors.ts";
 import { withoutProxy } from "../../runtime/fetch_once.ts";
 
 /** Returns the first of these environment variables that is set. */
@@ -177,7 +177,7 @@ export class S3Transport {
     try {
       return (this.ca ??= bundle === undefined ? systemCaCertificates() : readFileSync(bundle, "latin1"));
     } catch (cause) {
-      throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${errorCode(cause) ?? ""}`, { cause });
+      throw new ProaError("USAGE", `Cannot read AWS_CA_BUNDLE, ${bundle ?? ""}: ${readFailure(cause)}`, { cause });
     }
   }
 

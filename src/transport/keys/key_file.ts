@@ -4,7 +4,7 @@ import { ProaError } from "../../lib/errors.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
 import { decodeText } from "../../lib/text_encoding.ts";
 import { ClusterKey, secretBytesMin } from "./cluster_key.ts";
-import { isError } from "../../lib/system_errors.ts";
+import { readFailure } from "../../lib/system_errors.ts";
 
 /** A larger file was specified by mistake, and is not read in full. Bytes. */
 const fileBytesMax = 64 * 1024;
@@ -59,9 +59,7 @@ function contentOf(path: string): Uint8Array {
     }
     return content.subarray(0, length);
   } catch (error) {
-    if (!(isError(error) && "code" in error)) throw error;
-    const reason = error.code === "ENOENT" ? "there is no such file" : String(error.code);
-    throw new ProaError("USAGE", `Cannot read the cluster key in ${path}: ${reason}`, {
+    throw new ProaError("USAGE", `Cannot read the cluster key in ${path}: ${readFailure(error)}`, {
       hint: `make one with: openssl rand -hex 32 > ${quoteWord(path)}; all nodes need the same`,
       cause: error,
     });
