@@ -1,7 +1,7 @@
 /** The events of all nodes of a cluster, in an order that never shows an effect before its cause. */
 import type { Context } from "../context.ts";
 import { type StreamEnd, NodeEvents } from "./node_events.ts";
-import { type ReceivedEvent, Timeline } from "../../src/events/mod.ts";
+import { type ReceivedEvent, CausalTimeline } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 
 /** How long an event is held back for events of other nodes that may have caused it. Milliseconds. */
@@ -14,7 +14,7 @@ export interface EventServer {
 }
 
 export class ClusterEvents {
-  private readonly timeline = new Timeline();
+  private readonly timeline = new CausalTimeline();
   private readonly arrivals = new WeakMap<ReceivedEvent, number>();
   private readonly sources = new Map<number, NodeEvents>();
   /** How each node's first response ended. */

@@ -11,7 +11,7 @@ import type { ReceivedEvent } from "./event_json.ts";
 /** How many events are remembered as possible causes of later ones. */
 const retainedMax = 50_000;
 
-export class Timeline {
+export class CausalTimeline {
   /** The pending events of each node, in order. */
   private readonly waiting = new Map<number, RingQueue<ReceivedEvent>>();
   private readonly retained = new RingQueue<NodeEvent>();

@@ -7,7 +7,7 @@ import type { ImageSink, ImageSource, ReplicatedMachine, QueryResult } from "../
 import { type BatchId, type EncodedCommand, machineFormat, readBatch, formatVersion } from "./batch.ts";
 import { messagePack, canonicalMessagePack, encodePlain } from "./codec.ts";
 import { isIterator, RecordSink, RecordSource } from "./records.ts";
-import { Sessions, type StoredRequest } from "./sessions.ts";
+import { ProposerSessions, type StoredRequest } from "./sessions.ts";
 import {
   type Codec,
   type Outcome,
@@ -41,7 +41,7 @@ export class MachineAdapter implements ReplicatedMachine {
   appliedIndex: Index = 0;
   /** The number of commands passed to the application. */
   revision = 0;
-  sessions = new Sessions();
+  sessions = new ProposerSessions();
   listener: OutcomeListener | null = null;
   /** If false, a `Buffer` is encoded as a `Uint8Array`, and `undefined` in a collection as null. */
   hasExactValues = true;
@@ -242,7 +242,7 @@ export class MachineAdapter implements ReplicatedMachine {
     this.closeSources();
     this.rest = null;
     this.application.restore(header.isStream ? parts : parts.next().value);
-    this.sessions = new Sessions(header);
+    this.sessions = new ProposerSessions(header);
     this.revision = header.sequence;
     this.appliedIndex = index;
     this.listener?.onRestored();

@@ -24,7 +24,7 @@ import {
 import { type EncodedCommand, noRequestId, readBatch } from "./batch.ts";
 import { checkCommandDepth, messagePack } from "./codec.ts";
 import { MachineAdapter } from "./machine_adapter.ts";
-import { invalid, notApplied, Proposer } from "./proposer.ts";
+import { invalid, notApplied, BatchProposer } from "./proposer.ts";
 import type { Codec, Leadership, Outcome, ProposeOptions, ReadOptions, StateMachine, StateListeners } from "./types.ts";
 import { Captures } from "./captures.ts";
 
@@ -70,7 +70,7 @@ export class MachineNode {
   private readonly addresses: AddressBook;
   private readonly hosted: HostedGroup;
   private readonly turns: Turns;
-  private readonly proposer: Proposer;
+  private readonly proposer: BatchProposer;
   private readonly reads = new Set<PendingRead>();
   /** The batches that this node is proposing as the leader, so that retransmissions do not fill the log. */
   private readonly proposing = new Set<string>();
@@ -125,7 +125,7 @@ export class MachineNode {
       groupFor: ({ group }) => (group === 0 ? this.hosted : null),
       afterTurn: () => this.captures.afterTurn(),
     });
-    this.proposer = new Proposer({
+    this.proposer = new BatchProposer({
       directory,
       boot,
       clock,

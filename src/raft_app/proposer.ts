@@ -42,7 +42,7 @@ const windowMax = 8;
 const queuedMax = 200_000;
 const queuedBytesMax = 32 * 1024 * 1024;
 
-export class Proposer implements OutcomeListener {
+export class BatchProposer implements OutcomeListener {
   /** Not sent yet, so certainly not applied. */
   private readonly queue = new RingQueue<Proposal>();
   private queuedBytes = 0;

@@ -21,7 +21,7 @@ export interface SessionsState {
 const requestsMax = 100_000;
 const resultBytesMax = 32 * 1024 * 1024;
 
-export class Sessions {
+export class ProposerSessions {
   private readonly batches = new Map<number, BatchId>();
   private readonly requests = new Map<string, StoredRequest>();
   private readonly oldestFirst = new RingQueue<StoredRequest>();

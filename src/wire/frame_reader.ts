@@ -12,7 +12,7 @@ const emptyBytes = new Uint8Array(0);
  * Push a chunk, then call {@link next} until it returns null. After a foreign frame or a `CorruptError`, the next frame
  * boundary is unknown and the stream is unusable.
  */
-export class FrameReader {
+export class PeerFrameReader {
   /** The latest chunk, and its unread remainder. */
   private fullChunk: Uint8Array = emptyBytes;
   private chunk: Uint8Array = emptyBytes;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Causes } from "../../src/events/causes.ts";
-import { eventJson, type NodeEvent, readEventJson, type ReceivedEvent, Timeline } from "../../src/events/mod.ts";
+import { eventJson, type NodeEvent, readEventJson, type ReceivedEvent, CausalTimeline } from "../../src/events/mod.ts";
 import { seededRandom } from "../../src/lib/random.ts";
 import { runSeed } from "../../src/sim/mod.ts";
 import { samples } from "./samples.ts";
@@ -55,7 +55,7 @@ test("causal order and per-node order are preserved despite clock skew", () => {
     for (const event of events) causes.add(event);
     for (const spreadMs of [20, 5000, 86_400_000]) {
       const offsets = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9].map(() => random.integer(0, spreadMs));
-      const timeline = new Timeline();
+      const timeline = new CausalTimeline();
       for (const event of events) timeline.add(received(event, offsets[event.node] ?? 0));
       const places = placesOf(timeline.take());
       const placeOf = (event: NodeEvent): number => places.get(nameOf(event)) ?? -1;
@@ -72,7 +72,7 @@ test("causal order and per-node order are preserved despite clock skew", () => {
 }, 60_000);
 
 test("with accurate clocks, events are ordered by time", () => {
-  const timeline = new Timeline();
+  const timeline = new CausalTimeline();
   const [first, second, third] = samples;
   if (first === undefined || second === undefined || third === undefined) throw new Error("there are no samples");
   timeline.add(received({ ...first, node: 1, time: 10 }, 0));
@@ -85,7 +85,7 @@ test("an event is held until it is due, unless a due event depends on it", () =>
   const ask = samples.find(({ kind }) => kind === "votes-asked");
   const vote = samples.find(({ kind }) => kind === "vote-granted");
   if (ask === undefined || vote === undefined) throw new Error("there are no samples");
-  const timeline = new Timeline();
+  const timeline = new CausalTimeline();
   const asked = received({ ...ask, node: 2, number: 1 }, 3000);
   const later = received({ ...ask, node: 2, number: 2 }, 3010);
   const granted = received({ ...vote, node: 1 }, 0);

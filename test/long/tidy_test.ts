@@ -287,6 +287,28 @@ describe("violations of repository rules", () => {
     );
   });
 
+  test("reports an upward import, even of a type or under an exception", () => {
+    const file = (from: string) => `/** A part. */\nimport type { X } from "${from}";\nexport type Y = X;\n`;
+    const found = violations({
+      "src/net/tls/pem.ts": file("../../runtime/runtime.ts"),
+      "src/runtime/runtime.ts": "/** The port. */\nexport type X = 1;\n",
+      "src/sim/whole/run.ts": file("../../mod.ts"),
+      "src/mod.ts": "/** The package. */\nexport type X = 1;\n",
+    });
+    expect(found.filter((text) => text.includes("higher layer"))).toEqual([
+      'src/net/tls/pem.ts:2: src/tls may not name src/runtime, which is in a higher layer: "../../runtime/runtime.ts"',
+      'src/sim/whole/run.ts:2: src/sim may not name src/mod.ts, which is in a higher layer: "../../mod.ts"',
+    ]);
+  });
+
+  test("reports two exported classes with one name", () => {
+    const [core, lib] = ["src/raft/raft.ts", "src/lib/assert.ts"];
+    const line = "export class Log {}\n";
+    expect(violations({ [core]: tidy[core] + line, [lib]: tidy[lib] + line })).toEqual([
+      `${core}: ${lib} also exports a class Log`,
+    ]);
+  });
+
   test("reports a folder that is missing from the import rules", () => {
     const found = violations({
       "src/other/x.ts": '/** What else. */\nimport { assert } from "../lib/assert.ts";\nassert;\n',

@@ -4,7 +4,7 @@ import { deepStrictEqual } from "node:assert";
 import { Buffer } from "node:buffer";
 import { encodeBatch } from "../../src/raft_app/batch.ts";
 import { MachineAdapter } from "../../src/raft_app/machine_adapter.ts";
-import { Sessions } from "../../src/raft_app/sessions.ts";
+import { ProposerSessions } from "../../src/raft_app/sessions.ts";
 import { messagePack } from "../../src/raft_library.ts";
 import { Journal, StableJournal } from "./journal.ts";
 
@@ -118,7 +118,7 @@ test("the oldest request ids are evicted beyond 100,000 ids or 32 MiB of results
     [100_000, ""],
     [32, new Uint8Array(1024 * 1024)],
   ] as const) {
-    const sessions = new Sessions();
+    const sessions = new ProposerSessions();
     for (let sequence = 0; sequence <= count; sequence++)
       sessions.remember({ id: String(sequence), fingerprint: 0, sequence, result });
     expect([sessions.find("0"), sessions.find("1")?.sequence]).toEqual([undefined, 1]);

@@ -13,6 +13,7 @@ export function checkFiles(project: Project, sources: readonly Source[]): readon
   return [
     ...sources.flatMap((source) => [...checkSize(source), ...checkName(source), ...checkOpening(source)]),
     ...checkUse(sources),
+    ...checkClassNames(sources),
     ...[...project].flatMap(([path, text]) => checkTraces(path, text)),
   ];
 }
@@ -35,6 +36,19 @@ function checkOpening({ path, text, ast }: Source): readonly Violation[] {
   const comment = /^(?:#!.*\n)?(?:\/\*\*([^]*?)\*\/|((?:\/\/.*\n)+))/.exec(text);
   const sentence = (comment?.[1] ?? comment?.[2] ?? "").replaceAll(/[\s*/]+/g, " ").trim();
   return /^[^ ]+( .*)?[.:]( |$)/.test(sentence) ? [] : [`${path}:1: a file opens with a sentence that says what it is`];
+}
+
+/** A search or a stack trace shows only the name of a class. */
+function checkClassNames(sources: readonly Source[]): readonly Violation[] {
+  const owners = new Map<string, string>();
+  const violations: Violation[] = [];
+  for (const { path, text } of sources.filter((source) => /^(src|cli)\//.test(source.path))) {
+    for (const [, name = ""] of text.matchAll(/^export (?:abstract )?class (\w+)/gm)) {
+      if (owners.has(name)) violations.push(`${path}: ${owners.get(name)} also exports a class ${name}`);
+      owners.set(name, path);
+    }
+  }
+  return violations;
 }
 
 /** Files that no root reaches, by imports or by a path written in a string (for a file that is run as a process). */

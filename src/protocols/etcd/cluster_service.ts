@@ -8,7 +8,7 @@ import { changeMembers } from "../../service/cluster/members.ts";
 import { newestRecords } from "../../service/cluster/records.ts";
 import { clusterCallOf, type EtcdContext, headerOf, rootCallOf } from "./context.ts";
 import { EtcdError, etcdError, type EtcdErrorName } from "./errors.ts";
-import type { Members } from "./members.ts";
+import type { EtcdMembers } from "./members.ts";
 import { ensureRoot } from "./permission.ts";
 import {
   type Member,
@@ -33,13 +33,13 @@ const idMax = 0xffff_ffff;
 /** Membership is independent of the store's revision, so these responses carry no revision. */
 const noRevision = 0;
 
-export function clusterService(members: Members): readonly Rpc[] {
+export function clusterService(members: EtcdMembers): readonly Rpc[] {
   const change = async (
     context: EtcdContext,
     request: MembershipRequest,
   ): Promise<{
     readonly header: ReturnType<typeof headerOf>;
-    readonly members: Awaited<ReturnType<Members["list"]>>;
+    readonly members: Awaited<ReturnType<EtcdMembers["list"]>>;
   }> => {
     try {
       await changeMembers(clusterCallOf(context), { request, plan: false });
@@ -152,7 +152,7 @@ function serverOf(
 /** Authorizes a change of members, and checks that the URLs are valid and not another member's. Returns all members. */
 async function checkPeerUrls(
   context: EtcdContext,
-  members: Members,
+  members: EtcdMembers,
   { ID, peerURLs }: Pick<Member, "ID" | "peerURLs">,
 ): Promise<readonly Member[]> {
   await ensureRoot(context);

@@ -1,7 +1,7 @@
 /** The checks that precede every call: the client's requirement of a leader, and the restrictions of a learner. */
 import type { EtcdContext } from "./context.ts";
 import { type EtcdError, etcdError } from "./errors.ts";
-import type { Members } from "./members.ts";
+import type { EtcdMembers } from "./members.ts";
 import { openObserved, rejectedStream, type Rpc, type RpcCall, type StreamRpc, type UnaryRpc } from "./rpc.ts";
 
 /** How long an open stream that requires a leader survives without one. An ordinary election is shorter. Milliseconds. */
@@ -10,11 +10,11 @@ const leaderlessMsMax = 3000;
 /** A learner also serves serializable ranges. */
 const learnerCalls = /\/(Status|Snapshot|Check|Authenticate)$|Health\/Watch$/;
 
-export function withInterceptors(rpc: Rpc, members: Members): Rpc {
+export function withInterceptors(rpc: Rpc, members: EtcdMembers): Rpc {
   return rpc.kind === "unary" ? interceptUnary(rpc, members) : interceptStream(rpc, members);
 }
 
-function interceptUnary(rpc: UnaryRpc, members: Members): UnaryRpc {
+function interceptUnary(rpc: UnaryRpc, members: EtcdMembers): UnaryRpc {
   const { fast } = rpc;
   const isAllowedOnLearner = learnerCalls.test(rpc.path);
   return {
@@ -34,7 +34,7 @@ function interceptUnary(rpc: UnaryRpc, members: Members): UnaryRpc {
   };
 }
 
-function interceptStream(rpc: StreamRpc, members: Members): StreamRpc {
+function interceptStream(rpc: StreamRpc, members: EtcdMembers): StreamRpc {
   return {
     ...rpc,
     open(call, sink) {

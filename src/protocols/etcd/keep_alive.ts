@@ -30,7 +30,7 @@ const renewalsPerRequest = 1024;
 const smallBatchMax = 64;
 const largeBatches = new TimeSlice();
 
-export class KeepAlive implements StreamReceiver<{ readonly ID: Id }> {
+export class KeepAliveStream implements StreamReceiver<{ readonly ID: Id }> {
   private readonly waiting: Id[] = [];
   private pendingCount = 0;
   private isPaused = false;

@@ -16,7 +16,7 @@ import {
 import { done } from "./commands.ts";
 import { type EtcdContext, headerOf } from "./context.ts";
 import { etcdError } from "./errors.ts";
-import { KeepAlive } from "./keep_alive.ts";
+import { KeepAliveStream } from "./keep_alive.ts";
 import { leaseOf, noBytes } from "./key_values.ts";
 import { resolveLeaseIds } from "./lease_ids.ts";
 import {
@@ -84,7 +84,7 @@ export function leaseService(): readonly Rpc[] {
       ["/etcdserverpb.Lease/LeaseKeepAlive", "/v3/lease/keepalive"],
       LeaseKeepAliveRequest,
       LeaseKeepAliveResponse,
-      ({ context }, sink) => new KeepAlive(context, sink),
+      ({ context }, sink) => new KeepAliveStream(context, sink),
     ),
   ];
 }

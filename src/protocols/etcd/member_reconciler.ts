@@ -8,7 +8,7 @@ import { changeMembers } from "../../service/cluster/members.ts";
 import type { ServiceContext } from "../../service/context.ts";
 import { groupZero } from "../../service/group.ts";
 import { featureLevels } from "../../wire/mod.ts";
-import type { Members } from "./members.ts";
+import type { EtcdMembers } from "./members.ts";
 import { addressOfUrl, freeServiceAddress, storedAddresses } from "../../lib/member_url.ts";
 
 /** Unfinished work is retried with exponential backoff between these intervals. Milliseconds. */
@@ -30,7 +30,7 @@ export class MemberReconciler {
 
   constructor(
     private readonly service: ServiceContext,
-    private readonly members: Members,
+    private readonly members: EtcdMembers,
     private onReady?: () => void,
   ) {
     const { node } = service;

@@ -24,7 +24,7 @@ const statusTimeoutMs = 1000;
 /** How long the list waits for a running member to store its attributes, and how often it looks. Milliseconds. */
 const publishingMs = { max: 1000, step: 10 };
 
-export class Members {
+export class EtcdMembers {
   /** The etcd addresses of members without a record. They run an older build or have no etcd port. */
   private readonly addressCache = new Map<number, { readonly address: string | null; readonly at: number }>();
   private role: (Pick<NodeService, "records" | "servers"> & { readonly isLearner: boolean }) | null = null;

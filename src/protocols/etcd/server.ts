@@ -24,7 +24,7 @@ import { leaseService } from "./lease_service.ts";
 import { lockService } from "./lock_service.ts";
 import { maintenanceService } from "./maintenance_service.ts";
 import { MemberReconciler } from "./member_reconciler.ts";
-import { Members } from "./members.ts";
+import { EtcdMembers } from "./members.ts";
 import { etcdMetrics } from "./metrics.ts";
 import { PeerSamples } from "./peer_samples.ts";
 import { servePlainPath, type PlainPort } from "./plain_paths.ts";
@@ -109,7 +109,11 @@ export async function startEtcdServer(options: EtcdServerOptions): Promise<EtcdS
   const settings = etcdSettings(options.settings);
   const messageBytesMax = messageBytesMaxOf(settings);
   const jsonBytesMax = Math.ceil(1.5 * messageBytesMax); // Base64 adds a third.
-  const members = new Members(service, { address: options.address, scheme: tls === null ? "http" : "https", settings });
+  const members = new EtcdMembers(service, {
+    address: options.address,
+    scheme: tls === null ? "http" : "https",
+    settings,
+  });
   const { contextOf, groupOf } = new Clients(service, { settings, level: featureLevelOf(service) }, options.space);
   const traffic = new Traffic();
   const compactions = new Compactions(service.node);
@@ -217,7 +221,7 @@ function serve(
 }
 
 /** Every call of the API. */
-export function rpcsOf(members: Members, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
+export function rpcsOf(members: EtcdMembers, traffic: Traffic, compactions: Compactions): readonly Rpc[] {
   return [
     ...authService(),
     ...kvService(),

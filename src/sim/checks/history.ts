@@ -31,7 +31,7 @@ export interface ReadRecord {
   found: readonly FoundKey[] | null;
 }
 
-export class History {
+export class ClientHistory {
   readonly writes: WriteRecord[] = [];
   /** Linearizable reads only. */
   readonly reads: ReadRecord[] = [];

@@ -4,7 +4,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import type { CommandResponse } from "../workload/responses.ts";
 import { valuesOf } from "../workload/commands.ts";
-import type { History, LogicalTime, ReadRecord, WriteRecord } from "./history.ts";
+import type { ClientHistory, LogicalTime, ReadRecord, WriteRecord } from "./history.ts";
 import type { Model, Operation } from "./linearizability.ts";
 import { isQuery, type SimpleCommand } from "../workload/operations.ts";
 import type { Reference } from "../model/reference.ts";
@@ -53,7 +53,7 @@ export const keyModel: Model<ValueId, KeyInput> = {
 
 /** The operations on each key of a history. Omits writes that, according to `reference`, never took effect. */
 export function operationsByKey(
-  history: History,
+  history: ClientHistory,
   keys: readonly string[],
   reference: Reference,
 ): ReadonlyMap<string, readonly Operation<KeyInput>[]> {
@@ -74,7 +74,7 @@ type Revisions = ReadonlyMap<string, ValueId>;
 /** A key may disappear at any time after it was attached to a lease, as long as it still has that put's value. */
 function addLeaseExpirations(
   operations: ReadonlyMap<string, Operation<KeyInput>[]>,
-  history: History,
+  history: ClientHistory,
   reference: Reference,
 ): void {
   const calls = new Map<ValueId, LogicalTime>();
@@ -220,7 +220,7 @@ function valueOf(values: Revisions, key: string, revision: number): ValueId {
 }
 
 /** Collects the value of each revision of each key from all responses. */
-function valuesByRevision(history: History): Revisions {
+function valuesByRevision(history: ClientHistory): Revisions {
   const values = new Map<string, ValueId>();
   const learn = (key: string, revision: number, value: ValueId): void => {
     const name = `${key}@${revision}`;

@@ -4,7 +4,7 @@
 import { assert } from "../../lib/assert.ts";
 import type { GroupId, Membership } from "../../raft/mod.ts";
 import type { Reference } from "../model/reference.ts";
-import type { History } from "./history.ts";
+import type { ClientHistory } from "./history.ts";
 import type { RecordedTimes } from "./recorded_times.ts";
 import type { Safety } from "./safety.ts";
 
@@ -13,7 +13,7 @@ export interface WatchedGroup {
   readonly safety: Safety;
   readonly times: RecordedTimes;
   readonly reference: Reference;
-  readonly history: History;
+  readonly history: ClientHistory;
 }
 
 export class WatchedGroups {

@@ -8,7 +8,7 @@ import { between, happens, pick, streamOf } from "../run/random_draws.ts";
 import { withSeededGlobals } from "./ambient.ts";
 import { Checker } from "./checker.ts";
 import type { SimulateOptions, SimulationRandom, SimulationReport } from "./types.ts";
-import { Workload } from "./workload.ts";
+import { ReplicaWorkload } from "./workload.ts";
 import { healthyNetwork, World } from "./world.ts";
 
 /** How long a healed cluster may take to finish. Virtual milliseconds. */
@@ -56,10 +56,10 @@ export function simulate<Machine extends StateMachine>(options: SimulateOptions<
 function runSeed(
   options: SimulateOptions,
   { seed, replicas, commands }: { readonly seed: number; readonly replicas: number; readonly commands: number },
-): { readonly checker: Checker; readonly world: World; readonly workload: Workload } {
+): { readonly checker: Checker; readonly world: World; readonly workload: ReplicaWorkload } {
   const checker = new Checker(options, seed, randomOf(seed, "queries"));
   const world = new World(checker, { seed, replicas, write: options.trace ?? null });
-  const workload = new Workload(world, options, randomOf(seed, "commands"));
+  const workload = new ReplicaWorkload(world, options, randomOf(seed, "commands"));
   const undos = checker.deferred.install();
   try {
     withSeededGlobals(
@@ -83,7 +83,7 @@ function runSeed(
 /** Most commands run under faults. The rest follow a restart of all replicas, so that every run restores snapshots. */
 function runPhases(
   world: World,
-  workload: Workload,
+  workload: ReplicaWorkload,
   { seed, commands }: { readonly seed: number; readonly commands: number },
 ): void {
   const { hosts, checker, random } = world;

@@ -8,7 +8,7 @@ import type { World } from "./world.ts";
 
 const pauseMs = 40;
 
-export class Workload {
+export class ReplicaWorkload {
   /** Commands that have not been proposed yet. */
   unsent = 0;
   /** Commands without a final outcome. */

@@ -9,7 +9,7 @@ import { serverOf } from "../world/incarnation.ts";
 import { type Mix, keyPrefix } from "./calls/draws.ts";
 import { Availability, recoveryMs } from "./checks/availability.ts";
 import { backupOf } from "./checks/backups.ts";
-import { Caller, plainCall } from "./clients/caller.ts";
+import { SimCaller, plainCall } from "./clients/caller.ts";
 import { Follower, prefixView } from "./clients/follower.ts";
 import { Session, errorOfCall } from "./clients/session.ts";
 import { Workload, asRoot } from "./clients/workload.ts";
@@ -40,7 +40,7 @@ export async function checkRestore(cluster: WholeCluster, mix: Mix): Promise<voi
 
   // The restore loses these changes.
   const lock = savedLock ?? (await takeLock());
-  await new Caller(survivor, mix).call(plainCall("library", "put"));
+  await new SimCaller(survivor, mix).call(plainCall("library", "put"));
   const follower = mix.isBinary ? null : new Follower(survivor, prefixView(survivor));
   if (follower !== null) cluster.spawn(follower.run());
   const watch = library.watch({ prefix: keyPrefix }, { initial: true });

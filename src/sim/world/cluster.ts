@@ -6,7 +6,7 @@ import { type GroupId, type Membership, newMembership, type NodeId } from "../..
 import { type MembershipRequest, type NodeConfig, type NodePorts, Node } from "../../store/groups/mod.ts";
 import { clusterIdBytes } from "../../wire/mod.ts";
 import { between, happens, pick, streamOf } from "../run/random_draws.ts";
-import { History } from "../checks/history.ts";
+import { ClientHistory } from "../checks/history.ts";
 import { Host, type HostEnvironment } from "./host.ts";
 import { healthyConditions, SimNetwork } from "./network.ts";
 import type { Plan } from "../run/plan.ts";
@@ -34,7 +34,7 @@ export class Cluster {
   /** The checkers of the group of `default`. */
   safety: Safety;
   reference: Reference;
-  readonly history: History;
+  readonly history: ClientHistory;
   /** All machines in id order: the initial members, then those that may join. */
   readonly machines: readonly Host[];
   /** The machines in service: initial members from the start and others once they join, until they are retired. */
@@ -124,7 +124,7 @@ export class Cluster {
       durableOf: (id) => this.host(id).disk.durableOf(group),
       everStored: (id, entry) => this.host(id).disks.everStored(group, entry),
     });
-    return { group, safety, reference, history: new History(reference, plan.keys), times: new RecordedTimes() };
+    return { group, safety, reference, history: new ClientHistory(reference, plan.keys), times: new RecordedTimes() };
   }
 
   /** The ids of the machines in service. */

@@ -8,7 +8,7 @@ import { assert } from "../../lib/assert.ts";
 import { CorruptError } from "../../lib/errors.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { Message, NodeId } from "../../raft/mod.ts";
-import { FrameReader, type DecodedFrame, type FrameReceiver } from "../../wire/mod.ts";
+import { PeerFrameReader, type DecodedFrame, type FrameReceiver } from "../../wire/mod.ts";
 import type { TcpAddress } from "./address.ts";
 import { listenError } from "./errors.ts";
 import { AcceptorHandshake, type HandshakeOptions } from "./handshake.ts";
@@ -44,7 +44,7 @@ interface InboundConnection {
   socket: Socket;
   readonly address: string;
   readonly host: string;
-  readonly reader: FrameReader;
+  readonly reader: PeerFrameReader;
   /** The sending node: null until the first frame, then fixed. */
   sender: NodeId | null;
   /** Null without a cluster key, and after both ends have proved that they know it. */
@@ -143,7 +143,7 @@ export class Acceptor {
       socket,
       address: `${socket.remoteAddress}:${socket.remotePort}`,
       host: String(socket.remoteAddress),
-      reader: new FrameReader(receiver, limits.frameBytesMax),
+      reader: new PeerFrameReader(receiver, limits.frameBytesMax),
       sender: null,
       handshake: proof === null ? null : new AcceptorHandshake(proof),
       authenticatedId: null,

@@ -31,7 +31,7 @@ import {
 import { HelloScheduler, type PendingHello } from "./hello_scheduler.ts";
 import type { OutgoingPiece } from "./frame_queue.ts";
 import { Outbox } from "./outbox.ts";
-import { Sessions, type Session } from "./sessions.ts";
+import { PeerSessions, type Session } from "./sessions.ts";
 import type { TransportCounters } from "../transport.ts";
 
 export interface LinkOptions {
@@ -69,7 +69,7 @@ interface OutgoingSession {
 const unauthenticatedDatagramsMax = 500;
 
 export class DatagramLink {
-  private readonly sessions: Sessions;
+  private readonly sessions: PeerSessions;
   private outgoing: OutgoingSession | null = null;
   private readonly series: DatagramSeries;
   /** Our challenge to the peer. It is replaced once the peer has responded. */
@@ -101,7 +101,7 @@ export class DatagramLink {
     const newAssembly = (): Reassembler => new Reassembler(limits, onFrame, () => counters.framesUnfinished++);
     const prefixOf = (boot: number, token: number): Uint8Array =>
       datagramPrefix({ from: peer, to: self, boot, token }, options);
-    this.sessions = new Sessions({ randomNumber, newAssembly, prefixOf });
+    this.sessions = new PeerSessions({ randomNumber, newAssembly, prefixOf });
     this.series = new DatagramSeries(randomNumber);
     this.tokenlessPrefix = this.prefixOf(0);
     this.challenge = randomNumber();

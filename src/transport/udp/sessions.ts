@@ -18,7 +18,7 @@ export interface Session {
   readonly assembly: Reassembler;
 }
 
-export class Sessions {
+export class PeerSessions {
   current: Session | null = null;
   /**
    * The token for the next incarnation. It is replaced once used, because an incarnation that lost its token restarts

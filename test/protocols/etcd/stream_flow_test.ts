@@ -8,7 +8,7 @@ import { GrpcHandler } from "../../../src/net/http2/mod.ts";
 import { Clients } from "../../../src/protocols/etcd/clients.ts";
 import type { EtcdContext } from "../../../src/protocols/etcd/context.ts";
 import { JsonStream } from "../../../src/protocols/etcd/json_stream.ts";
-import { KeepAlive } from "../../../src/protocols/etcd/keep_alive.ts";
+import { KeepAliveStream } from "../../../src/protocols/etcd/keep_alive.ts";
 import { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../../../src/protocols/etcd/proto/cluster_messages.ts";
 import { grpcMethodOf, openObserved, type Sink, streaming, type StreamRpc } from "../../../src/protocols/etcd/rpc.ts";
 import { etcdSettings } from "../../../src/protocols/etcd/settings.ts";
@@ -197,7 +197,7 @@ test("a watch stream authorizes one request at a time, and a keep-alive stream p
     await until(() => seen.length === 3);
     watches.cancelled();
     expect(seen.splice(0)).toEqual(["pause", "send", "resume"]);
-    const renewals = new KeepAlive(anonymous, sink);
+    const renewals = new KeepAliveStream(anonymous, sink);
     for (let i = 1; i < 65_536; i++) renewals.message({ ID: 1 });
     expect(seen).toEqual([]);
     renewals.message({ ID: 1 });

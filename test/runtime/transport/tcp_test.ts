@@ -4,7 +4,7 @@ import { ProaError } from "../../../src/lib/errors.ts";
 import { portInUse } from "../../../src/lib/listen_errors.ts";
 import type { Message } from "../../../src/raft/mod.ts";
 import type { TcpTransport } from "../../../src/transport/mod.ts";
-import { clusterIdBytes, FrameReader } from "../../../src/wire/mod.ts";
+import { clusterIdBytes, PeerFrameReader } from "../../../src/wire/mod.ts";
 import { freePort } from "../../helpers/free_port.ts";
 import { appendOf, clusterId } from "../../wire/sample_messages.ts";
 import { collect, refusedFrames, transportConformance } from "../../transport/conformance.ts";
@@ -144,7 +144,10 @@ describe("sending over TCP", () => {
       expect(node.queuedBytes(2)).toBeGreaterThan(limits.sendQueueBytesMax - 2 * 90_000 - 10_000);
       expect([node.queuedBytes(2) <= limits.sendQueueBytesMax, node.queuedBytes(3)]).toEqual([true, 0]);
 
-      const reader = new FrameReader({ self: 2, clusterId: clusterIdBytes(clusterId), peers: new Set([1]) }, 1 << 20);
+      const reader = new PeerFrameReader(
+        { self: 2, clusterId: clusterIdBytes(clusterId), peers: new Set([1]) },
+        1 << 20,
+      );
       let read = 0;
       socket?.on("data", (chunk) => {
         if (typeof chunk === "string") throw new Error("no text encoding was asked for");
@@ -172,7 +175,10 @@ describe("sending over TCP", () => {
       const { messagesSent } = node.counters;
       node.send([heartbeat({ to: 2, round: 7 }), news, heartbeat({ to: 2, round: 8 })]);
       expect(node.counters.messagesSent).toBe(messagesSent + 2);
-      const reader = new FrameReader({ self: 2, clusterId: clusterIdBytes(clusterId), peers: new Set([1]) }, 1 << 20);
+      const reader = new PeerFrameReader(
+        { self: 2, clusterId: clusterIdBytes(clusterId), peers: new Set([1]) },
+        1 << 20,
+      );
       const kinds: string[] = [];
       socket?.on("data", (chunk) => {
         if (typeof chunk === "string") throw new Error("no text encoding was asked for");

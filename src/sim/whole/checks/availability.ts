@@ -7,7 +7,7 @@ import { rootOnly } from "./access.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
 import { streamOf, pick, happens } from "../../run/random_draws.ts";
 import { membersOf } from "../../../raft/mod.ts";
-import { Caller, type ProtocolName, plainCall, protocolNames, protocols } from "../clients/caller.ts";
+import { SimCaller, type ProtocolName, plainCall, protocolNames, protocols } from "../clients/caller.ts";
 import { check } from "../../run/violation.ts";
 import { defaultSpace, supportedLevel } from "../../../wire/mod.ts";
 import type { FaultName } from "../../run/plan.ts";
@@ -34,7 +34,7 @@ interface LastingFault {
 
 export class Availability {
   private readonly random: Random;
-  private readonly probes = new Map<string, Caller>();
+  private readonly probes = new Map<string, SimCaller>();
 
   constructor(
     private readonly cluster: WholeCluster,
@@ -171,11 +171,11 @@ export class Availability {
     check(error === null, "U11", () => `n${host.id} is ready, but a write fails: ${error?.message} (U11)`);
   }
 
-  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): Caller {
+  private probe(protocol: ProtocolName, host: Host, space: string, timeoutMs = 3000): SimCaller {
     const name = `the ${protocol} probe of n${host.id} in ${space}`;
     const options = { user: "root", space, timeoutMs, ...protocols[protocol].options } as const;
     const probe =
-      this.probes.get(`${name} ${timeoutMs}`) ?? new Caller(new Session(this.cluster, name, options), this.mix);
+      this.probes.get(`${name} ${timeoutMs}`) ?? new SimCaller(new Session(this.cluster, name, options), this.mix);
     this.probes.set(`${name} ${timeoutMs}`, probe);
     return probe;
   }
@@ -215,7 +215,7 @@ const lastingFaults: Partial<Record<FaultName, StartFault>> = {
   async "slow-links"(cluster, lost, mix) {
     const heal = cluster.network.cuts.add(linksBetween([lost.id], cluster.ids));
     const needed = lost.state.log.lastIndex + 1;
-    const writer = new Caller(
+    const writer = new SimCaller(
       new Session(cluster, "writer", { user: "root", space: defaultSpace, timeoutMs: 1000 }),
       mix,
     );

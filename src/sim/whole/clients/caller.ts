@@ -38,7 +38,7 @@ export const protocolNames = Object.keys(protocols) as readonly ProtocolName[];
 const patienceMs = 250;
 const burstsMax = 4;
 
-export class Caller {
+export class SimCaller {
   constructor(
     readonly session: Session,
     private readonly mix: Mix,

@@ -12,7 +12,7 @@ import { success } from "../calls/policy_calls.ts";
 import { rootOnly } from "../checks/access.ts";
 import type { Call } from "../checks/calls.ts";
 import { oneOf } from "../checks/matches.ts";
-import type { Caller } from "./caller.ts";
+import type { SimCaller } from "./caller.ts";
 import type { View } from "./follower.ts";
 import { checkHandover, queueIn } from "./lock_holders.ts";
 import { type Session, errorOfStatus } from "./session.ts";
@@ -21,7 +21,7 @@ const queueName = "e";
 const name = keyBytes(queueName);
 
 /** Takes a lease, and with it one or two turns. */
-export async function contend(caller: Caller, draw: Draws): Promise<void> {
+export async function contend(caller: SimCaller, draw: Draws): Promise<void> {
   const { session, random } = draw;
   const { cluster } = session;
   const { ID: lease } = (await etcdCall(draw, "Lease/LeaseGrant", { TTL: 2 }).send()) as { readonly ID: number };
@@ -47,7 +47,7 @@ class Contender {
   private readonly revisions: number[] = [];
 
   constructor(
-    private readonly caller: Caller,
+    private readonly caller: SimCaller,
     private readonly lease: number,
   ) {
     this.key = `${queueName}/${lease.toString(16)}`;

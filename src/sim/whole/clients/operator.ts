@@ -6,7 +6,7 @@ import type { Random } from "../../../lib/random.ts";
 import { otherSpace } from "../checks/ledger.ts";
 import { happens, pick, sample } from "../../run/random_draws.ts";
 import { defaultSpace } from "../../../wire/mod.ts";
-import { Caller } from "./caller.ts";
+import { SimCaller } from "./caller.ts";
 import { Draws, type Mix } from "../calls/draws.ts";
 import { drawPolicyChange, missingPolicy, policyCall } from "../calls/policy_calls.ts";
 import { etcdCall } from "../calls/etcd.ts";
@@ -32,7 +32,7 @@ export class Operator {
   private backupKeep = 0;
 
   /** Calls with a password, and with a token, which the etcd API needs. */
-  private readonly callers: readonly [Caller, Caller];
+  private readonly callers: readonly [SimCaller, SimCaller];
 
   constructor(
     private readonly session: Session,
@@ -41,7 +41,7 @@ export class Operator {
     ({ cluster: this.cluster, random: this.random } = session);
     this.admin = session.library.admin;
     const withToken = new Session(this.cluster, "operator with a token", { ...session.options, usesToken: true });
-    this.callers = [new Caller(session, mix), new Caller(withToken, mix)];
+    this.callers = [new SimCaller(session, mix), new SimCaller(withToken, mix)];
   }
 
   /** A step may fail, for example because the feature level is too low. */

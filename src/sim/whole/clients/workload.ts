@@ -9,7 +9,7 @@ import { type CallDraw, Draws, type Mix } from "../calls/draws.ts";
 import { recoveryMs } from "../checks/availability.ts";
 import { checkEffects } from "../checks/effects.ts";
 import type { WholeCluster } from "../world/whole_cluster.ts";
-import { Caller, type ProtocolName, drawRepertoire, plainCall, protocolNames, protocols } from "./caller.ts";
+import { SimCaller, type ProtocolName, drawRepertoire, plainCall, protocolNames, protocols } from "./caller.ts";
 import { Counter } from "./counter.ts";
 import { contend, etcdLeaderView } from "./etcd_contenders.ts";
 import { Follower, type View, prefixView } from "./follower.ts";
@@ -25,7 +25,7 @@ const backupMsMax = 90_000;
 export class Workload {
   readonly operator: Operator;
   private readonly random: Random;
-  private readonly keyClients: { readonly caller: Caller; readonly repertoire: readonly CallDraw[] }[] = [];
+  private readonly keyClients: { readonly caller: SimCaller; readonly repertoire: readonly CallDraw[] }[] = [];
   private readonly watchers: (Watcher | Follower)[] = [];
   private readonly operations: Promise<void>[] = [];
   private readonly operationsEnd = Promise.withResolvers<undefined>();
@@ -170,7 +170,7 @@ export class Workload {
       timeoutMs: 5000,
       usesToken: kind === "etcd",
     };
-    const compete = async (caller: Caller): Promise<void> => {
+    const compete = async (caller: SimCaller): Promise<void> => {
       for (const { session } = caller; this.isOperating; await session.sleep(waitMs(random, 300))) {
         const draw = new Draws(session, mix, cluster.pickNode(random));
         const turn =
@@ -216,8 +216,8 @@ export class Workload {
     this.cluster.spawn(watcher.run());
   }
 
-  private newCaller(name: string, options: Partial<SessionOptions>): Caller {
-    return new Caller(this.newSession(name, options), this.mix);
+  private newCaller(name: string, options: Partial<SessionOptions>): SimCaller {
+    return new SimCaller(this.newSession(name, options), this.mix);
   }
 
   private newSession(name: string, options: Partial<SessionOptions>): Session {
