@@ -3,8 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { hasSigned } from "../net/tls/checks.ts";
-import { parseCertificate, parseKey } from "../net/tls/inspect.ts";
-import { splitPem } from "../net/tls/pem.ts";
+import { parseKey, parseCertificates } from "../net/tls/inspect.ts";
 import type { Server } from "../raft/mod.ts";
 import { copyOwner, isEtcdMemberDirectory, readIdentity, rejectEtcdData, wrapFileErrors } from "../storage/mod.ts";
 import { isSameAddress, joiningPath } from "../server/addresses.ts";
@@ -56,21 +55,18 @@ function isUsable(pki: PkiDirectory, data: string, self: Server | undefined): bo
   return (
     pki.authority() !== null &&
     certificatesIn(ca).every((authority) => hasSigned(authority, authority)) &&
-    (["node", "root"] as const).every((name) =>
-      isSignedPair({ ca, cert: pki.path(`${name}.crt`), key: pki.path(`${name}.key`) }),
-    )
+    (["node", "root"] as const).every((name) => isSignedPair(pki.pathsOf(name)))
   );
 }
 
 function isSignedPair({ ca, cert, key }: Readonly<Record<"ca" | "cert" | "key", string>>): boolean {
   const [leaf] = certificatesIn(cert);
-  if (leaf?.checkPrivateKey(parseKey({ path: key, certificates: [], keys: [readFileSync(key, "utf8")] })) !== true)
-    return false;
+  if (leaf?.checkPrivateKey(parseKey(readFileSync(key, "utf8"), key)) !== true) return false;
   return certificatesIn(ca).some((authority) => hasSigned(authority, leaf));
 }
 
 function certificatesIn(path: string): readonly X509Certificate[] {
-  return splitPem(readFileSync(path, "utf8")).map((pem) => parseCertificate(pem, path));
+  return parseCertificates(readFileSync(path, "utf8"), path);
 }
 
 /** False also if `check` cannot parse a file. The errors of OpenSSL differ between runtimes. */

@@ -5,7 +5,7 @@ import { serviceList } from "../../parser/values.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
 import { isRecord, readJsonText } from "../../../src/lib/json.ts";
 import { isSpaceName } from "../../../src/lib/space_name.ts";
-import { certificateDetails, parseCertificate, parseKey } from "../../../src/net/tls/inspect.ts";
+import { certificateDetails, parseCertificate, parseKey, parseCertificates } from "../../../src/net/tls/inspect.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
 
 export interface Connection {
@@ -63,10 +63,9 @@ export function parseConnection(text: string, source: string): Connection {
   };
   const { ca = "", cert, key } = connection;
   if ((cert === undefined) !== (key === undefined)) throw invalid('it must have both "cert" and "key", or neither');
-  for (const each of splitPem(ca)) parseCertificate(each, source);
+  parseCertificates(ca, source);
   if (cert === undefined || key === undefined) return connection;
-  if (parseCertificate(cert, source).checkPrivateKey(parseKey({ path: source, certificates: [], keys: [key] })))
-    return connection;
+  if (parseCertificate(cert, source).checkPrivateKey(parseKey(key, source))) return connection;
   throw invalid("its key does not match its certificate");
 }
 

@@ -63,8 +63,8 @@ export async function useAdministratorCertificate(data: string, context: Context
   const { PkiDirectory } = await import("../../../src/server/managed/pki_directory.ts");
   const pki = new PkiDirectory(data);
   if (!pki.has("member.json") || !pki.has("root.crt")) return;
-  const tls = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
-  await configureTls({ ...context, globals: { ...globals, tls } });
+
+  await configureTls({ ...context, globals: { ...globals, tls: pki.pathsOf("root") } });
 }
 
 /** The service address at which this machine reaches the node. */

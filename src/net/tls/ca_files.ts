@@ -3,7 +3,6 @@
  * node and client. The key and the CA can therefore be found next to a certificate.
  */
 import { quoteWord } from "../../lib/shell_quote.ts";
-import type { X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { ProaError } from "../../lib/errors.ts";
@@ -12,11 +11,11 @@ import { isSameFile } from "../../lib/same_file.ts";
 import { wrapWriteErrors } from "../../lib/system_errors.ts";
 import { certificateDetails, parseCertificate, parseKey } from "./inspect.ts";
 import { issueCertificate, type KeyPair, createCa, type Subject } from "./issue.ts";
-import { readPemFile, splitPem, tlsError } from "./pem.ts";
+import { readPemFile, tlsError } from "./pem.ts";
+import { validFor } from "./member_certificate.ts";
 
 const dayMs = 86_400_000;
-/** Certificates are backdated by this much, to allow for clock skew. */
-const skewMs = 3_600_000;
+
 const certificateMode = 0o644;
 
 /** The files that were written. */
@@ -43,15 +42,15 @@ export async function writeCa({ directory, name, days, isRenewal }: CaOptions): 
       hint: "issue certificates with proa cert node or proa cert client, or rotate the CA with --renew",
     });
   }
-  const until = new Date(Date.now() + days * dayMs);
-  const created = await createCa(name, { from: new Date(Date.now() - skewMs), until });
+  const validity = validFor(days * dayMs);
+  const created = await createCa(name, validity);
   const trusted = existsSync(paths.cert) ? readPemFile(paths.cert).certificates.filter(isUnexpired) : [];
   // The new ca.crt also fits the old key, so a crash between the two leaves a CA that can sign.
   writeFiles(directory, [
     { path: paths.cert, content: [created.cert, ...trusted].join(""), mode: certificateMode },
     { path: paths.key, content: created.key, isSecret: true },
   ]);
-  return { ...paths, until };
+  return { ...paths, until: validity.until };
 }
 
 function isUnexpired(pem: string): boolean {
@@ -83,8 +82,7 @@ export function readSigner(
     });
   }
   const { certificates } = readPemFile(paths.cert);
-  const keyFile = readPemFile(paths.key);
-  const key = parseKey(keyFile);
+  const key = parseKey(readPemFile(paths.key).keys[0], paths.key);
   const signingCert = certificates.find((pem) => parseCertificate(pem, paths.cert).checkPrivateKey(key));
   if (signingCert === undefined) {
     throw tlsError(`Cannot sign: the key in ${paths.key} matches no certificate in ${paths.cert}`, {
@@ -92,8 +90,8 @@ export function readSigner(
     });
   }
   const certificate = parseCertificate(signingCert, paths.cert);
-  const { until, name } = certificateDetails(certificate);
-  if (!isCaCertificate(certificate)) {
+  const { until, name, isCa } = certificateDetails(certificate);
+  if (!isCa) {
     throw tlsError(`Cannot sign: the certificate of ${name} in ${paths.cert} is not a CA certificate`, {
       hint: "create a CA with proa cert ca",
     });
@@ -102,10 +100,6 @@ export function readSigner(
   const isIntermediate = certificate.subject !== certificate.issuer;
   const pair = { cert: signingCert, key: pem };
   return { pair, paths: Object.values(paths), trusted: certificates.join(""), until, isIntermediate };
-}
-
-function isCaCertificate(certificate: X509Certificate): boolean {
-  return certificateDetails(certificate).isCa;
 }
 
 export interface IssueOptions {
@@ -142,8 +136,7 @@ export async function writeCertificates<Request extends IssueOptions>(
       hint: "choose another name, or another directory with --dir",
     });
   const caPath = caPaths(directory).cert;
-  if (!existsSync(caPath))
-    files.push({ path: caPath, content: splitPem(signer.trusted).join(""), mode: certificateMode });
+  if (!existsSync(caPath)) files.push({ path: caPath, content: signer.trusted, mode: certificateMode });
   writeFiles(directory, files);
   return issued;
 }
@@ -154,7 +147,7 @@ export async function signCertificate(
   { kind, subject, days }: Pick<IssueOptions, "kind" | "subject" | "days">,
 ): Promise<KeyPair & { readonly until: Date }> {
   const until = new Date(Math.min(Date.now() + days * dayMs, signer.until.getTime()));
-  const validity = { from: new Date(Date.now() - skewMs), until };
+  const validity = { ...validFor(days * dayMs), until };
   const { cert, key } = await issueCertificate(signer.pair, { kind, subject, validity });
   return { key, cert: signer.isIntermediate ? cert + signer.pair.cert : cert, until };
 }

@@ -1,83 +1,80 @@
 /** Validates certificates before a peer rejects them. Errors name the problem, the subject and the relevant date. */
 import type { X509Certificate } from "node:crypto";
-import type { ProaError } from "../../lib/errors.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
-import { certificateDetails, parseCertificate, parseKey, type Usage } from "./inspect.ts";
-import { splitPem, tlsError } from "./pem.ts";
+import { certificateDetails, parseCertificate, parseKey, type Usage, parseCertificates } from "./inspect.ts";
+import { tlsError } from "./pem.ts";
 import { formatInstant } from "../../lib/moment.ts";
 
 /** Throws TLS_FAILED for the first problem that prevents using the files at `paths` for `usages`. */
 export function checkMaterial(material: ClientMaterial, paths: TlsPaths, usages: readonly Usage[]): void {
-  const configuredCas = splitPem(material.ca ?? "").map((pem) => parseCertificate(pem, paths.ca ?? ""));
+  const configuredCas = parseCertificates(material.ca ?? "", paths.ca ?? "");
   // Expired CAs may remain next to new CAs.
-  const cas = configuredCas.filter((caCert) => validityError(caCert, "") === null);
-  if (configuredCas[0] !== undefined && cas.length === 0) throwIfError(validityError(configuredCas[0], paths.ca ?? ""));
+  const cas = configuredCas.filter((caCert) => invalidityOf(caCert) === null);
+  if (configuredCas[0] !== undefined && cas.length === 0) checkValidity(configuredCas[0], paths.ca ?? "");
   if (material.cert === undefined || paths.cert === null) return;
-  const chain = splitPem(material.cert).map((pem) => parseCertificate(pem, paths.cert ?? ""));
-  const [leaf, ...intermediates] = chain;
+  const [leaf, ...intermediates] = parseCertificates(material.cert, paths.cert);
   if (leaf === undefined) return;
   const keyPath = paths.key ?? paths.cert;
-  const key = parseKey({ path: keyPath, certificates: [], keys: [material.key ?? ""] });
+  const key = parseKey(material.key ?? "", keyPath);
   const { name } = certificateDetails(leaf);
   if (!leaf.checkPrivateKey(key)) {
     throw tlsError(`Cannot use the certificate of ${name} in ${paths.cert}: the key in ${keyPath} does not match it`, {
       hint: "specify the matching key with --key",
     });
   }
-  throwIfError(validityError(leaf, paths.cert));
-  throwIfError(usageError(leaf, paths.cert, usages));
-  if (cas.length > 0) throwIfError(issuerError(leaf, { intermediates, cas }, paths));
+  checkValidity(leaf, paths.cert);
+  checkUsages(leaf, paths.cert, usages);
+  if (cas.length > 0) checkIssuer(leaf, { intermediates, cas }, paths);
 }
 
-function throwIfError(error: ProaError | null): void {
-  if (error !== null) throw error;
+/**
+ * Null within the validity period of `certificate`. Otherwise `reason` completes "the certificate of NAME …", and `hint`
+ * is set if the clock is the likely cause.
+ */
+export function invalidityOf(certificate: X509Certificate): { readonly reason: string; readonly hint?: string } | null {
+  const { from, until } = certificateDetails(certificate);
+  if (Date.now() > until.getTime()) return { reason: `expired ${formatInstant(until)}` };
+  if (Date.now() >= from.getTime()) return null;
+  const hint = "check the clock of this machine: date";
+  return { reason: `is not valid yet: its validity begins ${formatInstant(from)}`, hint };
 }
 
-/** Checks that `certificate` is within its validity period. */
-export function validityError(certificate: X509Certificate, path: string): ProaError | null {
-  const { name, from, until, isCa } = certificateDetails(certificate);
-  const now = Date.now();
-  const reason =
-    now > until.getTime()
-      ? `expired ${formatInstant(until)}`
-      : now < from.getTime()
-        ? `is not valid yet: its validity begins ${formatInstant(from)}`
-        : null;
-  if (reason === null) return null;
-  const hint =
-    now < from.getTime()
-      ? "check the clock of this machine: date"
-      : `issue a new certificate: proa cert ${isCa ? "ca" : "node, or proa cert client"}`;
-  return tlsError(`Cannot use ${path}: the certificate of ${name} ${reason}`, { hint });
+function checkValidity(certificate: X509Certificate, path: string): void {
+  const invalidity = invalidityOf(certificate);
+  if (invalidity === null) return;
+  const { name, isCa } = certificateDetails(certificate);
+  throw tlsError(`Cannot use ${path}: the certificate of ${name} ${invalidity.reason}`, {
+    hint: invalidity.hint ?? `issue a new certificate: proa cert ${isCa ? "ca" : "node, or proa cert client"}`,
+  });
 }
 
-function usageError(certificate: X509Certificate, path: string, required: readonly Usage[]): ProaError | null {
+function checkUsages(certificate: X509Certificate, path: string, required: readonly Usage[]): void {
   const { name, usages } = certificateDetails(certificate);
   const missing = usages === null ? undefined : required.find((usage) => !usages.includes(usage));
-  if (missing === undefined) return null;
-  return tlsError(`Cannot use ${path}: the certificate of ${name} is not for a ${missing}`, {
+  if (missing === undefined) return;
+  throw tlsError(`Cannot use ${path}: the certificate of ${name} is not for a ${missing}`, {
     hint: "node certificates need the extended key usages serverAuth and clientAuth; proa cert node sets both",
   });
 }
 
 /** Checks that a chain leads from `certificate` to a trusted CA. */
-function issuerError(
+function checkIssuer(
   certificate: X509Certificate,
   known: { readonly intermediates: readonly X509Certificate[]; readonly cas: readonly X509Certificate[] },
   { ca, cert }: TlsPaths,
-): ProaError | null {
+): void {
   const visited = new Set<X509Certificate>();
   let current = certificate;
   for (;;) {
     const isSigner = (candidate: X509Certificate): boolean => hasSigned(candidate, current);
-    if (known.cas.some((caCert) => isSigner(caCert) || caCert.raw.equals(current.raw))) return null;
+    if (known.cas.some((caCert) => isSigner(caCert) || caCert.raw.equals(current.raw))) return;
     const next = known.intermediates.find((candidate) => isSigner(candidate) && !visited.has(candidate));
     if (next === undefined) break;
     visited.add(next);
     current = next;
   }
   const { name } = certificateDetails(certificate);
-  return tlsError(`Cannot use ${cert}: the certificate of ${name} ${issuerMismatch(current, known.cas, ca ?? "")}`, {
+  throw tlsError(`Cannot use ${cert}: the certificate of ${name} ${issuerMismatch(current, known.cas, ca ?? "")}`, {
     hint: "specify the issuing CA with --ca, or issue a new certificate with proa cert node or proa cert client",
   });
 }

@@ -4,7 +4,7 @@ import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:t
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
 import { alternativeNamesOf, certificateDetails, parseCertificate, usagesIn } from "./inspect.ts";
 import { namesIn } from "./names.ts";
-import { formatInstant } from "../../lib/moment.ts";
+import { invalidityOf } from "./checks.ts";
 
 /** Bounds the signatures that are checked for one connection. Certificates. */
 const chainLengthMax = 10;
@@ -52,11 +52,10 @@ function chainOf(leaf: DetailedPeerCertificate): readonly string[] {
 
 /** Describes why the TLS library rejected a certificate for `reason`, with the subject and the relevant date. */
 function describeVerifyError({ raw }: PeerCertificate, reason: string): string {
-  const { name, issuer, from, until, usages } = certificateDetails(parseCertificate(raw, "the client"));
-  const now = Date.now();
-  if (now > until.getTime()) return `the certificate of ${name} expired ${formatInstant(until)}`;
-  if (now < from.getTime())
-    return `the certificate of ${name} is not valid yet: its validity begins ${formatInstant(from)}`;
+  const certificate = parseCertificate(raw, "the client");
+  const { name, issuer, usages } = certificateDetails(certificate);
+  const invalidity = invalidityOf(certificate);
+  if (invalidity !== null) return `the certificate of ${name} ${invalidity.reason}`;
   if (usages?.includes("client") === false) return `the certificate of ${name} is for a server, and not for a client`;
   if (/ISSUER|VERIFY|SELF_SIGNED|SIGNATURE/i.test(reason))
     return `the certificate of ${name} was signed by ${issuer}, which this node does not trust, even if its own CA has the same name`;

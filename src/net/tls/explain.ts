@@ -2,14 +2,13 @@
 import type { X509Certificate } from "node:crypto";
 import { checkServerIdentity, connect, type TLSSocket } from "node:tls";
 import { proa, ProaError } from "../../lib/errors.ts";
-import { checkMaterial, hasSigned, issuerMismatch } from "./checks.ts";
+import { checkMaterial, hasSigned, issuerMismatch, invalidityOf } from "./checks.ts";
 import type { ClientMaterial, TlsPaths } from "./credentials.ts";
 import { readMaterial } from "./files.ts";
-import { certificateDetails, parseCertificate } from "./inspect.ts";
+import { certificateDetails, parseCertificate, parseCertificates } from "./inspect.ts";
 import { isMemberName } from "./member_certificate.ts";
-import { splitPem, tlsError } from "./pem.ts";
+import { tlsError } from "./pem.ts";
 import { withSystemTrust } from "./trust.ts";
-import { formatInstant } from "../../lib/moment.ts";
 
 /** Returns the cause as a TLS_FAILED error, or null if no problem was found within `timeoutMs`. */
 export async function explainFailure(
@@ -112,23 +111,18 @@ function verificationError(
   { host, certificate, identityError, isTrusted }: PresentedCertificate,
   { endpoint, ca, path }: { readonly endpoint: string; readonly ca: string | null; readonly path: string | null },
 ): ProaError | null {
-  const { name, from, until, issuer, alternativeNames } = certificateDetails(certificate);
+  const { name, issuer, alternativeNames } = certificateDetails(certificate);
   const trustError = (reason: string, hint: string): ProaError =>
     tlsError(`Cannot trust ${endpoint}: the certificate of ${name} ${reason}`, { reason: "certificate_refused", hint });
-  const now = Date.now();
-  if (now > until.getTime())
-    return trustError(`expired ${formatInstant(until)}`, "issue a new certificate for this node: proa cert node");
-  if (now < from.getTime())
-    return trustError(
-      `is not valid yet: its validity begins ${formatInstant(from)}`,
-      "check the clock of this machine: date",
-    );
+  const invalidity = invalidityOf(certificate);
+  if (invalidity !== null)
+    return trustError(invalidity.reason, invalidity.hint ?? "issue a new certificate for this node: proa cert node");
   if (ca === null && !isTrusted)
     return trustError(
       `was signed by ${issuer}, which this machine does not trust`,
       "run proa context export on a host of the cluster, and proa context import on this machine; or specify the cluster's CA: --ca ca.crt",
     );
-  const cas = splitPem(ca ?? "").map((pem) => parseCertificate(pem, path ?? ""));
+  const cas = parseCertificates(ca ?? "", path ?? "");
   if (!isTrusted && !cas.some((caCert) => hasSigned(caCert, certificate)))
     return trustError(issuerMismatch(certificate, cas, path ?? "--ca"), "specify this cluster's current CA with --ca");
   if (identityError !== undefined) {

@@ -4,7 +4,7 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readJsonText } from "../../lib/json.ts";
 import { quoteWord } from "../../lib/shell_quote.ts";
-import { type PemFile, tlsError } from "./pem.ts";
+import { tlsError, splitPem } from "./pem.ts";
 import { childrenOf } from "./der.ts";
 import { namesIn } from "./names.ts";
 
@@ -34,6 +34,11 @@ export function parseCertificate(pem: string | Uint8Array, path: string): X509Ce
     const hint = "copy the file again: part of it is missing or changed";
     throw tlsError(`Cannot use ${path}: its certificate is corrupt`, { hint, cause: error });
   }
+}
+
+/** Parses all certificates of plain PEM text. Throws like {@link parseCertificate}. */
+export function parseCertificates(pem: string, path: string): readonly X509Certificate[] {
+  return splitPem(pem).map((block) => parseCertificate(block, path));
 }
 
 /** Identifies the CA in `pem` by its public key, which stays the same when the CA is signed again. */
@@ -106,8 +111,8 @@ export function usagesIn(der: Uint8Array): readonly Usage[] | null {
   return ids.includes(oids.any) ? null : (["server", "client"] as const).filter((usage) => ids.includes(oids[usage]));
 }
 
-/** The private key in `file`. Throws TLS_FAILED if the file has no usable key. */
-export function parseKey({ path, keys: [pem] }: PemFile): KeyObject {
+/** The private key from the file at `path`. Throws TLS_FAILED if the key is missing or unusable. */
+export function parseKey(pem: string | undefined, path: string): KeyObject {
   if (pem === undefined)
     throw tlsError(`Cannot use ${path}: it holds no private key`, { hint: "specify the key with --key" });
   if (pem.includes("ENCRYPTED")) {

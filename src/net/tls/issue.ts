@@ -14,7 +14,6 @@ import {
   SubjectAlternativeNameExtension,
   SubjectKeyIdentifierExtension,
   X509Certificate,
-  type X509CertificateCreateParamsName,
   X509CertificateGenerator,
 } from "@peculiar/x509";
 import { createPrivateKey, type KeyObject, randomBytes } from "node:crypto";
@@ -34,21 +33,14 @@ export interface Validity {
   readonly until: Date;
 }
 
-const signingAlgorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
-
 /** Creates a self-signed CA. */
 export async function createCa(name: string, validity: Validity): Promise<KeyPair> {
-  const keys = await newKeys();
-  const certificate = await X509CertificateGenerator.createSelfSigned({
-    serialNumber: newSerialNumber(),
-    name: new Name([{ CN: [literal(name)] }]),
-    notBefore: validity.from,
-    notAfter: validity.until,
-    signingAlgorithm: signingAlgorithm,
-    keys,
-    extensions: await caExtensions(keys.publicKey),
-  });
-  return pemOf(certificate, keys.privateKey);
+  const key = newPrivateKey();
+  const [subject, publicKey] = [new Name([{ CN: [literal(name)] }]), new PublicKey(publicKeyOf(key))];
+  return {
+    key,
+    cert: await signAs(subject, key, { subject, publicKey, validity, extensions: await caExtensions(publicKey) }),
+  };
 }
 
 /** Creates the CA of a cluster. */
@@ -68,7 +60,7 @@ function authorityValidity(): Validity {
   return { from: new Date(Date.UTC(1970, 0, 1)), until: new Date(now + 20 * 365 * 86_400_000) };
 }
 
-async function caExtensions(publicKey: PublicKey | CryptoKey): Promise<Extension[]> {
+async function caExtensions(publicKey: PublicKey): Promise<Extension[]> {
   return [
     new BasicConstraintsExtension(true, undefined, true),
     new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
@@ -134,40 +126,38 @@ function literal(text: string): JsonAttributeObject {
 }
 
 interface UnsignedCertificate {
-  readonly subject: X509CertificateCreateParamsName;
+  readonly subject: Name;
   readonly publicKey: PublicKey;
   readonly validity: Validity;
-  readonly extensions: readonly Extension[];
+  readonly extensions: Extension[];
 }
 
-async function sign(ca: KeyPair, { subject, publicKey, validity, extensions }: UnsignedCertificate): Promise<string> {
+async function sign(ca: KeyPair, unsigned: UnsignedCertificate): Promise<string> {
   const issuer = new X509Certificate(ca.cert);
-  const signer = await signerOf(createPrivateKey(ca.key));
   // Verifiers match this against the CA's own key identifier, which other tools compute differently (RFC 5280 §4.2.1.2).
   const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId;
   const issuerKey =
     issuerKeyId === undefined
       ? await AuthorityKeyIdentifierExtension.create(issuer.publicKey)
       : new AuthorityKeyIdentifierExtension(issuerKeyId);
-  const certificate = await X509CertificateGenerator.create({
-    serialNumber: newSerialNumber(),
-    subject,
-    issuer: issuer.subjectName,
-    notBefore: validity.from,
-    notAfter: validity.until,
-    signingAlgorithm: signer.algorithm,
-    publicKey,
-    signingKey: signer.key,
-    extensions: [...extensions, issuerKey],
-  });
-  return `${certificate.toString("pem").trim()}\n`;
+  return signAs(issuer.subjectName, ca.key, { ...unsigned, extensions: [...unsigned.extensions, issuerKey] });
 }
 
-/** Imports the key of a CA. A key from another tool may be RSA, ECDSA or Ed25519. */
-async function signerOf(key: KeyObject): Promise<{ readonly algorithm: Algorithm; readonly key: CryptoKey }> {
-  const algorithm = algorithmOf(key);
+/** A key from another tool may be RSA, ECDSA or Ed25519. */
+async function signAs(issuer: Name, keyPem: string, { validity, ...unsigned }: UnsignedCertificate): Promise<string> {
+  const key = createPrivateKey(keyPem);
+  const signingAlgorithm = algorithmOf(key);
   const pkcs8 = new Uint8Array(key.export({ type: "pkcs8", format: "der" }));
-  return { algorithm, key: await crypto.subtle.importKey("pkcs8", pkcs8, algorithm, false, ["sign"]) };
+  const certificate = await X509CertificateGenerator.create({
+    ...unsigned,
+    serialNumber: newSerialNumber(),
+    issuer,
+    notBefore: validity.from,
+    notAfter: validity.until,
+    signingAlgorithm,
+    signingKey: await crypto.subtle.importKey("pkcs8", pkcs8, signingAlgorithm, false, ["sign"]),
+  });
+  return `${certificate.toString("pem").trim()}\n`;
 }
 
 function algorithmOf({ asymmetricKeyType, asymmetricKeyDetails }: KeyObject): Algorithm {
@@ -191,25 +181,9 @@ const curves: Readonly<Record<string, { readonly namedCurve: string; readonly ha
   secp521r1: { namedCurve: "P-521", hash: "SHA-512" },
 };
 
-function newKeys(): Promise<CryptoKeyPair> {
-  return crypto.subtle.generateKey(signingAlgorithm, true, ["sign", "verify"]);
-}
-
 /** Positive and unique, because CAs and browsers identify certificates by their serial number. */
 function newSerialNumber(): string {
   const bytes = randomBytes(16);
   bytes.writeUInt8((bytes.readUInt8(0) & 0x3f) | 0x40, 0);
   return bytes.toString("hex");
-}
-
-async function pemOf(certificate: X509Certificate, key: CryptoKey): Promise<KeyPair> {
-  const pkcs8 = await crypto.subtle.exportKey("pkcs8", key);
-  const lines =
-    Buffer.from(pkcs8)
-      .toString("base64")
-      .match(/.{1,64}/g) ?? [];
-  return {
-    cert: `${certificate.toString("pem").trim()}\n`,
-    key: ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n"),
-  };
 }

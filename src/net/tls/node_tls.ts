@@ -6,12 +6,12 @@ import type { Listen } from "../http/stream.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { ClientMaterial, TlsMaterial, TlsPaths } from "./credentials.ts";
 import { completePaths } from "./files.ts";
-import { certificateDetails, parseCertificate } from "./inspect.ts";
-import { listenWithTls } from "./listener.ts";
+import { certificateDetails, parseCertificate, type CertificateDetails } from "./inspect.ts";
 import { splitPem, tlsError } from "./pem.ts";
 import type { TlsRestrictions } from "./restrictions.ts";
 import { WatchedFiles } from "./watched_files.ts";
 import { OpenConnections } from "./open_connections.ts";
+import { listenWithTls } from "./terminator.ts";
 
 export interface NodeTlsSettings extends TlsPaths {
   /** `both` is for a migration: it also accepts plain connections, and uses them for nodes without TLS. */
@@ -26,12 +26,8 @@ export interface NodeTlsSettings extends TlsPaths {
 }
 
 /** A certificate that a node uses, for metrics and checks. */
-export interface UsedCertificate {
+export interface UsedCertificate extends Pick<CertificateDetails, "name" | "from" | "until"> {
   readonly kind: "node" | "authority";
-  readonly name: string;
-  readonly path: string;
-  readonly from: Date;
-  readonly until: Date;
 }
 
 export class NodeTls {
@@ -80,16 +76,11 @@ export class NodeTls {
   /** The certificates in use at the moment. */
   certificates(): readonly UsedCertificate[] {
     const { ca, cert } = this.credentials.current();
-    const describe =
-      (kind: UsedCertificate["kind"], path: string | null) =>
-      (pem: string): UsedCertificate => {
-        const { name, from, until } = certificateDetails(parseCertificate(pem, path ?? ""));
-        return { kind, name, path: path ?? "", from, until };
-      };
-    return [
-      ...splitPem(cert).slice(0, 1).map(describe("node", this.settings.cert)),
-      ...splitPem(ca).map(describe("authority", this.settings.ca)),
-    ];
+    const describe = (kind: UsedCertificate["kind"], pem: string): UsedCertificate => {
+      const { name, from, until } = certificateDetails(parseCertificate(pem, ""));
+      return { kind, name, from, until };
+    };
+    return [describe("node", cert), ...splitPem(ca).map((pem) => describe("authority", pem))];
   }
 }
 

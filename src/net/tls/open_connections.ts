@@ -2,8 +2,7 @@
 import type { Socket } from "node:net";
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { TlsCredentials } from "./credentials.ts";
-import { splitPem } from "./pem.ts";
-import { parseCertificate } from "./inspect.ts";
+import { parseCertificate, parseCertificates } from "./inspect.ts";
 import { hasSigned } from "./checks.ts";
 
 export class OpenConnections {
@@ -24,7 +23,7 @@ export class OpenConnections {
 
   /** Keeps the connections without a certificate, and those whose certificate a current CA has signed itself. */
   closeUntrusted(): void {
-    const cas = splitPem(this.credentials.current().ca).map((pem) => parseCertificate(pem, "the CA file"));
+    const cas = parseCertificates(this.credentials.current().ca, "the CA file");
     for (const [raw, secure] of this.sockets) {
       const presented = (secure?.getPeerCertificate() as Partial<PeerCertificate> | null | undefined)?.raw;
       if (secure !== null && presented === undefined) continue;

@@ -5,16 +5,13 @@
 import type { Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
 import type { ClientCertificate, ClientConnection } from "../http/client_connection.ts";
-import type { Logger } from "../../lib/logger.ts";
 import { clientOf } from "./client_certificate.ts";
-import type { TlsCredentials, TlsPaths } from "./credentials.ts";
+import type { TlsPaths } from "./credentials.ts";
 import { explainFailure } from "./explain.ts";
-import { hasAlternativeName, type TlsRestrictions } from "./restrictions.ts";
-import { handshakeTimeoutMs, TlsTerminator, type ConnectionCallback } from "./terminator.ts";
-import type { OpenConnections } from "./open_connections.ts";
+import { hasAlternativeName } from "./restrictions.ts";
+import { handshakeTimeoutMs, TlsTerminator, type ConnectionCallback, type TlsServerOptions } from "./terminator.ts";
 
-export interface PeerTlsOptions {
-  readonly credentials: TlsCredentials;
+export interface PeerTlsOptions extends Omit<TlsServerOptions, "protocols"> {
   readonly paths: TlsPaths;
   /** Whether peers may connect without TLS, as needed during a migration. */
   readonly acceptsPlain: boolean;
@@ -22,9 +19,6 @@ export interface PeerTlsOptions {
   readonly isUnverified?: boolean | undefined;
   /** Why a valid certificate does not identify member `id`. Only for clusters whose certificates contain node ids. */
   readonly verifyMember?: ((certificate: ClientCertificate, id: number) => string | null) | undefined;
-  readonly restrictions?: TlsRestrictions | undefined;
-  readonly connections?: OpenConnections | undefined;
-  readonly logger: Logger;
 }
 
 interface PeerAddress {

@@ -15,6 +15,9 @@ import { parseCertificate, usagesIn } from "./inspect.ts";
 import { splitPem } from "./pem.ts";
 import { applyRestrictions, type TlsRestrictions } from "./restrictions.ts";
 import type { OpenConnections } from "./open_connections.ts";
+import { listenForSockets } from "../http/node_listener.ts";
+import type { Listen } from "../http/stream.ts";
+import { SocketStream } from "../http/socket_stream.ts";
 
 export interface TlsServerOptions {
   readonly credentials: TlsCredentials;
@@ -157,4 +160,15 @@ function runGuarded(socket: Socket, run: () => void): void {
 /** A unique key for an open connection, which is the same for its TCP socket and its TLS socket. */
 function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}
+
+/** Listens like {@link Runtime.listen}, but binds the port asynchronously; see `bound` in the result. */
+export function listenWithTls(options: TlsServerOptions): Listen {
+  const terminator = new TlsTerminator(options);
+  return (address, accept) =>
+    listenForSockets(address, (raw) => {
+      const stream = new SocketStream(raw);
+      stream.receiver = accept(stream);
+      terminator.unwrap(raw, (socket, client) => stream.open(socket, client));
+    });
 }

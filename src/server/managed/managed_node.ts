@@ -155,7 +155,7 @@ function memberSettings(
   const hasStarted = hasIdentity(given.data);
   const listed = hasStarted ? given.servers : [];
   const advertise = given.advertise ?? listed.find((server) => server.id === id) ?? parseAddress(self);
-  const files = { ca: pki.path("ca.crt"), cert: pki.path("node.crt"), key: pki.path("node.key") };
+
   return {
     ...given,
     ...(!hasStarted && { id, cluster }),
@@ -164,7 +164,7 @@ function memberSettings(
     advertise,
     servers: hasStarted || seeds.length > 0 ? listed : [{ ...advertise, id }],
     joined: seeds.length === 0 ? null : seeds,
-    tls: { ...files, mode: "required", clientCertificates: given.clientCerts ?? "optional" },
+    tls: { ...pki.pathsOf("node"), mode: "required", clientCertificates: given.clientCerts ?? "optional" },
   };
 }
 

@@ -53,6 +53,11 @@ export class PkiDirectory {
     return join(this.data, "pki", file);
   }
 
+  /** The files with which this node, or the administrator on this host, connects. */
+  pathsOf(name: "node" | "root"): Readonly<Record<"ca" | "cert" | "key", string>> {
+    return { ca: this.path("ca.crt"), cert: this.path(`${name}.crt`), key: this.path(`${name}.key`) };
+  }
+
   has(file: PkiFile): boolean {
     return existsSync(this.path(file));
   }
@@ -127,7 +132,7 @@ export class PkiDirectory {
   async renew(name: "node" | "root", subject: Subject, lifetimeMs: number): Promise<boolean> {
     const authority = this.authority();
     if (authority === null) return false;
-    const [path, keyPath] = [this.path(`${name}.crt`), this.path(`${name}.key`)];
+    const { cert: path, key: keyPath } = this.pathsOf(name);
     const [[leaf], existingKey] = [splitPem(readStateFile(path) ?? ""), readStateFile(keyPath)];
     const cross = readStateFile(this.path("cross.crt")) ?? "";
     const chain = cross !== "" && isKeyOf(authority.key, cross, this.path("cross.crt")) ? cross : "";
@@ -150,9 +155,7 @@ export class PkiDirectory {
 }
 
 function isKeyOf(key: string, cert: string, path: string): boolean {
-  return parseCertificate(cert, path).checkPrivateKey(
-    parseKey({ path: path.replace(/crt$/, "key"), certificates: [], keys: [key] }),
-  );
+  return parseCertificate(cert, path).checkPrivateKey(parseKey(key, path.replace(/crt$/, "key")));
 }
 
 function isCurrent(certificate: X509Certificate, { commonName, hosts = [] }: Subject, lifetimeMs: number): boolean {

@@ -22,7 +22,7 @@ import type { BackgroundTask } from "../background_task.ts";
 import type { MemberFile, PkiDirectory } from "./pki_directory.ts";
 import type { NodeSettings } from "../settings.ts";
 import { isWildcard } from "../../lib/hosts.ts";
-import { validityError } from "../../net/tls/checks.ts";
+import { invalidityOf } from "../../net/tls/checks.ts";
 import { keyIdOf, parseCertificate } from "../../net/tls/inspect.ts";
 import type { NodeTls } from "../../net/tls/node_tls.ts";
 import { recordAdoption, finishRotation } from "../../service/join/ca_rotation.ts";
@@ -100,7 +100,7 @@ export class PkiMaintenance {
     const { pki, logger } = this;
     const authority = pki.authority();
     let trusted = pki.trusted();
-    if (authority !== null && validityError(parseCertificate(authority.cert, pki.path("ca.crt")), "") !== null) {
+    if (authority !== null && invalidityOf(parseCertificate(authority.cert, pki.path("ca.crt"))) !== null) {
       const cert = await (await import("../../net/tls/issue.ts")).signAuthority(authority, authority.cert);
       trusted = trusted.map((one) => (one === authority.cert ? cert : one));
       const hint = "check the clock; if it is right, replace the CA with proa cert rotate";
@@ -171,7 +171,7 @@ export class PkiMaintenance {
     const endpoints = [...new Set([...this.localEndpoints, ...advertised])].map((address) => `https://${address}`);
     if (endpoints.join() === this.announcedEndpoints || !pki.has("root.crt")) return;
     this.announcedEndpoints = endpoints.join();
-    const files = { ca: pki.path("ca.crt"), cert: pki.path("root.crt"), key: pki.path("root.key") };
+    const files = pki.pathsOf("root");
     this.settings.managed?.onAdministrator({ cluster: member.cluster, isNewCluster, endpoints, ...files });
   }
 

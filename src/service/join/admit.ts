@@ -17,6 +17,7 @@ import { replacementRecordPrefix, requireAuthority, tokensIn } from "./join_reco
 import { removeFormerMember } from "./replacement.ts";
 import { checkToken } from "./tokens.ts";
 import type { Json } from "../../api/types.ts";
+import { formatHostPort } from "../../api/server_list.ts";
 
 const action = "join the cluster";
 /** The nodes that are admitting a host. Joins run one at a time, so that two hosts never get the same id. */
@@ -93,8 +94,8 @@ async function addLearner(call: Call, request: Json<"joinRequest">, token: JoinT
   const serviceHost = request.service.host ?? peerHost;
   for (const host of new Set([peerHost, serviceHost])) await checkAdvertised(call, host);
   const addresses = {
-    replicate: addressOf(peerHost, request.replicate.port),
-    service: addressOf(serviceHost, request.service.port),
+    replicate: formatHostPort({ ...request.replicate, host: peerHost }).toLowerCase(),
+    service: formatHostPort({ ...request.service, host: serviceHost }).toLowerCase(),
   };
   await checkToken(call, token); // it may have been revoked during the name lookups
   const replaces = await removeFormerMember(own, addresses);
@@ -150,8 +151,4 @@ async function hostOfCaller(call: Call, hostname: string): Promise<string> {
 
 function sourceOf({ caller }: Call): string {
   return caller.from.replace(/^::ffff:/, "");
-}
-
-function addressOf(host: string, port: number): string {
-  return `${host.includes(":") ? `[${host}]` : host}:${port}`.toLowerCase();
 }

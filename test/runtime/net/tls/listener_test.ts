@@ -8,7 +8,7 @@ import { ServerResponse } from "../../../../src/net/http/response.ts";
 import type { HttpServer } from "../../../../src/net/http/types.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
 import { currentRuntime } from "../../../../src/runtime/current.ts";
-import { listenWithTls } from "../../../../src/net/tls/listener.ts";
+import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
 
 const authority = await TestAuthority.make();

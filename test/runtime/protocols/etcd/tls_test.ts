@@ -4,7 +4,7 @@ import { plainHttp } from "../../../../src/client/security.ts";
 import { startEtcdServer } from "../../../../src/protocols/etcd/mod.ts";
 import { GrpcClient, grpcCodes, type GrpcError } from "../../../../src/net/http2/mod.ts";
 import { silentLogger } from "../../../../src/lib/logger.ts";
-import { listenWithTls } from "../../../../src/net/tls/listener.ts";
+import { listenWithTls } from "../../../../src/net/tls/terminator.ts";
 import { exchangeable, localNode, TestAuthority } from "../../../net/tls/certificates.ts";
 import { withSingleNode } from "../../../cluster/single_node.ts";
 import { serve, listen } from "../../../helpers/runtime.ts";
