@@ -2,7 +2,7 @@
 import type { Context } from "../context.ts";
 import { clientOf } from "./client.ts";
 import { parseServerError } from "../../src/client/http/server_error.ts";
-import { readServerEvents } from "../../src/client/http/server_events.ts";
+import { readServerEvents } from "../../src/api/server_events.ts";
 import { readEventJson, type ReceivedEvent } from "../../src/events/mod.ts";
 import type { ProaError } from "../../src/lib/errors.ts";
 import { parseJson } from "../../src/lib/json.ts";

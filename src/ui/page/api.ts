@@ -2,17 +2,18 @@
  * All requests of the dashboard. They go to the node that served the page, or to another one if it stops responding.
  */
 import { signal } from "@preact/signals";
-import { type Bytes, percentEncoded } from "./bytes.ts";
+import { type Bytes, toUint8Array } from "./bytes.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
 import { setSession, sessionHeaders } from "./session.ts";
-import { pathInSpace as inSpace } from "../../api/space_path.ts";
-import type { DemoState, KeyItem, NodeReply, Permission, Version } from "./shapes.ts";
-import { pathInSpace, space } from "./location.ts";
+import { pathInSpace } from "../../api/space_path.ts";
+import type { DemoState, KeyItem, NodeReply, Permission } from "./shapes.ts";
+import { space } from "./location.ts";
 import { type ApiRequest, requestOf } from "../../api/build_request.ts";
 import type { Examination } from "../../doctor/examination.ts";
 import { type ReportRoute, reportTimeoutMs } from "../../doctor/collect.ts";
 import type { RouteName } from "../../api/routes.ts";
-import type { RouteInput, ResponseBody, Json } from "../../api/types.ts";
+import type { RouteInput, ResponseBody, Json, ExpectedRevision, QueryInput } from "../../api/types.ts";
+import { readServerEvents } from "../../api/server_events.ts";
 
 export type ApiResponse<T> =
   | { readonly ok: true; readonly value: T }
@@ -25,10 +26,9 @@ export type ApiResponse<T> =
       readonly hint: string;
     };
 
-interface RequestOptions {
-  readonly method?: ApiRequest["method"];
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: BodyInit;
+interface RequestOptions extends Partial<ApiRequest> {
+  /** A rejected password does not end the current session. */
+  readonly isSignIn?: true;
   /** The timeout. Milliseconds. */
   readonly timeoutMs?: number;
   /** How many keys and ranges it reads. */
@@ -73,7 +73,7 @@ async function request<T>(path: string, options: RequestOptions = {}, at = base.
     // Another node may only be behind, and the user may have signed in since the request was sent.
     if (response.status === 401 && at === base.peek() && areCurrent(credentials)) {
       if (isGateway) gatewayRejection.value = failureText(failure);
-      else if (path !== "/v1/auth/token") setSession(null);
+      else if (options.isSignIn !== true) setSession(null);
     }
     return failure;
   } catch {
@@ -93,7 +93,7 @@ function call<R extends RouteName>(
   at = base.value,
 ): Promise<ApiResponse<ResponseBody<R>>> {
   const { path, ...rest } = requestOf(route, input);
-  return request(inSpace(path, space.value), { ...rest, ...options }, at);
+  return request(pathInSpace(path, space.value), { ...rest, ...options }, at);
 }
 
 /** The base URL of a node: empty for the node that served the page, null if the page cannot reach it. */
@@ -110,6 +110,11 @@ export function failureText({ message, hint }: ApiResponse<unknown> & { readonly
 
 /** The id of the node that served the page; null until it has responded. */
 let homeNodeId: number | null = null;
+
+/** The path and query of the events of the space that the page shows. */
+export function eventsPath(query: QueryInput<"GET /v1/events">): string {
+  return pathInSpace(requestOf("GET /v1/events", { query }).path, space.value);
+}
 
 /** Reads server-sent events until the stream ends or fails. `seen` is the id of the last event received. */
 export async function follow(
@@ -129,17 +134,7 @@ export async function follow(
   try {
     const headers = { accept: "text/event-stream", ...sessionHeaders(), ...(seen !== "" && { "last-event-id": seen }) };
     const { ok, body } = await fetch((at || homeUrl) + path, { headers, cache: "no-store", signal });
-    if (!ok || body === null) return;
-    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = "";
-    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
-      const events = (rest + chunk.value).split("\n\n");
-      rest = events.pop() ?? "";
-      for (const event of events) {
-        const data = /^data: (.*)$/m.exec(event)?.[1];
-        if (data !== undefined) take(data);
-      }
-    }
+    if (ok && body !== null) await readServerEvents(body, ({ data }) => take(data));
   } catch {
     // The caller tries again.
   }
@@ -147,7 +142,7 @@ export async function follow(
 
 /** Requests a token that is valid for 12 hours. */
 export function signIn(user: string, password: string): Promise<ApiResponse<Json<"token">>> {
-  return call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } });
+  return call("POST /v1/auth/token", { body: { user, password, ttl: "12h" } }, { isSignIn: true });
 }
 
 /** Needs no user, so a 401 means that the node requires a client certificate. */
@@ -249,64 +244,43 @@ export function getSpaces(): Promise<ApiResponse<Json<"spaces">>> {
 
 export type Page = Json<"page">;
 
-/** Lists keys from `start` on, by a stale read on the connected node. */
+/** Lists keys from `start` on, by default without their values, by a stale read on the connected node. */
 export function listKeys(
-  range: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number },
-  { withValues = false, at = null }: { readonly withValues?: boolean; readonly at?: string | null } = {},
+  { start, end, limit }: { readonly start: Bytes; readonly end: Bytes | null; readonly limit: number },
+  query: QueryInput<"GET /v1/kv"> = {},
 ): Promise<ApiResponse<Page>> {
-  const end = range.end === null ? "" : `&end=${percentEncoded(range.end)}`;
-  const query = `start=${percentEncoded(range.start)}${end}&limit=${range.limit}&keys_only=${String(!withValues)}`;
-  return request(pathInSpace(`kv?${query}${atParameter(at)}&consistency=stale`), { reads: 1 });
+  const range = { start: toUint8Array(start), end: end === null ? null : toUint8Array(end), limit };
+  return call("GET /v1/kv", { query: { ...range, keys_only: true, consistency: "stale", ...query } }, { reads: 1 });
 }
 
-function atParameter(at: string | null): string {
-  return at === null ? "" : `&at=${encodeURIComponent(at)}`;
+/** The versions of a key, newest first. */
+export function getHistory(key: Bytes, query: QueryInput<"GET /v1/history">): Promise<ApiResponse<Json<"history">>> {
+  return call("GET /v1/history", { query: { key: toUint8Array(key), consistency: "stale", ...query } }, { reads: 1 });
 }
 
-export interface History {
-  readonly revision: number;
-  readonly compacted_revision: number;
-  readonly versions: readonly Version[];
-  readonly more: boolean;
-  readonly below?: number;
-}
-
-/** The versions of a key, newest first: those older than the revision `below`, or else those up to the time `at`. */
-export function getHistory(
-  key: Bytes,
-  { limit, below, at }: { readonly limit: number; readonly below: number | null; readonly at: string | null },
-): Promise<ApiResponse<History>> {
-  const older = below === null ? atParameter(at) : `&below=${below}`;
-  return request(pathInSpace(`history?key=${percentEncoded(key)}&limit=${limit}${older}&consistency=stale`), {
-    reads: 1,
-  });
-}
-
-/** The values of `keys`, in the same order. */
-export function getValues(
+/** The versions of `keys` at the time `at`, or now for null, in the same order. Undefined for a key that was not read. */
+export async function getValues(
   keys: readonly Bytes[],
-): Promise<ApiResponse<{ readonly results: readonly (KeyItem & { readonly ok: boolean })[] }>> {
-  return request(pathInSpace("batch"), {
-    method: "POST",
-    body: JSON.stringify({ ops: keys.map((key) => ({ op: "get", key_b64: btoa(key) })) }),
-    reads: keys.length,
-  });
-}
-
-/** As {@link getValues}, at an earlier time. A batch reads only the present, so each key takes a request. */
-export async function getPastValues(keys: readonly Bytes[], at: string): ReturnType<typeof getValues> {
-  const results: (KeyItem & { readonly ok: boolean })[] = [];
+  at: string | null,
+): Promise<ApiResponse<readonly (KeyItem | undefined)[]>> {
+  if (at === null) {
+    const ops = keys.map((key) => ({ op: "get", key_b64: btoa(key) }));
+    const response = await call("POST /v1/batch", { body: { ops } }, { reads: keys.length });
+    if (!response.ok) return response;
+    return { ok: true, value: response.value.results.map((result) => ("version" in result ? result : undefined)) };
+  }
+  // A batch reads only the present, so each key takes a request.
+  const value: (KeyItem | undefined)[] = [];
   for (let first = 0; first < keys.length; first += parallelReadsMax) {
     const ranges = keys
       .slice(first, first + parallelReadsMax)
       .map((key) => ({ start: key, end: `${key}\0`, limit: 1 }));
-    for (const response of await Promise.all(ranges.map((range) => listKeys(range, { withValues: true, at })))) {
+    for (const response of await Promise.all(ranges.map((range) => listKeys(range, { keys_only: false, at })))) {
       if (!response.ok) return response;
-      const [item] = response.value.kvs;
-      results.push({ mod_revision: 0, ...item, ok: item !== undefined });
+      value.push(response.value.kvs[0]);
     }
   }
-  return { ok: true, value: { results } };
+  return { ok: true, value };
 }
 
 /** Leaves some of a browser's six connections to the status polls. */
@@ -316,39 +290,10 @@ export function getLeases(): Promise<ApiResponse<Json<"leasesPage">>> {
   return call("GET /v1/leases", { query: { limit: 2000 } });
 }
 
-/** The mod revision that the key must have. Null: the key must not exist. Undefined: no condition. */
-export type ExpectedRevision = number | null | undefined;
-
-function condition(expected: ExpectedRevision): Readonly<Record<string, string>> {
-  if (expected === undefined) return {};
-  return expected === null ? { "if-none-match": "*" } : { "if-match": `"${expected}"` };
+export function putKey(key: Bytes, input: RouteInput<"PUT /v1/kv">): Promise<ApiResponse<Json<"writeResult">>> {
+  return call("PUT /v1/kv", { ...input, query: { key: toUint8Array(key), ...input.query } });
 }
 
-/** The lease of a put: a TTL such as `30s`, an existing lease, or none. */
-export type LeaseChoice = { readonly ttl: string } | { readonly lease: number } | null;
-
-export function putKey(
-  key: Bytes,
-  value: Uint8Array<ArrayBuffer>,
-  {
-    expected,
-    leaseChoice,
-    isLarge,
-  }: { readonly expected: ExpectedRevision; readonly leaseChoice: LeaseChoice; readonly isLarge: boolean },
-): Promise<ApiResponse<{ readonly revision: number }>> {
-  const leaseQuery =
-    leaseChoice === null
-      ? ""
-      : "ttl" in leaseChoice
-        ? `&ttl=${encodeURIComponent(leaseChoice.ttl)}`
-        : `&lease=${leaseChoice.lease}`;
-  return request(pathInSpace(`kv?key=${percentEncoded(key)}${leaseQuery}${isLarge ? "&large=true" : ""}`), {
-    method: "PUT",
-    headers: condition(expected),
-    body: value,
-  });
-}
-
-export function deleteKey(key: Bytes, expected: ExpectedRevision): Promise<ApiResponse<{ readonly deleted: number }>> {
-  return request(pathInSpace(`kv?key=${percentEncoded(key)}`), { method: "DELETE", headers: condition(expected) });
+export function deleteKey(key: Bytes, expected: ExpectedRevision): Promise<ApiResponse<Json<"deleteResult">>> {
+  return call("DELETE /v1/kv", { query: { key: toUint8Array(key) }, expected });
 }

@@ -1,11 +1,11 @@
 /** Collects the events of all nodes that the browser can reach, ordered by time. */
 import { computed, effect, signal } from "@preact/signals";
 import type { EventJson, EventKind, topics } from "../../events/mod.ts";
-import { follow, baseUrlOf } from "./api.ts";
+import { follow, baseUrlOf, eventsPath } from "./api.ts";
 import { gatewayRejection, isGateway } from "./gateway.ts";
 import type { TimelineEvent, Topic } from "./shapes.ts";
 import { isSignInNeeded } from "./session.ts";
-import { pathInSpace, space } from "./location.ts";
+import { space } from "./location.ts";
 import { isBusy, isHidden, latest, pollNow, timelineEvents } from "./state.ts";
 
 /** Whether the user wants to see every replication step. */
@@ -79,10 +79,9 @@ const followed = new Set<string>();
 
 /** The path and query of the event stream; null while the page is hidden. */
 const streamPath = computed(() => {
-  const kinds = wantsSteps.value ? "" : `&kinds=${defaultKinds.join()}`;
+  const kinds = wantsSteps.value ? null : defaultKinds.join();
   // All nodes share the origin of `proa ui`, to which a browser opens only six connections, so the page polls instead.
-  const mode = isGateway ? "&follow=false" : "";
-  return isHidden.value ? null : pathInSpace(`events?last=${backlogMax}${kinds}${mode}`);
+  return isHidden.value ? null : eventsPath({ last: backlogMax, kinds, follow: !isGateway });
 });
 
 /** Subscribes to each node's events as soon as the node is known. */
@@ -128,7 +127,7 @@ async function listenTo(node: number, service: string): Promise<void> {
       };
       // Commits can fill the whole backlog of the live stream, so earlier elections need their own request.
       if (!isGateway || seen === "")
-        await follow(pathInSpace(`events?follow=false&kinds=${rareTopics.join()}`), { ...stream, take });
+        await follow(eventsPath({ follow: false, kinds: rareTopics.join() }), { ...stream, take });
       await follow(currentPath, { ...stream, take });
     }
     await pause(currentPath === null ? Infinity : 1000, changed.signal);

@@ -144,11 +144,9 @@ function DeletedVersion({ name, revision }: { readonly name: Bytes; readonly rev
   const isOrphaned = orphaned.value === previous;
   const restore = async (version: Version): Promise<void> => {
     const lease = isOrphaned ? 0 : (version.lease ?? 0);
-    const response = await api.putKey(name, valueOf(version), {
-      expected: null,
-      isLarge: isLargeValue(valueOf(version)),
-      leaseChoice: lease === 0 ? null : { lease },
-    });
+    const body = valueOf(version);
+    const query = { lease: lease || null, large: isLargeValue(body) || null };
+    const response = await api.putKey(name, { query, body, expected: null });
     if (!response.ok && response.code === "LEASE_NOT_FOUND") orphaned.value = version;
     else writeError.value = response.ok ? null : writeErrorText(response);
     await refresh();

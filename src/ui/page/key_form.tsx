@@ -132,7 +132,6 @@ async function put(
   const key = edited?.key ?? bytesOfText(field("key"));
   const ttl = field("ttl").trim();
   const lease = edited?.version.lease ?? 0;
-  const leaseChoice = ttl !== "" ? { ttl } : lease === 0 ? null : { lease };
   const expected =
     edited === undefined
       ? form.has("absent")
@@ -142,7 +141,8 @@ async function put(
         ? edited.version.mod_revision
         : undefined;
   const isLarge = edited !== undefined && isLargeValue(valueOf(edited.version)) && isLargeValue(value);
-  const response = await api.putKey(key, value, { expected, leaseChoice, isLarge });
+  const query = { ...(ttl === "" ? { lease: lease || null } : { ttl }), large: isLarge || null };
+  const response = await api.putKey(key, { query, body: value, expected });
   if (!response.ok)
     return edited === undefined && response.code === "PRECONDITION_FAILED"
       ? "Nothing was changed: the key already exists"

@@ -58,11 +58,11 @@ export async function loadHistory(key: Bytes, below: number | null = null): Prom
       return;
     }
   }
-  const response = await api.getHistory(key, { limit: historyPageSize, below, at });
+  const response = await api.getHistory(key, { limit: historyPageSize, ...(below === null ? { at } : { below }) });
   if (!isStillSelected()) return;
   readError.value = response.ok ? null : `The value could not be read. ${response.message}`;
   if (!response.ok) return;
-  const newest = response.value.versions[0];
+  const newest: Version | undefined = response.value.versions[0];
   if (at === null && (newest?.lease ?? 0) !== 0) void fetchLeases();
   if (below === null && history.value?.key === key && isShown(newest)) return; // keeps the older pages
   const before = below === null ? [] : (history.value?.versions ?? []);

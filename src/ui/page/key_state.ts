@@ -240,7 +240,7 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
   const leased =
     pastTime.value === null &&
     performance.now() > leasesAt + refreshIntervalMs &&
-    keys.some(({ item }) => (item.lease ?? 0) !== 0);
+    keys.some(({ item }) => item.lease !== 0);
   if (missing.length === 0 && !leased) return;
   isFetching = true;
   await Promise.all([missing.length === 0 ? null : fetchValues(missing), leased ? fetchLeases() : null]);
@@ -251,14 +251,14 @@ export async function fetchPreviews(visibleRows: readonly Row[]): Promise<void> 
 async function fetchValues(missing: readonly (Row & { readonly kind: "key" })[]): Promise<void> {
   const requested = generation;
   const [keys, at] = [missing.map(({ key }) => key), pastTime.value];
-  const response = await (at === null ? api.getValues(keys) : api.getPastValues(keys, at));
+  const response = await api.getValues(keys, at);
   previewError.value = response.ok ? null : api.failureText(response);
   if (!response.ok || requested !== generation) return;
   const known = new Map(previews.value.size > previewsMax ? [] : previews.value);
-  response.value.results.forEach((result, index) => {
+  response.value.forEach((result, index) => {
     const row = missing[index];
     if (row !== undefined)
-      known.set(row.key, { revision: row.item.mod_revision, text: result.ok ? preview(result) : "" });
+      known.set(row.key, { revision: row.item.mod_revision, text: result === undefined ? "" : preview(result) });
   });
   previews.value = known;
 }

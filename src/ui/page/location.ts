@@ -48,12 +48,6 @@ export function enterSpace(name: string): void {
   if (name !== space.value) navigate({ space: name, key: null });
 }
 
-/** The full path of a `/v1` route in the current space. */
-export function pathInSpace(path: string): string {
-  const { value: name } = space;
-  return name === defaultSpace ? `/v1/${path}` : `/v1/spaces/${encodeURIComponent(name)}/${path}`;
-}
-
 addEventListener("popstate", () => {
   place.value = placeOf(location.search);
 });

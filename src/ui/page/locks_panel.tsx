@@ -116,7 +116,7 @@ async function readLocks(): Promise<void> {
   const granted = await currentPermissions();
   const asked = space.value;
   const unlimited: Source = async (range) => {
-    const response = await api.listKeys(range, { withValues: true });
+    const response = await api.listKeys(range, { keys_only: false });
     if (!response.ok) throw new Error(api.failureText(response));
     return response.value;
   };
@@ -124,7 +124,7 @@ async function readLocks(): Promise<void> {
   try {
     const { kvs, more } = await source({ start: lockPrefix, end: prefixEnd(lockPrefix), limit: keysMax });
     const locks = locksOf(
-      kvs.map(({ key = "", value = "", create_revision = 0, lease = 0 }) => ({
+      kvs.map(({ key = "", value = "", create_revision, lease }) => ({
         key,
         value,
         createRevision: create_revision,

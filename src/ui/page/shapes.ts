@@ -45,23 +45,13 @@ export interface TimelineEvent extends HistoryEvent {
   readonly isStep: boolean;
 }
 
-/** A version of a key, or its deletion. Bytes that are not UTF-8 are in base64. */
-export interface Version {
-  readonly mod_revision: number;
-  readonly create_revision?: number;
-  readonly version?: number;
-  readonly lease?: number;
-  readonly value?: string | undefined;
-  readonly value_b64?: string | undefined;
-  readonly deleted?: true;
-  /** When it was written, in RFC 3339. Only in a history, and only if the cluster has recorded it. */
-  readonly time?: string | null;
-}
+/** A key with its version. Bytes that are not UTF-8 are in base64. */
+export type KeyItem = Json<"page">["kvs"][number];
 
-export interface KeyItem extends Version {
-  readonly key?: string | undefined;
-  readonly key_b64?: string | undefined;
-}
+type Deletion = Extract<Json<"history">["versions"][number], { readonly deleted: true }>;
+
+/** A version of a key or its deletion, with the fields of both. */
+export type Version = Pick<KeyItem, "mod_revision"> & Partial<KeyItem & Deletion>;
 
 export type RangeField = "key" | "prefix" | "start" | "end";
 

@@ -1,6 +1,6 @@
 /** `GET /v1/events` on real nodes: retained, live and missed events. */
 import { expect, test } from "bun:test";
-import { type ServerEvent, readServerEvents } from "../../../src/client/http/server_events.ts";
+import { type ServerEvent, readServerEvents } from "../../../src/api/server_events.ts";
 import { defaultServiceLimits } from "../../../src/service/limits.ts";
 import { EventStreams } from "../../../src/service/cluster/event_streams.ts";
 import type { EventKind } from "../../../src/events/mod.ts";

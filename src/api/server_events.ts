@@ -13,8 +13,9 @@ export async function readServerEvents(
 ): Promise<void> {
   const decoder = new TextDecoder();
   let text = "";
-  for await (const bytes of body) {
-    text += decoder.decode(bytes, { stream: true });
+  const reader = body.getReader(); // not every browser can iterate a stream
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    text += decoder.decode(chunk.value, { stream: true });
     const end = text.lastIndexOf("\n\n");
     if (end === -1) continue;
     for (const block of text.slice(0, end).split("\n\n")) {
