@@ -76,7 +76,7 @@ function maybeCompact(): void {
   if (revision === null) return;
   const writer = new ByteWriter();
   writer.u8(payloadVersion);
-  writeCompact(writer, revision);
+  writeCompact(writer, { revision, retain: false });
   const entry = { index: store.appliedIndex + 1, term: 1, kind: "commands", payload: writer.take() } as const;
   applyAll([{ ...entry, checksum: entryChecksum(entry) }]);
 }

@@ -3,16 +3,17 @@ import { unreachable } from "../lib/assert.ts";
 import {
   areSingleKeyCommands,
   CommandCursor,
-  decodeAsUser,
+  type CommandDefinition,
+  commandTable,
   decodeLease,
   decodeOnce,
   decodeQuery,
   decodeTxn,
-  decodeWithRights,
   isFingerprintLeaseId,
   type KeyRange,
   type Query,
   QueryCursor,
+  wrappedCommand,
 } from "../wire/mod.ts";
 import type { Rights } from "./rights.ts";
 
@@ -56,21 +57,12 @@ function missingForCommand(cursor: CommandCursor, rights: Rights): MissingPermis
     case "query":
       return missingForQuery(decodeQuery(cursor.body()), rights);
     case "as":
-      return missingForCommand(decodeAsUser(cursor.body()).command, rights);
     case "within":
-      return missingForCommand(decodeWithRights(cursor.body()).command, rights);
-    case "lease":
-      return null; // the affected keys are known only at apply time
-    case "set":
-    case "compact":
-    case "level":
-    case "rules":
-    case "space":
-    case "records":
-    case "time":
-      return rights.isRoot ? null : { kind: "root" };
-    default:
-      return unreachable(cursor.kind);
+      return missingForCommand(wrappedCommand(cursor), rights);
+    default: {
+      const { sender }: CommandDefinition = commandTable[cursor.kind];
+      return sender === "anyUser" || rights.isRoot ? null : { kind: "root" };
+    }
   }
 }
 

@@ -1,19 +1,16 @@
 /** The contents of an access policy, and the effect of each change. A change copies only the parts that it touches. */
 import { unreachable } from "../lib/assert.ts";
-import type { ByteReader } from "../lib/byte_reader.ts";
-import type { ByteWriter } from "../lib/byte_writer.ts";
+import { fields, list, u16, u53, type ValueOf } from "../lib/codec.ts";
 import { checksumOfWritten, type PartChecksum } from "../lib/combined_checksum.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
 import type { Steps } from "../lib/steps.ts";
 import {
-  readName,
-  readShortBytes,
+  retainedBytes,
   type RoleChange,
   type RulesChange,
   type RulesRejection,
+  shortText,
   type UserChange,
-  writeName,
-  writeShortBytes,
 } from "../wire/mod.ts";
 import { Role } from "./role.ts";
 
@@ -28,17 +25,18 @@ export const usersMax = 10_000;
 export const rolesMax = 1_000;
 export const rightsMax = 1_000;
 
-export interface User {
-  readonly name: string;
+export type User = ValueOf<typeof storedUser>;
+export const storedUser = fields({
+  name: shortText,
   /** The password digest; empty if the user has no password. */
-  readonly digest: Uint8Array;
+  digest: retainedBytes,
   /** The policy revision that set this password. Credentials verified before that revision are invalid. */
-  readonly since: number;
+  since: u53,
   /** In their order. */
-  readonly roles: readonly string[];
-}
+  roles: list(u16, shortText),
+});
 
-interface StoredUser {
+interface UserEntry {
   readonly user: User;
   readonly checksum: PartChecksum;
 }
@@ -50,7 +48,7 @@ export interface PolicyState {
   readonly enabled: boolean;
   /** Signs tokens. Empty until authentication is first enabled. */
   readonly secret: Uint8Array;
-  readonly users: SortedMap<string, StoredUser>;
+  readonly users: SortedMap<string, UserEntry>;
   readonly roles: SortedMap<string, Role>;
   /** The users of each role. Derived from `users`. */
   readonly holders: SortedMap<string, UserNames>;
@@ -195,20 +193,6 @@ function withUser(state: PolicyState, user: User): PolicyState {
   return { ...state, users: state.users.with(user.name, stored(user)) };
 }
 
-function stored(user: User): StoredUser {
-  return { user, checksum: checksumOfWritten((writer) => writeUser(writer, user)) };
-}
-
-export function writeUser(writer: ByteWriter, { name, digest, since, roles }: User): void {
-  writeName(writer, name);
-  writeShortBytes(writer, digest);
-  writer.u53(since);
-  writer.u16(roles.length);
-  for (const role of roles) writeName(writer, role);
-}
-
-/** The inverse of {@link writeUser}. Throws {@link CorruptError}. */
-export function readUser(reader: ByteReader): User {
-  const user = { name: readName(reader), digest: readShortBytes(reader), since: reader.u53() };
-  return { ...user, roles: Array.from({ length: reader.u16() }, () => readName(reader)) };
+function stored(user: User): UserEntry {
+  return { user, checksum: checksumOfWritten((writer) => storedUser.write(writer, user)) };
 }

@@ -4,7 +4,7 @@ import type { ByteWriter } from "../lib/byte_writer.ts";
 import { checksumOfWritten, combineChecksums, type PartChecksum } from "../lib/combined_checksum.ts";
 import { compareBytes } from "../lib/key_order.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
-import { readName, readRight, type Right, writeName, writeRight } from "../wire/mod.ts";
+import { type Right, shortText, storedRight } from "../wire/mod.ts";
 import { Rights } from "./rights.ts";
 
 /** A permission with the checksum of its encoding. */
@@ -85,26 +85,26 @@ export class Role {
 
   write(writer: ByteWriter): void {
     this.writeHead(writer);
-    for (const right of this.rights) writeRight(writer, right);
+    for (const right of this.rights) storedRight.write(writer, right);
   }
 
   private writeHead(writer: ByteWriter): void {
-    writeName(writer, this.name);
+    shortText.write(writer, this.name);
     writer.u16(this.size);
   }
 
   /** The inverse of {@link write}. Throws {@link CorruptError}. */
   static read(reader: ByteReader): Role {
-    const name = readName(reader);
+    const name = shortText.read(reader);
     return new Role(
       name,
-      Array.from({ length: reader.u16() }, () => grantOf(readRight(reader))),
+      Array.from({ length: reader.u16() }, () => grantOf(storedRight.read(reader))),
     );
   }
 }
 
 function grantOf(right: Right): Grant {
-  const { crc, length } = checksumOfWritten((writer) => writeRight(writer, right));
+  const { crc, length } = checksumOfWritten((writer) => storedRight.write(writer, right));
   return { right, crc, length };
 }
 

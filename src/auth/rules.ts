@@ -4,19 +4,19 @@
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { list, u32 } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { checksumOfWritten, combineChecksums, type PartChecksum } from "../lib/combined_checksum.ts";
 import { runToEnd, type Steps } from "../lib/steps.ts";
-import { readShortBytes, type Right, type RulesChange, type RulesRejection, writeShortBytes } from "../wire/mod.ts";
+import { retainedBytes, type Right, type RulesChange, type RulesRejection } from "../wire/mod.ts";
 import {
   applyChange,
   hasRoot,
   type PolicyState,
   policyStateOf,
-  readUser,
   rootRole,
   type User,
-  writeUser,
+  storedUser,
 } from "./policy_state.ts";
 import { Rights } from "./rights.ts";
 import { Role } from "./role.ts";
@@ -136,7 +136,7 @@ export class Rules {
         users.values(),
         ({ user }) =>
           (writer: ByteWriter) =>
-            writeUser(writer, user),
+            storedUser.write(writer, user),
       ),
       (writer) => writer.u32(roles.size),
       ...Array.from(roles.values(), (role) => (writer: ByteWriter) => role.write(writer)),
@@ -146,7 +146,7 @@ export class Rules {
   private writeHead(writer: ByteWriter): void {
     writer.u53(this.revision);
     writer.u8(this.enabled ? 1 : 0);
-    writeShortBytes(writer, this.secret);
+    retainedBytes.write(writer, this.secret);
     writer.u32(this.users.size);
   }
 
@@ -166,9 +166,8 @@ export class Rules {
   /** The inverse of {@link encode}. Throws {@link CorruptError}. */
   static decode(reader: ByteReader): Rules {
     const revision = reader.u53();
-    const head = { enabled: reader.u8() === 1, secret: readShortBytes(reader) };
-    const users: User[] = [];
-    for (let left = reader.u32(); left > 0; left--) users.push(readUser(reader));
+    const head = { enabled: reader.u8() === 1, secret: retainedBytes.read(reader) };
+    const users = list(u32, storedUser).read(reader);
     const roles: Role[] = [];
     for (let left = reader.u32(); left > 0; left--) roles.push(Role.read(reader));
     if (reader.remaining > 0) throw new CorruptError("trailing bytes after the access policy");

@@ -10,7 +10,7 @@ import { createHmac, timingSafeEqual } from "node:crypto";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { readName, writeName } from "../wire/mod.ts";
+import { shortText } from "../wire/mod.ts";
 
 /** The content of a token. */
 export interface Claims {
@@ -41,7 +41,7 @@ export function writeToken(claims: Claims, signingKey: SigningKey): string {
   writer.u8(kinds[claims.kind]);
   writer.u53(claims.expiresAt);
   writer.u53(claims.since);
-  writeName(writer, claims.name);
+  shortText.write(writer, claims.name);
   if (claims.idleMs !== undefined) writer.u53(claims.idleMs);
   const bytes = writer.take();
   return `${Buffer.from(bytes).toString("base64url")}.${Buffer.from(signatureOf(bytes, signingKey)).toString("base64url")}`;
@@ -64,7 +64,7 @@ export function readToken(token: string, signingKey: SigningKey): Claims | null 
           kind,
           expiresAt: reader.u53(),
           since: reader.u53(),
-          name: readName(reader),
+          name: shortText.read(reader),
           ...(reader.remaining > 0 && { idleMs: reader.u53() }),
         };
   } catch (error) {

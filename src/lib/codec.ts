@@ -47,6 +47,11 @@ export function decode<T>(format: Codec<T>, bytes: Uint8Array): T {
   return readToEnd(format, new ByteReader(bytes));
 }
 
+/** Like {@link decode}, but ignores bytes after the value, which a newer build may add. Missing `bytes` are truncated. */
+export function decodeStart<T>(format: Codec<T>, bytes: Uint8Array = new Uint8Array(0)): T {
+  return format.read(new ByteReader(bytes));
+}
+
 /** Throws exactly if {@link decode} does. */
 export function checkFormat(format: Codec<unknown>, bytes: Uint8Array): void {
   const reader = new ByteReader(bytes);
@@ -88,24 +93,26 @@ export const u53 = codec<number>(
 );
 export const bool = oneOf([false, true], "a flag that is neither 0 nor 1");
 
-/** Bytes after their length. Reading returns a view. */
-export function bytes(length: Codec<number>): Codec<Uint8Array> {
-  return codec(
-    (writer, value) => {
-      length.write(writer, value.length);
-      writer.bytes(value);
-    },
-    (reader) => reader.bytes(length.read(reader)),
-    (reader) => reader.skip(length.read(reader)),
-  );
-}
-
 /** All remaining bytes, as a view. */
-export const rest = bytes(codec<number>(ignore, (reader) => reader.remaining));
+export const rest = codec<Uint8Array>(
+  (writer, bytes) => writer.bytes(bytes),
+  (reader) => reader.bytes(reader.remaining),
+);
+
+/** A last field that was added later: the byte 1 if it is true, and nothing otherwise. */
+export const marker = codec<boolean>(
+  (writer, isSet) => {
+    if (isSet) writer.u8(1);
+  },
+  (reader) => reader.remaining > 0 && (reader.u8() === 1 || corrupt("unexpected trailing bytes")),
+);
 
 /** A value that is not stored. */
 export function constant<const T>(value: T): Codec<T> {
-  return codec<T>(ignore, () => value);
+  return codec<T>(
+    () => undefined,
+    () => value,
+  );
 }
 
 /** A field without a property: `filler` is written, and whatever `format` accepts is skipped. */
@@ -116,6 +123,7 @@ export function unused<T>(format: Codec<T>, filler: T): Codec<undefined> {
       format.skip(reader);
       return undefined;
     },
+    format.skip,
   );
 }
 
@@ -264,8 +272,6 @@ export function variants<V extends VariantTable>(table: V, unknown: (number: num
     (reader) => formatOf(reader.u8()).skip(reader),
   );
 }
-
-function ignore(): void {}
 
 function corrupt(problem: string): never {
   throw new CorruptError(problem);

@@ -6,10 +6,12 @@ import { Rights } from "../auth/rights.ts";
 import { Rules } from "../auth/rules.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { encode } from "../lib/codec.ts";
 import type { Index } from "../raft/mod.ts";
 import {
   CommandCursor,
   type CommandResult,
+  createdSpace,
   decodeAsUser,
   decodeCompact,
   decodeLease,
@@ -26,11 +28,9 @@ import {
   encodeMissingLease,
   type OnceRequest,
   rangeResponseBytesMax,
-  retainsChanges,
   rulesChangesIn,
-  encodeRulesRejection,
-  spaceIdBody,
-  encodeSpaceRejection,
+  rulesRejection,
+  spaceRejection,
   writeReceipt,
   writeResult,
 } from "../wire/mod.ts";
@@ -96,6 +96,8 @@ function* applyCompoundCommand(
   result: MutableResult,
   context: CommandContext,
 ): Work {
+  result.status = "ok";
+  result.modRevision = result.changed = 0;
   result.body = undefined;
   const { keys } = state;
   const { budget } = context;
@@ -106,37 +108,32 @@ function* applyCompoundCommand(
       assert(false, "command about one key applied in slices");
     case "deleteRange": {
       const revision = keys.revision + 1;
-      finish(result, yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), budget));
+      result.changed = yield* deleteRange(keys, command.rangeView(), () => (keys.revision = revision), budget);
       break;
     }
     case "compact": {
-      const retain = retainsChanges(command.body());
+      const { revision, retain } = decodeCompact(command.body());
       if (retain) raiseLevel(state, featureLevels.etcd);
-      yield* keys.compact(decodeCompact(command.body()), budget, { retain });
-      finish(result, 0);
+      yield* keys.compact(revision, budget, { retain });
       break;
     }
     case "set":
       state.settings = { ...state.settings, ...decodeSettings(command.body()) };
       raiseLevel(state, levelOfSettings(state.settings));
-      finish(result, 0);
       break;
     case "time":
       raiseLevel(state, featureLevels.time);
       keys.times.record(keys.revision + 1, decodeTime(command.body()));
-      finish(result, 0);
       break;
     case "level":
-      state.level = Math.max(state.level, decodeLevel(command.body()));
-      finish(result, 0);
+      raiseLevel(state, decodeLevel(command.body()));
       break;
     case "rules": {
       const after = yield* runWithinBudget(state.rules.afterInSteps(rulesChangesIn(command.body())), budget);
-      finish(result, 0);
       if (after instanceof Rules) state.rules = after;
       else {
         result.status = "rulesRefused";
-        result.body = encodeRulesRejection(after);
+        result.body = encode(rulesRejection, after);
       }
       break;
     }
@@ -166,7 +163,7 @@ function* applyCompoundCommand(
     case "txn": {
       const responseBytesMax = Math.min(context.responseBytesMax, txnResponseBytesMax);
       const outcome = yield* applyTxn(keys, command.body(), { responseBytesMax, budget });
-      finish(result, outcome.changed);
+      result.changed = outcome.changed;
       result.status = outcome.status;
       result.body = outcome.body;
       break;
@@ -180,7 +177,7 @@ function* applyCompoundCommand(
         forbidden === null
           ? yield* applyLease(keys, request, budget)
           : { status: "forbidden", changed: 0, body: forbidden };
-      finish(result, outcome.changed);
+      result.changed = outcome.changed;
       result.status = outcome.status;
       result.body = outcome.body;
       break;
@@ -202,7 +199,6 @@ function* applyCompoundCommand(
 /** A failed condition and an exceeded size limit both give `preconditionFailed`; the writer can tell which applies. */
 function changeRecords(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const after = state.records.after(decodeRecordChanges(body));
-  finish(result, 0);
   if (typeof after === "string") result.status = "preconditionFailed";
   else state.records = after;
 }
@@ -215,13 +211,12 @@ function raiseLevel(state: StoreState, level: number): void {
 function changeSpaces(state: StoreState, body: Uint8Array, result: MutableResult): void {
   const change = decodeSpaceChange(body);
   const after = state.spaces.after(change);
-  finish(result, 0);
   if (after instanceof Spaces) {
-    if (change.kind === "create") result.body = spaceIdBody(state.spaces.nextId);
+    if (change.kind === "create") result.body = encode(createdSpace, { id: state.spaces.nextId });
     state.spaces = after;
   } else {
     result.status = "spaceRefused";
-    result.body = encodeSpaceRejection(after);
+    result.body = encode(spaceRejection, after);
   }
 }
 
@@ -242,7 +237,6 @@ function forbiddenKey(
 function* applyOnce(state: StoreState, body: Uint8Array, result: MutableResult, context: CommandContext): Work {
   const request = decodeOnce(body);
   const once = state.sessions.idOf(request);
-  finish(result, 0);
   if (once.born >= context.index) {
     result.status = "requestUnborn";
     return;
@@ -298,13 +292,6 @@ function* runAll(state: StoreState, { commands, origin }: OnceRequest, context: 
   }
   if (origin !== undefined) writeReceipt(results, origin);
   return results.take();
-}
-
-/** Sets the result of a command that is not a single-key command. */
-function finish(result: MutableResult, changed: number): void {
-  result.status = "ok";
-  result.modRevision = 0;
-  result.changed = changed;
 }
 
 function putOrDelete(keys: KeySpace, command: CommandCursor, result: MutableResult): void {

@@ -4,7 +4,7 @@
  */
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import type { Index } from "../raft/mod.ts";
-import { type CommandCursor, decodeLease, writeResult } from "../wire/mod.ts";
+import { type CommandCursor, isLeaderCommand, writeResult } from "../wire/mod.ts";
 import { type MutableResult, applyCommand, applyToKey } from "./commands.ts";
 import { prefetchFor } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
@@ -51,13 +51,6 @@ function rejectAsOutdated(revision: number, result: MutableResult): void {
   result.body = undefined;
 }
 
-/** Whether the leader generated the command itself. Such commands are not subject to authorization. */
-function isLeaderCommand(command: CommandCursor): boolean {
-  if (command.kind !== "lease") return ["compact", "level", "time"].includes(command.kind);
-  const { kind } = decodeLease(command.body());
-  return kind === "expire" || kind === "checkpoint";
-}
-
 export function newResult(): MutableResult {
   return { status: "ok", revision: 0, modRevision: 0, changed: 0, body: undefined };
 }
@@ -88,7 +81,7 @@ export class EntryApplier {
       commands.next();
       prefetch?.step();
       // Checked for each command, because a command can change the access rules.
-      if (state.rules.isOutdated(stamp) && !isLeaderCommand(commands)) {
+      if (state.rules.isOutdated(stamp) && !isLeaderCommand(commands.kind, commands.body())) {
         rejectAsOutdated(state.keys.revision, result);
         budget.spend(1);
         if (results !== null) writeResult(results, result);

@@ -1,15 +1,6 @@
 /** Estimates how much commands would add to the live keys and values, so that a quota credits what they replace. */
 import { runToEnd, type Steps } from "../lib/steps.ts";
-import {
-  CommandCursor,
-  decodeAsUser,
-  decodeLease,
-  decodeOnce,
-  decodeTxn,
-  decodeWithRights,
-  keyText,
-  type Txn,
-} from "../wire/mod.ts";
+import { CommandCursor, decodeLease, decodeOnce, decodeTxn, keyText, type Txn, wrappedCommand } from "../wire/mod.ts";
 import { compareStrings, newOrderedKeys, noRow } from "./memory/mod.ts";
 import type { StoreState } from "./store_state.ts";
 import { commandCost, encodingCost } from "./work.ts";
@@ -118,9 +109,8 @@ class GrowthEstimator {
         return sessions.find(sessions.idOf(once)).kind === "new" ? yield* this.ofCommands(once.commands) : 0;
       }
       case "as":
-        return yield* this.ofCommand(decodeAsUser(command.body()).command);
       case "within":
-        return yield* this.ofCommand(decodeWithRights(command.body()).command);
+        return yield* this.ofCommand(wrappedCommand(command));
       default:
         return 0;
     }

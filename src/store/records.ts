@@ -3,17 +3,20 @@
  * group of the `default` space, outside the key space, so they affect no listing, watch, quota or store revision.
  */
 import type { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { encode, fields, repeated, u53, type ValueOf } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
-import { readName, type RecordChange, writeName } from "../wire/mod.ts";
+import { type RecordChange, shortText } from "../wire/mod.ts";
 
-export interface ClusterRecord {
-  readonly name: string;
-  readonly value: string;
+export type ClusterRecord = ValueOf<typeof storedRecord>;
+const storedRecord = fields({
+  name: shortText,
+  value: shortText,
   /** The {@link Records.revision} at which the record was last written. */
-  readonly revision: number;
-}
+  revision: u53,
+});
+
+const storedRecords = fields({ revision: u53, records: repeated(storedRecord) });
 
 /** All records together. The limit decides which commands take effect, so it must be the same on every node. */
 export const recordsBytesMax = 1024 * 1024;
@@ -65,30 +68,17 @@ export class Records {
   }
 
   encode(): Uint8Array {
-    const writer = new ByteWriter();
-    writer.u53(this.revision);
-    for (const { name, value, revision } of this.byName.values()) {
-      writeName(writer, name);
-      writeName(writer, value);
-      writer.u53(revision);
-    }
-    return writer.take();
+    return encode(storedRecords, { revision: this.revision, records: [...this.byName.values()] });
   }
 
   /** The inverse of {@link encode}. Throws {@link CorruptError}. */
   static decode(reader: ByteReader): Records {
-    const revision = reader.u53();
-    const byName = new Map<string, ClusterRecord>();
-    while (reader.remaining > 0) {
-      const record = { name: readName(reader), value: readName(reader), revision: reader.u53() };
-      if (record.revision > revision || byName.has(record.name)) throw new CorruptError("invalid cluster record");
-      byName.set(record.name, record);
-    }
-    return new Records(
-      revision,
-      byName,
-      byName.values().reduce((sum, record) => sum + bytesOf(record), headBytes),
-    );
+    const { revision, records } = storedRecords.read(reader);
+    const byName = new Map(records.map((record) => [record.name, record]));
+    if (byName.size < records.length || records.some((record) => record.revision > revision))
+      throw new CorruptError("invalid cluster record");
+    const bytes = records.reduce((sum, record) => sum + bytesOf(record), headBytes);
+    return new Records(revision, byName, bytes);
   }
 
   /** The contribution to the state hash. Empty until the first record, so that older builds compute the same hash. */

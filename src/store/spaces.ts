@@ -4,18 +4,20 @@
  */
 import { unreachable } from "../lib/assert.ts";
 import type { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
 import { crc32 } from "../lib/checksum.ts";
+import { encode, fields, list as listOf, readToEnd, u32, u53 } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { SortedMap } from "../lib/sorted_map.ts";
 import type { GroupId, NodeId } from "../raft/mod.ts";
-import { defaultSpace, readSpace, type Space, type SpaceChange, type SpaceRejection, writeSpace } from "../wire/mod.ts";
+import { defaultSpace, type Space, type SpaceChange, type SpaceRejection, storedSpace } from "../wire/mod.ts";
 
 /**
  * Each space costs its hosts memory, a log and a store. The limit decides which changes take effect, so it must be the
  * same on every node.
  */
 export const spacesMax = 4_000;
+
+const directory = fields({ revision: u53, nextId: u32, list: listOf(u32, storedSpace) });
 
 export class Spaces {
   static readonly none = Spaces.of(0, 1, []);
@@ -95,28 +97,14 @@ export class Spaces {
   }
 
   encode(): Uint8Array {
-    const writer = new ByteWriter();
-    writer.u53(this.revision);
-    writer.u32(this.nextId);
-    writer.u32(this.list.length);
-    for (const space of this.list) {
-      writer.u32(space.id);
-      writeSpace(writer, space);
-    }
-    return writer.take();
+    return encode(directory, this);
   }
 
   /** The inverse of {@link encode}. Throws {@link CorruptError}. */
   static decode(reader: ByteReader): Spaces {
-    const revision = reader.u53();
-    const nextId = reader.u32();
-    const list: Space[] = [];
-    for (let left = reader.u32(); left > 0; left--) {
-      const id = reader.u32();
-      if (id <= (list.at(-1)?.id ?? 0) || id >= nextId) throw new CorruptError("invalid space id");
-      list.push({ id, ...readSpace(reader) });
-    }
-    if (reader.remaining > 0) throw new CorruptError("bytes after the spaces");
+    const { revision, nextId, list } = readToEnd(directory, reader);
+    if (list.some(({ id }, at) => id <= (list[at - 1]?.id ?? 0) || id >= nextId))
+      throw new CorruptError("invalid space id");
     return revision === 0 ? Spaces.none : Spaces.of(revision, nextId, list);
   }
 

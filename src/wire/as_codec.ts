@@ -7,14 +7,18 @@
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { list, u16 } from "../lib/codec.ts";
 import { CorruptError } from "../lib/errors.ts";
 import { CommandCursor, writeBodyCommand } from "./command_codec.ts";
-import { readName, readRight, type Right, writeName, writeRight } from "./rules_codec.ts";
+import { shortText } from "./common_fields.ts";
+import { type Right, storedRight } from "./rules_codec.ts";
+
+const rightList = list(u16, storedRight);
 
 /** Appends an encoded command, to be run as `user`. */
 export function writeAsUser(writer: ByteWriter, user: string, command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
-  writeName(body, user);
+  shortText.write(body, user);
   body.bytes(command);
   writeBodyCommand(writer, "as", body.peek());
 }
@@ -22,17 +26,13 @@ export function writeAsUser(writer: ByteWriter, user: string, command: Uint8Arra
 /** The user, and a cursor positioned on the command. Throws {@link CorruptError}. */
 export function decodeAsUser(body: Uint8Array): { readonly user: string; readonly command: CommandCursor } {
   const reader = new ByteReader(body);
-  const user = readName(reader);
-  const command = new CommandCursor(reader.bytes(reader.remaining));
-  if (!command.next()) throw new CorruptError("a user without a command");
-  return { user, command };
+  return { user: shortText.read(reader), command: innerCommand(reader) };
 }
 
 /** Appends an encoded command, restricted to the permissions in `rights`. */
 export function writeWithRights(writer: ByteWriter, rights: readonly Right[], command: Uint8Array): void {
   const body = new ByteWriter(command.length + 64);
-  body.u16(rights.length);
-  for (const right of rights) writeRight(body, right);
+  rightList.write(body, rights);
   body.bytes(command);
   writeBodyCommand(writer, "within", body.peek());
 }
@@ -43,8 +43,18 @@ export function decodeWithRights(body: Uint8Array): {
   readonly command: CommandCursor;
 } {
   const reader = new ByteReader(body);
-  const rights = Array.from({ length: reader.u16() }, () => readRight(reader));
+  return { rights: rightList.read(reader), command: innerCommand(reader) };
+}
+
+/** A cursor positioned on the command inside the "as" or "within" at `outer`. Throws {@link CorruptError}. */
+export function wrappedCommand(outer: CommandCursor): CommandCursor {
+  const reader = new ByteReader(outer.body());
+  (outer.kind === "as" ? shortText : rightList).skip(reader);
+  return innerCommand(reader);
+}
+
+function innerCommand(reader: ByteReader): CommandCursor {
   const command = new CommandCursor(reader.bytes(reader.remaining));
-  if (!command.next()) throw new CorruptError("permissions without a command");
-  return { rights, command };
+  if (!command.next()) throw new CorruptError("a user without a command");
+  return command;
 }

@@ -7,20 +7,18 @@
  *     put                   [u53 ifRevision] [u53 lease, or u53 ttlMs] u16 keyLength, key, value
  *     delete                [u53 ifRevision] u16 keyLength, key
  *     delete of a range     u16 startLength, start, u16 endLength, end
- *     compact               u53 revision, [u8 1: retain the changes of that revision; feature level `etcd`]
  *
- * The bodies of the other kinds have their own codecs: settings_codec, txn_codec, once_codec, lease_codec,
- * level, rules_codec, as_codec, space_codec, records_codec, time_codec.
+ * The numbers of all commands, and the bodies of the other kinds, are defined in command_table.ts.
  */
 import { assert } from "../lib/assert.ts";
 import { ByteReader, u32At } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError } from "../lib/errors.ts";
 import type { Scratch } from "../lib/scratch.ts";
+import { type CommandKind, commandKinds, commandTable } from "./command_table.ts";
 import type { KeyRange } from "./common_fields.ts";
 import { keyText, keyTextAt } from "./key_text.ts";
 import { validateKeyLength, validateRange, throwIfInvalid } from "./limits.ts";
-import { type Settings, validateSettings, writeSettings } from "./settings_codec.ts";
 
 export interface PutCommand {
   readonly key: Uint8Array;
@@ -39,52 +37,17 @@ export interface DeleteCommand {
   readonly ifRevision: number | null;
 }
 
-const kindPut = 1;
-const kindDelete = 2;
+const kindPut = commandTable.put.number;
+const kindDelete = commandTable.delete.number;
 
 /** Kind, flags and length of the body. */
 const headerBytes = 6;
 
-/** The kinds whose bodies have their own codecs, by number. */
-const bodyKinds = {
-  3: "compact",
-  4: "set",
-  5: "txn",
-  6: "query",
-  7: "once",
-  8: "lease",
-  // Unknown to f3a0b72 and 157292b.
-  16: "level",
-  17: "rules",
-  18: "as",
-  // Unknown to beb5d7d, too.
-  19: "space",
-  20: "within",
-  // Level 4.
-  21: "records",
-  // Level 6.
-  22: "time",
-} as const;
+/** The kinds whose bodies the cursor does not read. */
+export type BodyKind = Exclude<CommandKind, "put" | "delete" | "deleteRange">;
 
-export type BodyKind = (typeof bodyKinds)[keyof typeof bodyKinds];
-export type CommandKind = "put" | "delete" | "deleteRange" | BodyKind;
-export const commandKinds: readonly CommandKind[] = ["put", "delete", "deleteRange", ...Object.values(bodyKinds)];
-
-const numberOfBodyKind: Readonly<Record<BodyKind, number>> = {
-  compact: 3,
-  set: 4,
-  txn: 5,
-  query: 6,
-  once: 7,
-  lease: 8,
-  level: 16,
-  rules: 17,
-  as: 18,
-  space: 19,
-  within: 20,
-  records: 21,
-  time: 22,
-};
+const kindByNumber: CommandKind[] = [];
+for (const kind of commandKinds) kindByNumber[commandTable[kind].number] = kind;
 
 /** Puts only: equivalent to `ifRevision` 0, without encoding the number. */
 const flagIfAbsent = 1;
@@ -138,36 +101,6 @@ export function writeDeleteRange(writer: ByteWriter, range: KeyRange): void {
   if (end !== null) writer.bytes(end);
 }
 
-/** Appends a command that changes some settings. Throws a {@link ProaError} for a value that is out of bounds. */
-export function writeSet(writer: ByteWriter, settings: Partial<Settings>): void {
-  throwIfInvalid(validateSettings(settings));
-  const body = new ByteWriter();
-  writeSettings(body, settings);
-  writeBodyCommand(writer, "set", body.peek());
-}
-
-/** Appends the command that discards versions visible only below `revision`. */
-export function writeCompact(writer: ByteWriter, revision: number, { retain = false } = {}): void {
-  const body = new ByteWriter(8);
-  body.u53(revision);
-  if (retain) body.u8(1);
-  writeBodyCommand(writer, "compact", body.peek());
-}
-
-/** The revision in the body of a "compact". Throws {@link CorruptError}. */
-export function decodeCompact(body: Uint8Array): number {
-  const reader = new ByteReader(body);
-  const revision = reader.u53();
-  if (retainsChanges(body)) reader.skip(1);
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  return revision;
-}
-
-/** Whether a "compact" leaves the changes of its own revision available to watches. */
-export function retainsChanges(body: Uint8Array): boolean {
-  return body[8] === 1;
-}
-
 /** Appends a command of a kind whose body is written by its own codec. */
 export function writeBodyCommand(writer: ByteWriter, kind: BodyKind, body: Uint8Array): void {
   const start = beginBodyCommand(writer, kind);
@@ -177,7 +110,7 @@ export function writeBodyCommand(writer: ByteWriter, kind: BodyKind, body: Uint8
 
 /** Starts such a command. Append the body, then pass the return value to {@link endBodyCommand}. */
 export function beginBodyCommand(writer: ByteWriter, kind: BodyKind): number {
-  writeHeader(writer, { kind: numberOfBodyKind[kind], flags: 0, bodyLength: 0 });
+  writeHeader(writer, { kind: commandTable[kind].number, flags: 0, bodyLength: 0 });
   return writer.length;
 }
 
@@ -311,7 +244,7 @@ export class CommandCursor {
     return this.commands.subarray(this.restStart, this.restEnd);
   }
 
-  private readBody(kind: BodyKind, bodyLength: number): void {
+  private readBody(kind: CommandKind, bodyLength: number): void {
     const { reader } = this;
     this.kind = kind;
     this.ifRevision = null;
@@ -351,9 +284,8 @@ export class CommandCursor {
   }
 }
 
-function bodyKindOf(kind: number, flags: number): BodyKind {
-  const known: Readonly<Record<number, BodyKind | undefined>> = bodyKinds;
-  const name = known[kind];
+function bodyKindOf(kind: number, flags: number): CommandKind {
+  const name = kindByNumber[kind];
   if (name === undefined) throw new CorruptError(`unknown kind ${kind}`);
   if (flags !== 0) throw new CorruptError(`unknown flags ${flags} for this kind of command`);
   return name;

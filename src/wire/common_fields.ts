@@ -1,5 +1,5 @@
-/** The fields that several commands, queries and snapshots share. */
-import { bytes, codec, list, mapped, orNull, u16, u32, u53 } from "../lib/codec.ts";
+/** The fields and types that several commands, queries and snapshots share. */
+import { codec, fields, list, mapped, orNull, u16, u32, u53 } from "../lib/codec.ts";
 
 /** All keys with `start` ≤ key < `end`, in byte order. */
 export interface KeyRange {
@@ -9,12 +9,25 @@ export interface KeyRange {
   readonly end: Uint8Array | null;
 }
 
+/** A command as `proa log` shows it, in JSON and as text. Names keys and leases, but never values or secrets. */
+export interface CommandDescription {
+  readonly fields: Readonly<Record<string, unknown>>;
+  readonly text: string;
+}
+
 export const noBytes = new Uint8Array(0);
 const utf8 = new TextEncoder();
 const textDecoder = new TextDecoder();
 
 /** At most 65,535 bytes after their length. Reading returns a view. */
-export const shortBytes = bytes(u16);
+export const shortBytes = codec<Uint8Array>(
+  (writer, bytes) => {
+    writer.u16(bytes.length);
+    writer.bytes(bytes);
+  },
+  (reader) => reader.bytes(reader.u16()),
+  (reader) => reader.skip(reader.u16()),
+);
 
 /** Like {@link shortBytes}, but reading returns a copy, which may be retained. */
 export const retainedBytes = mapped(
@@ -34,7 +47,7 @@ export const shortText = codec<string>(
     const length = reader.u16();
     return length === 0 ? "" : textDecoder.decode(reader.bytes(length));
   },
-  (reader) => reader.skip(reader.u16()),
+  shortBytes.skip,
 );
 
 function isAscii(text: string): boolean {
@@ -52,3 +65,6 @@ export const optionalU53 = orNull(u53, 0);
 
 /** The node ids of a configuration or a space. */
 export const nodeIds = list(u16, u32);
+
+/** The result body of a change that was rejected: the reason, and the name that the reason refers to. */
+export const rejection = fields({ reason: shortText, name: shortText });

@@ -15,11 +15,13 @@
 import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import { ByteWriter } from "../lib/byte_writer.ts";
+import { codec, encode, expectEnd, u53 } from "../lib/codec.ts";
+import { durationText } from "../lib/duration.ts";
 import { CorruptError, ProaError } from "../lib/errors.ts";
-import { writeBodyCommand } from "./command_codec.ts";
-import { type ValidationFailure, throwIfInvalid, validationFailure } from "./limits.ts";
-import type { CommandResult } from "./result_codec.ts";
+import type { CommandDescription } from "./common_fields.ts";
 import { leaseAlias } from "./lease_alias_codec.ts";
+import { type ValidationFailure, validationFailure } from "./limits.ts";
+import type { CommandResult } from "./result_codec.ts";
 
 /** The lease and the renewal that a leader's decision is based on. A later renewal voids the decision. */
 export interface LeaseRenewalId {
@@ -72,47 +74,38 @@ export const leasesMax = 1_000_000;
 
 const operations = { grant: 1, renew: 2, revoke: 3, expire: 4, checkpoint: 5, etcdGrant: 6 } as const;
 
-/** Throws a {@link ProaError} when the id or the time is out of bounds. */
-export function writeLease(writer: ByteWriter, command: LeaseCommand): void {
-  throwIfInvalid(validateLeaseCommand(command));
-  const body = new ByteWriter(32);
-  body.u8(command.kind === "grant" && command.etcd !== undefined ? operations.etcdGrant : operations[command.kind]);
+/** The body of the command `lease`. Hand-written, because grants and renewals are on the hot path. */
+export const leaseCommand = codec(writeCommand, readCommand);
+
+function writeCommand(writer: ByteWriter, command: LeaseCommand): void {
+  writer.u8(command.kind === "grant" && command.etcd !== undefined ? operations.etcdGrant : operations[command.kind]);
   switch (command.kind) {
     case "grant":
-      body.u53(command.id);
-      body.u53(command.ttlMs);
-      if (command.etcd !== undefined) leaseAlias.write(body, command.etcd.alias);
+      writer.u53(command.id);
+      writer.u53(command.ttlMs);
+      if (command.etcd !== undefined) leaseAlias.write(writer, command.etcd.alias);
       break;
     case "renew":
     case "revoke":
-      body.u53(command.id);
+      writer.u53(command.id);
       break;
     case "expire":
-      writeRenewalId(body, command);
+      writeRenewalId(writer, command);
       break;
     case "checkpoint":
       for (const lease of command.leases) {
-        writeRenewalId(body, lease);
-        body.u53(lease.remainingMs);
+        writeRenewalId(writer, lease);
+        writer.u53(lease.remainingMs);
       }
       break;
     default:
       unreachable(command);
   }
-  writeBodyCommand(writer, "lease", body.copied());
 }
 
 function writeRenewalId(writer: ByteWriter, { id, renewal }: LeaseRenewalId): void {
   writer.u53(id);
   writer.u53(renewal);
-}
-
-/** Throws {@link CorruptError}. Bounds are not checked. */
-export function decodeLease(body: Uint8Array): LeaseCommand {
-  const reader = new ByteReader(body);
-  const command = readCommand(reader);
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  return command;
 }
 
 function readCommand(reader: ByteReader): LeaseCommand {
@@ -142,15 +135,32 @@ function readRenewalId(reader: ByteReader): LeaseRenewalId {
   return { id: reader.u53(), renewal: reader.u53() };
 }
 
-/** Validates a lease command. Returns null if it is valid. */
-function validateLeaseCommand(command: LeaseCommand): ValidationFailure | null {
-  return command.kind === "grant" ? validateTtl("grant a lease", command.ttlMs) : null;
+/** Stores never grant a lease id from this number up. See legacy_fingerprint.ts. */
+export const fingerprintLeaseIdMin = 2 ** 52;
+
+export function isFingerprintLeaseId(leaseId: number): boolean {
+  return leaseId >= fingerprintLeaseIdMin;
 }
 
-/** Validates a client's lease command, which must not be one of the leader-only operations. */
-export function validateClientLeaseCommand(command: LeaseCommand): ValidationFailure | null {
-  if (command.kind !== "expire" && command.kind !== "checkpoint") return validateLeaseCommand(command);
-  return validationFailure("INVALID_REQUEST", `Cannot ${command.kind} a lease: only the leader may issue this command`);
+/** Describes a lease command for `proa log`. */
+export function describeLease(command: LeaseCommand): CommandDescription {
+  switch (command.kind) {
+    case "grant": {
+      const { id, ttlMs } = command;
+      const fields = { command: "lease grant", ...(id > 0 && { id }), ttl_ms: ttlMs };
+      return { fields, text: `lease grant${id > 0 ? ` ${id}` : ""} for ${durationText(ttlMs)}` };
+    }
+    case "checkpoint": {
+      const leases = command.leases.map(({ id, remainingMs }) => ({ id, remaining_ms: remainingMs }));
+      return { fields: { command: "lease checkpoint", leases }, text: `lease checkpoint of ${leases.length}` };
+    }
+    default: {
+      const { kind, id } = command;
+      if (kind === "renew" && isFingerprintLeaseId(id))
+        return { fields: { command: "mark", id }, text: `mark ${id.toString(16)}` };
+      return { fields: { command: `lease ${kind}`, id }, text: `lease ${kind} ${id}` };
+    }
+  }
 }
 
 /** Validates a TTL. Returns null if it is valid. */
@@ -175,15 +185,13 @@ export function encodeGrantedLease({ id, ttlMs }: GrantedLease): Uint8Array {
 export function readGrantedLease({ body }: CommandResult): GrantedLease {
   const reader = new ByteReader(body ?? new Uint8Array(0));
   const granted = { id: reader.u53(), ttlMs: reader.u53() };
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
+  expectEnd(reader);
   return granted;
 }
 
 /** The body of a result that identifies a missing lease. */
 export function encodeMissingLease(id: number): Uint8Array {
-  const writer = new ByteWriter(8);
-  writer.u53(id);
-  return writer.copied();
+  return encode(u53, id);
 }
 
 /**

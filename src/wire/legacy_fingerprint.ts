@@ -1,18 +1,14 @@
 /**
  * How logs below feature level 4 store a request's fingerprint: as a trailing renewal of a lease that cannot exist.
  * From level 4 on, these marks are only read; once_codec.ts has the field that replaces them.
+ *
+ * Compatibility (0.1.0): its clusters stay below level 4.
  */
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
-import { writeLease } from "./lease_codec.ts";
+import { writeLease } from "./command_table.ts";
+import { fingerprintLeaseIdMin, isFingerprintLeaseId } from "./lease_codec.ts";
 import type { CommandResult } from "./result_codec.ts";
-
-/** Stores never grant a lease id from this number up. */
-const fingerprintLeaseIdMin = 2 ** 52;
-
-export function isFingerprintLeaseId(leaseId: number): boolean {
-  return leaseId >= fingerprintLeaseIdMin;
-}
 
 /** Appends the fingerprint to the commands of a request, for a cluster below feature level 4. */
 export function writeLegacyFingerprint(writer: ByteWriter, fingerprint: number): void {

@@ -3,13 +3,7 @@
  * increases when a format is added that earlier builds cannot read. A cluster agrees on a level through a command that
  * is written once every member is known to support it. From then on, formats of that level may be written, and older
  * builds can no longer participate.
- *
- *     body of "level"   u53 level
  */
-import { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
-import { CorruptError } from "../lib/errors.ts";
-import { writeBodyCommand } from "./command_codec.ts";
 
 /** The level that each feature requires before it may be written to the log. f3a0b72 and 157292b read level 0. */
 export const featureLevels = {
@@ -49,20 +43,4 @@ const descriptions = [
 /** Describes the features above level `before`, up to level `after`. */
 export function featuresBetween(before: number, after: number): readonly string[] {
   return Array.from({ length: after - before }, (_, at) => descriptions[before + at] ?? `level ${before + at + 1}`);
-}
-
-/** Appends the command by which a cluster agrees on a level. */
-export function writeLevel(writer: ByteWriter, level: number): void {
-  const body = new ByteWriter(8);
-  body.u53(level);
-  writeBodyCommand(writer, "level", body.peek());
-}
-
-/** Also throws {@link CorruptError} if the level requires a newer build. */
-export function decodeLevel(body: Uint8Array): number {
-  const reader = new ByteReader(body);
-  const level = reader.u53();
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  if (level > supportedLevel) throw new CorruptError(`level ${level}, but this proa supports only ${supportedLevel}`);
-  return level;
 }

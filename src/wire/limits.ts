@@ -4,6 +4,7 @@
  */
 import { ProaError, type ErrorReason } from "../lib/errors.ts";
 import type { KeyRange } from "./common_fields.ts";
+import type { RulesChange } from "./rules_codec.ts";
 
 /** The longest key, in bytes. Must be equal on all nodes, or one could accept a key that another cannot serve. */
 export const keyBytesMax = 8192;
@@ -24,18 +25,13 @@ export interface CommandLimits {
   readonly level?: number;
   /** Set in every space but `default`. Such a space rejects the commands that change the whole cluster. */
   readonly isOtherSpace?: boolean;
-  /** Checks the body of a command that changes users and roles. */
-  readonly checkRules?: (body: Uint8Array) => ValidationFailure | null;
+  /** Checks changes to users and roles. */
+  readonly checkRules?: (changes: Iterable<RulesChange>) => ValidationFailure | null;
   /** Overrides the default limit on the comparisons of a transaction and on the operations of each branch. */
   readonly txnOperationsMax?: number;
 }
 
 export const defaultCommandLimits: CommandLimits = { valueBytesMax: 1024 * 1024 };
-
-/** Whether the cluster has agreed on `level` or a higher one. */
-export function hasLevel(limits: CommandLimits, level: number): boolean {
-  return (limits.level ?? 0) >= level;
-}
 
 /**
  * The upper bounds for commands from the etcd API, which checks requests against its own settings first. A log entry
@@ -66,6 +62,12 @@ export function validationFailure(code: ValidationFailure["code"], message: stri
 
 export function validationError({ code, message, reason }: ValidationFailure): ProaError {
   return new ProaError(code, message, { reason });
+}
+
+/** Validates that the cluster has agreed on `level`, which `action` requires. Returns null if it has. */
+export function validateLevel(action: string, level: number, limits: CommandLimits): ValidationFailure | null {
+  if ((limits.level ?? 0) >= level) return null;
+  return validationFailure("UPGRADE_NEEDED", `Cannot ${action}: the cluster has not agreed on feature level ${level}`);
 }
 
 /** Validates a key of `length` bytes for `action` ("put", "get"). Returns null if it is valid. */

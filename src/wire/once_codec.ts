@@ -10,6 +10,7 @@ import { ByteReader, u32At } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import { CorruptError, invalidRequest, ProaError } from "../lib/errors.ts";
 import { beginBodyCommand, endBodyCommand } from "./command_codec.ts";
+import { commandTable } from "./command_table.ts";
 
 /** Identifies a request. Different requests must have different ids. */
 export interface RequestId {
@@ -113,7 +114,7 @@ export function onceStatusError(status: string): ProaError | null {
   }
 }
 
-const onceKind = 7;
+const onceKind = commandTable.once.number;
 const commandHeaderBytes = 6;
 
 /** Whether any of these valid commands has a request id. Reads only the command headers. */

@@ -1,31 +1,26 @@
 /** Batches of commands: their validation on receipt, and the entry payload that apply reads. */
-import { unreachable } from "../lib/assert.ts";
 import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
+import { checkFormat } from "../lib/codec.ts";
 import { CorruptError, WrongFormatError } from "../lib/errors.ts";
-import { decodeAsUser, decodeWithRights } from "./as_codec.ts";
-import { CommandCursor, areSingleKeyCommands, decodeCompact } from "./command_codec.ts";
+import { wrappedCommand } from "./as_codec.ts";
+import { CommandCursor, areSingleKeyCommands } from "./command_codec.ts";
+import { commandTable, decodeCompact, validateDefined } from "./command_table.ts";
 import {
   type BatchCheck,
   type CommandLimits,
-  hasLevel,
   type ValidationFailure,
   validateBoundLength,
   validateKeyLength,
+  validateLevel,
   validationFailure,
   validateValueLength,
 } from "./limits.ts";
-import { decodeLease, validateClientLeaseCommand, validateTtl } from "./lease_codec.ts";
-import { decodeLevel, featureLevels } from "./level.ts";
+import { validateTtl } from "./lease_codec.ts";
+import { featureLevels } from "./level.ts";
 import { decodeOnce } from "./once_codec.ts";
 import { decodeQuery, validateQuery } from "./query_codec.ts";
-import { isStorableName } from "./common_fields.ts";
-import { checkRulesFormat } from "./rules_codec.ts";
-import { decodeSettings, validateSettings } from "./settings_codec.ts";
-import { decodeSpaceChange } from "./space_codec.ts";
-import { decodeTime } from "./time_codec.ts";
 import { comparesRanges, decodeTxn, validateTxn } from "./txn_codec.ts";
-import { decodeRecordChanges } from "./records_codec.ts";
 
 /** The first byte of the payload of a `commands` entry. */
 export const payloadVersion = 1;
@@ -67,10 +62,7 @@ function validateNested(enclosing: NestingContext, commands: Uint8Array, limits:
   let count = 0;
   try {
     for (; cursor.next(); count++) {
-      // commandProblem decodes these two kinds completely.
-      const isDecoded = cursor.kind === "txn" || (cursor.kind === "once" && !enclosing.hasRequestId);
-      if (!isDecoded) checkBody(cursor, enclosing);
-      const failure = validateCommand(cursor, limits);
+      const failure = validateCommand(cursor, enclosing, limits);
       if (failure !== null) return failure;
     }
   } catch (error) {
@@ -81,71 +73,31 @@ function validateNested(enclosing: NestingContext, commands: Uint8Array, limits:
   return { ok: true, count };
 }
 
-const upgradeNeeded = validationFailure(
-  "UPGRADE_NEEDED",
-  "Cannot write: the cluster has not agreed on feature level 4",
-);
-
-function validateCommand(cursor: CommandCursor, limits: CommandLimits): ValidationFailure | null {
+/** Throws {@link CorruptError} if {@link checkBody} would. */
+function validateCommand(
+  cursor: CommandCursor,
+  enclosing: NestingContext,
+  limits: CommandLimits,
+): ValidationFailure | null {
   switch (cursor.kind) {
     case "put":
     case "delete":
     case "deleteRange":
-    case "query":
       return validateOperation(cursor, limits);
-    case "set":
-      return validateSettings(decodeSettings(cursor.body()), limits.level ?? 0);
     case "txn":
       return validateTxnBody(cursor.body(), limits);
-    case "once": {
-      const { origin, commands } = decodeOnce(cursor.body());
-      return origin !== undefined && !hasLevel(limits, featureLevels.origins)
-        ? upgradeNeeded
-        : validateOnceBatch(commands, limits);
-    }
-    case "lease": {
-      const command = decodeLease(cursor.body());
-      const needsLevel =
-        command.kind === "grant" && command.etcd !== undefined && !hasLevel(limits, featureLevels.etcd);
-      return needsLevel ? upgradeNeeded : validateClientLeaseCommand(command);
-    }
-    case "compact":
-      return validationFailure("INVALID_REQUEST", "Cannot compact: only the leader may issue this command");
-    case "rules":
-      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.users))
-        return limits.checkRules?.(cursor.body()) ?? null;
-      return validationFailure(
-        "INVALID_REQUEST",
-        "Cannot change users and roles: raise the feature level first with POST /v1/level",
-      );
-    case "space":
-      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.spaces))
-        return validateSpaceChange(cursor.body());
-      return validationFailure(
-        "INVALID_REQUEST",
-        "Cannot change spaces: raise the default space's feature level first with POST /v1/level",
-      );
-    case "records":
-      if (limits.isOtherSpace !== true && hasLevel(limits, featureLevels.records)) return null;
-      return validationFailure(
-        "INVALID_REQUEST",
-        "Cannot change cluster records: the cluster has not agreed on feature level 4",
-      );
+    case "once":
+      return validateOnce(cursor.body(), insideOnce(enclosing), limits);
+    case "query":
     case "as":
     case "within":
+      checkBody(cursor, enclosing); // always throws for a query
       return validationFailure(
         "INVALID_REQUEST",
         "Cannot act as a user: only the leader may attach a user to a command",
       );
-    case "level":
-      return validationFailure(
-        "INVALID_REQUEST",
-        "Cannot set the feature level: only the leader may issue this command",
-      );
-    case "time":
-      return validationFailure("INVALID_REQUEST", "Cannot record the time: only the leader may issue this command");
     default:
-      return unreachable(cursor.kind);
+      return validateDefined(commandTable[cursor.kind], cursor.body(), limits);
   }
 }
 
@@ -170,27 +122,25 @@ export function validateOperation(cursor: CommandCursor, limits: CommandLimits):
   }
 }
 
-function validateSpaceChange(body: Uint8Array): ValidationFailure | null {
-  const change = decodeSpaceChange(body);
-  if (change.kind !== "create" || isStorableName(change.name)) return null;
-  return validationFailure("INVALID_REQUEST", "Cannot create the space: its name is invalid");
-}
-
 function validateTxnBody(body: Uint8Array, limits: CommandLimits): ValidationFailure | null {
   const txn = decodeTxn(body);
-  if (!hasLevel(limits, featureLevels.ranges) && comparesRanges(txn))
+  const { level = 0 } = limits;
+  if (level < featureLevels.ranges && comparesRanges(txn))
     return validationFailure(
       "UPGRADE_NEEDED",
       "Cannot compare ranges: the cluster has not agreed on the required feature level",
     );
   const failure = validateTxn(txn, (operation) => validateOperation(operation, limits), limits.txnOperationsMax);
-  if (failure !== null || hasLevel(limits, featureLevels.etcd) || limits.txnOperationsMax === undefined) return failure;
-  return validateTxn(txn, () => null) === null ? null : upgradeNeeded; // Older builds know only the default limit.
+  if (failure !== null || level >= featureLevels.etcd || limits.txnOperationsMax === undefined) return failure;
+  // Older builds know only the default limit.
+  return validateTxn(txn, () => null) === null ? null : validateLevel("write", featureLevels.etcd, limits);
 }
 
-/** Validates the commands of a request with an id. */
-function validateOnceBatch(commands: Uint8Array, limits: CommandLimits): ValidationFailure | null {
-  const check = validateNested({ ...topLevel, hasRequestId: true }, commands, limits);
+/** Validates a request with an id, and its commands. */
+function validateOnce(body: Uint8Array, inside: NestingContext, limits: CommandLimits): ValidationFailure | null {
+  const { origin, commands } = decodeOnce(body);
+  const belowLevel = origin === undefined ? null : validateLevel("write", featureLevels.origins, limits);
+  const check = belowLevel ?? validateNested(inside, commands, limits);
   return check.ok ? null : check;
 }
 
@@ -215,7 +165,7 @@ export function compactionIn(payload: Uint8Array): number {
   if (areSingleKeyCommands(commands)) return 0;
   let revision = 0;
   for (const cursor = new CommandCursor(commands); cursor.next();)
-    if (cursor.kind === "compact") revision = Math.max(revision, decodeCompact(cursor.body()));
+    if (cursor.kind === "compact") revision = Math.max(revision, decodeCompact(cursor.body()).revision);
   return revision;
 }
 
@@ -238,6 +188,11 @@ interface NestingContext {
 
 const topLevel: NestingContext = { hasRequestId: false, hasUser: false };
 
+function insideOnce(enclosing: NestingContext): NestingContext {
+  if (enclosing.hasRequestId) throw new CorruptError("a request with an id inside of another");
+  return { ...enclosing, hasRequestId: true };
+}
+
 /** Throws {@link CorruptError} if the command's body is malformed. */
 function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
   switch (cursor.kind) {
@@ -245,50 +200,24 @@ function checkBody(cursor: CommandCursor, enclosing = topLevel): void {
     case "delete":
     case "deleteRange":
       return; // the cursor has read all of it
-    case "compact":
-      decodeCompact(cursor.body());
-      return;
-    case "set":
-      decodeSettings(cursor.body());
-      return;
     case "txn":
       decodeTxn(cursor.body());
       return;
     case "once": {
-      if (enclosing.hasRequestId) throw new CorruptError("a request with an id inside of another");
-      const inside = { ...enclosing, hasRequestId: true };
+      const inside = insideOnce(enclosing);
       for (const nested = new CommandCursor(decodeOnce(cursor.body()).commands); nested.next();)
         checkBody(nested, inside);
       return;
     }
-    case "lease":
-      decodeLease(cursor.body());
-      return;
-    case "level":
-      decodeLevel(cursor.body());
-      return;
-    case "time":
-      decodeTime(cursor.body());
-      return;
-    case "rules":
-      checkRulesFormat(cursor.body());
-      return;
-    case "records":
-      decodeRecordChanges(cursor.body());
-      return;
-    case "space":
-      decodeSpaceChange(cursor.body());
-      return;
     case "as":
-    case "within": {
+    case "within":
       if (enclosing.hasUser) throw new CorruptError("a user that acts as another");
-      const { command } = cursor.kind === "as" ? decodeAsUser(cursor.body()) : decodeWithRights(cursor.body());
-      checkBody(command, { ...enclosing, hasUser: true });
+      checkBody(wrappedCommand(cursor), { ...enclosing, hasUser: true });
       return;
-    }
     case "query":
       throw new CorruptError("a query outside of a transaction");
     default:
-      unreachable(cursor.kind);
+      checkFormat(commandTable[cursor.kind].body, cursor.body());
   }
 }
+export * from "./command_table.ts";

@@ -5,16 +5,16 @@
  *     range   u8 flags, [u53 revision] u32 limit, u16 startLength, start, u16 endLength, end
  */
 import { assert } from "../lib/assert.ts";
-import type { ByteReader } from "../lib/byte_reader.ts";
+import { ByteReader } from "../lib/byte_reader.ts";
 import type { ByteWriter } from "../lib/byte_writer.ts";
 import {
   type Codec,
   codec,
   constant,
-  decode,
   fields,
   mapped,
   orNull,
+  readToEnd,
   repeated,
   rest,
   sized,
@@ -92,6 +92,7 @@ const leaseLimit = mapped(
   (limit) => limit,
 );
 
+/** The bodies of gets, ranges and changes are hand-written, because they are on the hot path. */
 const queryTable = {
   /** {@link writeGet} and {@link decodeQuery} bypass this body for speed. */
   get: define<GetQuery>({
@@ -106,7 +107,13 @@ const queryTable = {
   }),
   getAt: define({
     number: 3,
-    body: fields({ kind: constant("get"), revision: u53, key: rest }),
+    body: codec<GetQuery & { readonly revision: number }>(
+      (writer, { revision, key }) => {
+        writer.u53(revision);
+        writer.bytes(key);
+      },
+      (reader) => ({ kind: "get", revision: reader.u53(), key: reader.bytes(reader.remaining) }),
+    ),
     validate: ({ key }) => validateKeyLength("get", key.length),
   }),
   /** All versions of a key that can be read, the newest first. With `below`, only those of lower revisions. */
@@ -214,12 +221,13 @@ export function needsLeaseClock(queries: Uint8Array, start: number): boolean {
 /** Reads exactly one query; its bytes are views. Throws {@link CorruptError}. Limits are not checked. */
 export function decodeQuery(query: Uint8Array): Query {
   if (queryEnd(query, 0) !== query.length) throw new CorruptError("unexpected trailing bytes");
-  const body = query.subarray(queryHeaderBytes);
   const kind = query[0];
-  if (kind === kindGet) return { kind: "get", key: body, revision: null };
+  if (kind === kindGet) return { kind: "get", key: query.subarray(queryHeaderBytes), revision: null };
   const definition = byNumber[kind ?? 0];
   if (definition === undefined) throw new CorruptError(`unknown kind ${kind}`);
-  return decode(definition.body, body);
+  const reader = new ByteReader(query);
+  reader.skip(queryHeaderBytes);
+  return readToEnd(definition.body, reader);
 }
 
 /** Validates a query. Returns null if it is valid. */
@@ -244,8 +252,10 @@ function writeRangeBody(writer: ByteWriter, { start, end, limit, keysOnly, revis
   writer.u8((keysOnly ? flagKeysOnly : 0) | (revision === null ? 0 : flagRevision));
   if (revision !== null) writer.u53(revision);
   itemLimit.write(writer, limit);
-  shortBytes.write(writer, start);
-  shortBytes.write(writer, end ?? noBytes);
+  writer.u16(start.length);
+  writer.bytes(start);
+  writer.u16(end?.length ?? 0);
+  if (end !== null) writer.bytes(end);
 }
 
 function readRangeBody(reader: ByteReader): RangeQuery {

@@ -209,7 +209,8 @@ export function writeCountResponse(writer: ByteWriter, { revision, count, next }
   writeResponse(writer, revision, countBody, { count, more: next === null ? 0 : 1, next: next ?? noBytes });
 }
 
-const settingsBody = codec(writeSettings, (reader) => decodeSettings(rest.read(reader)));
+/** The body of the response to a settings query, and of the command `set`. */
+export const settingsBody = codec(writeSettings, (reader) => decodeSettings(rest.read(reader)));
 
 export function writeSettingsResponse(writer: ByteWriter, response: { revision: number; settings: Settings }): void {
   writeResponse(writer, response.revision, settingsBody, storedSettings(response.settings));

@@ -2,11 +2,9 @@
  * The encoding of the leader's clock, and of the responses that map between times and revisions. All of them require
  * the feature level `time`. A time is a whole number of seconds since 1970.
  */
-import { ByteReader } from "../lib/byte_reader.ts";
-import { ByteWriter } from "../lib/byte_writer.ts";
-import { fields, oneOf, repeated, u53, type ValueOf } from "../lib/codec.ts";
-import { CorruptError } from "../lib/errors.ts";
-import { writeBodyCommand } from "./command_codec.ts";
+import type { ByteReader } from "../lib/byte_reader.ts";
+import type { ByteWriter } from "../lib/byte_writer.ts";
+import { checked, fields, oneOf, repeated, u53, type ValueOf } from "../lib/codec.ts";
 import { optionalU53 } from "./common_fields.ts";
 import { readResponseEnvelope, writeResponse } from "./response_codec.ts";
 
@@ -41,21 +39,10 @@ export function secondOf(timeMs: number): number {
   return Math.min(secondMax, Math.max(1, Math.floor(timeMs / 1000)));
 }
 
-/** Appends the command that dates the revisions after it. */
-export function writeTime(writer: ByteWriter, second: number): void {
-  const body = new ByteWriter(8);
-  body.u53(second);
-  writeBodyCommand(writer, "time", body.peek());
-}
-
-/** Throws {@link CorruptError}. */
-export function decodeTime(body: Uint8Array): number {
-  const reader = new ByteReader(body);
-  const second = reader.u53();
-  if (reader.remaining > 0) throw new CorruptError("unexpected trailing bytes");
-  if (second < 1 || second > secondMax) throw new CorruptError(`the time ${second} is out of range`);
-  return second;
-}
+/** A time that the log can hold. */
+export const loggedSecond = checked(u53, (second) =>
+  second < 1 || second > secondMax ? `the time ${second} is out of range` : null,
+);
 
 export function writeRevisionAtResponse(writer: ByteWriter, storeRevision: number, result: RevisionAt): void {
   writeResponse(writer, storeRevision, revisionAt, result);

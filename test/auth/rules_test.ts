@@ -4,10 +4,11 @@ import { Rights } from "../../src/auth/rights.ts";
 import { Rules, type User } from "../../src/auth/rules.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { checkFormat } from "../../src/lib/codec.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { type Random, seededRandom } from "../../src/lib/random.ts";
 import {
-  checkRulesFormat,
+  rulesChanges,
   decodeRules,
   keyBytes,
   keyText,
@@ -82,7 +83,7 @@ test("the format check accepts exactly the changes that can be decoded", () => {
     writeRules(writer, [randomChange(random), randomChange(random)]);
     const body = writer.take().subarray(6);
     body[random.integer(0, body.length - 1)] = random.integer(0, 13);
-    expect(thrown(() => checkRulesFormat(body)) === null).toBe(thrown(() => decodeRules(body)) === null);
+    expect(thrown(() => checkFormat(rulesChanges, body)) === null).toBe(thrown(() => decodeRules(body)) === null);
   }
 });
 

@@ -131,7 +131,7 @@ export function writeCommand(writer: ByteWriter, command: TestCommand): void {
       return;
     }
     case "compact":
-      writeCompact(writer, command.revision, command);
+      writeCompact(writer, { retain: false, ...command });
       return;
     case "set":
       writeSet(writer, command.settings);

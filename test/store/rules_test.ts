@@ -109,7 +109,7 @@ describe("an entry authorized at a stale auth revision", () => {
     const [granted] = apply(store, stamp, (writer) => writeLease(writer, { kind: "grant", id: 7, ttlMs: 1000 }));
     apply(store, stamp, put("app/leased", 7), change({ kind: "deleteUser", name: "ada" }));
     const expire: Write = (writer) => writeLease(writer, { kind: "expire", id: 7, renewal: 1 });
-    const results = apply(store, stamp, (writer) => writeCompact(writer, 2), expire);
+    const results = apply(store, stamp, (writer) => writeCompact(writer, { revision: 2, retain: false }), expire);
     expect([granted?.status, ...statuses(results), results[1]?.changed]).toEqual(["ok", "ok", "ok", 1]);
   });
 

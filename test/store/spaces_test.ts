@@ -3,6 +3,7 @@ import { describe, expect, test } from "bun:test";
 import { Spaces, spacesMax, Store } from "../../src/store/mod.ts";
 import { ByteReader } from "../../src/lib/byte_reader.ts";
 import { ByteWriter } from "../../src/lib/byte_writer.ts";
+import { decodeStart } from "../../src/lib/codec.ts";
 import { CorruptError } from "../../src/lib/errors.ts";
 import { isSpaceName } from "../../src/lib/space_name.ts";
 import {
@@ -12,8 +13,8 @@ import {
   keyBytes,
   featureLevels,
   readResult,
-  readSpaceId,
-  readSpaceRejection,
+  createdSpace,
+  spaceRejection,
   type Space,
   type SpaceChange,
   validateCommands,
@@ -49,14 +50,14 @@ const change = (store: Store, what: SpaceChange): CommandResult =>
 const names = (store: Store): readonly string[] => store.spaces.list.map(({ id, name }) => `${id}:${name}`);
 
 function problemOf({ status, body }: CommandResult): unknown {
-  return status === "spaceRefused" ? readSpaceRejection(body ?? new Uint8Array()) : status;
+  return status === "spaceRefused" ? decodeStart(spaceRejection, body) : status;
 }
 
 describe("the space directory", () => {
   test("never reuses a space id", () => {
     const store = new Store();
     expect(store.spaces).toBe(Spaces.none);
-    const made = ["a", "b"].map((name) => readSpaceId(change(store, create(name)).body ?? new Uint8Array()));
+    const made = ["a", "b"].map((name) => decodeStart(createdSpace, change(store, create(name)).body).id);
     expect(made).toEqual([1, 2]);
     change(store, { kind: "remove", id: 2 });
     change(store, create("b"));

@@ -306,6 +306,6 @@ test("areOfSingleKeys identifies single-key commands from their headers", () => 
   expect(areSingleKeyCommands(puts.peek())).toBe(false);
   const compaction = new ByteWriter();
   writePut(compaction, { key, value: key, ifRevision: null });
-  writeCompact(compaction, 5);
+  writeCompact(compaction, { revision: 5, retain: false });
   expect(areSingleKeyCommands(compaction.peek())).toBe(false);
 });

@@ -10,7 +10,7 @@ import {
   payloadVersion,
   validateCommands,
   writeLease,
-  writeName,
+  shortText,
 } from "../../src/wire/mod.ts";
 
 /** Each function starts a command that ends with another command. */
@@ -18,7 +18,7 @@ const wrappers = {
   once: (writer) => beginOnce(writer, { born: 0, session: "s", seq: 1 }),
   as(writer) {
     const start = beginBodyCommand(writer, "as");
-    writeName(writer, "ada");
+    shortText.write(writer, "ada");
     return start;
   },
   within(writer) {

@@ -2,25 +2,17 @@
 import { escapeBytes } from "../../output/escape.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { durationText } from "../../../src/lib/duration.ts";
-import { timeText } from "../../../src/lib/moment.ts";
 import { commandsOfPayload } from "../../../src/raft_app/mod.ts";
 import type { Entry } from "../../../src/raft/mod.ts";
 import {
   CommandCursor,
-  isFingerprintLeaseId,
-  decodeLease,
+  type CommandDescription,
   decodeOnce,
-  decodeTime,
+  describeCommand,
   keyBytes,
   payloadCursor,
   requestIdText,
 } from "../../../src/wire/mod.ts";
-import type { LeaseCommand } from "../../../src/wire/mod.ts";
-
-export interface CommandDescription {
-  readonly fields: Readonly<Record<string, unknown>>;
-  readonly text: string;
-}
 
 /** Describes the commands of an entry of the store or of a `proa/raft` replica. Throws a `CorruptError`. */
 export function commandsIn({ payload }: Pick<Entry, "payload">): readonly CommandDescription[] {
@@ -38,6 +30,7 @@ function describeCommands(cursor: CommandCursor): readonly CommandDescription[] 
   return descriptions;
 }
 
+/** Commands that hold keys are described here, because keys need escaping. The table describes all other commands. */
 function commandAt(cursor: CommandCursor): CommandDescription {
   const { kind } = cursor;
   switch (kind) {
@@ -53,8 +46,6 @@ function commandAt(cursor: CommandCursor): CommandDescription {
       };
       return { fields, text: `delete ${escapeBytes(start)}..${escapeBytes(end)}` };
     }
-    case "lease":
-      return leaseCommand(decodeLease(cursor.body()));
     case "once": {
       const { commands, origin, ...id } = decodeOnce(cursor.body());
       const nested = describeCommands(new CommandCursor(commands));
@@ -66,14 +57,8 @@ function commandAt(cursor: CommandCursor): CommandDescription {
       };
       return { fields, text: `once ${nested.map(({ text }) => text).join(", ")}` };
     }
-    case "time": {
-      const time = timeText(1000 * decodeTime(cursor.body()));
-      return { fields: { command: kind, time }, text: `time ${time}` };
-    }
-    default: {
-      const bytes = cursor.body().length;
-      return { fields: { command: kind, body_bytes: bytes }, text: `${kind} (${bytes} B)` };
-    }
+    default:
+      return describeCommand(kind, cursor.body());
   }
 }
 
@@ -92,24 +77,4 @@ function keyCommand(cursor: CommandCursor): CommandDescription {
   const condition = ifRevision === null ? "" : ifRevision === 0 ? " if absent" : ` if at ${ifRevision}`;
   const leaseText = lease > 0 ? ` on lease ${lease}` : ttlMs > 0 ? ` for ${durationText(ttlMs)}` : "";
   return { fields, text: `${kind} ${escapeBytes(key)}${isPut ? ` (${restLength} B)` : ""}${condition}${leaseText}` };
-}
-
-function leaseCommand(command: LeaseCommand): CommandDescription {
-  switch (command.kind) {
-    case "grant": {
-      const { id, ttlMs } = command;
-      const fields = { command: "lease grant", ...(id > 0 && { id }), ttl_ms: ttlMs };
-      return { fields, text: `lease grant${id > 0 ? ` ${id}` : ""} for ${durationText(ttlMs)}` };
-    }
-    case "checkpoint": {
-      const leases = command.leases.map(({ id, remainingMs }) => ({ id, remaining_ms: remainingMs }));
-      return { fields: { command: "lease checkpoint", leases }, text: `lease checkpoint of ${leases.length}` };
-    }
-    default: {
-      const { kind, id } = command;
-      if (kind === "renew" && isFingerprintLeaseId(id))
-        return { fields: { command: "mark", id }, text: `mark ${id.toString(16)}` };
-      return { fields: { command: `lease ${kind}`, id }, text: `lease ${kind} ${id}` };
-    }
-  }
 }

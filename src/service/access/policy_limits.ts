@@ -7,15 +7,14 @@ import {
   type ValidationFailure,
   validationFailure,
   type RulesChange,
-  rulesChangesIn,
 } from "../../wire/mod.ts";
 
 const nameBytesMax = 128;
 const tokenSecretBytesMin = 16;
 
-/** Why the changes in the body of a `rules` command are invalid; null if they are valid. */
-export function checkRules(body: Uint8Array): ValidationFailure | null {
-  for (const change of rulesChangesIn(body)) {
+/** Why the changes of a `rules` command are invalid; null if they are valid. */
+export function checkRules(changes: Iterable<RulesChange>): ValidationFailure | null {
+  for (const change of changes) {
     const violation = checkChange(change);
     if (violation !== null) return violation;
   }

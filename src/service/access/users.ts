@@ -2,15 +2,16 @@
 import { passwordLengthMax, scryptHasher } from "../../auth/passwords.ts";
 import { rootRole, type Rules, type User } from "../../auth/rules.ts";
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import { decodeStart } from "../../lib/codec.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import {
   type CommandResult,
   featureLevels,
   readResult,
-  readRulesRejection,
   type Right,
   type RulesChange,
   type RulesRejection,
+  rulesRejection,
   type RecordChange,
   writeRecordChanges,
   writeRules,
@@ -85,7 +86,7 @@ async function change(call: Call, changes: readonly RulesChange[]): Promise<Comm
   const batch = { kind: "write", consistency: "linearizable", count: 1, body: writer.take() } as const;
   return submit(call, batch, (reader) => {
     const result = readResult(reader);
-    if (result.status === "rulesRefused") throw policyChangeError(readRulesRejection(result.body ?? new Uint8Array(0)));
+    if (result.status === "rulesRefused") throw policyChangeError(decodeStart(rulesRejection, result.body));
     return result;
   });
 }

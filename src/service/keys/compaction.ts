@@ -33,7 +33,7 @@ async function compact(call: Call, target: number): Promise<number> {
       revision: compactedRevision,
     });
   const writer = new ByteWriter(16);
-  writeCompact(writer, target, { retain: call.context.node.view(groupZero).level >= featureLevels.etcd });
+  writeCompact(writer, { revision: target, retain: call.context.node.view(groupZero).level >= featureLevels.etcd });
   await submitHere(call, writer.peek(), readResult);
   return revision;
 }

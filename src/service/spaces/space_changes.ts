@@ -1,17 +1,18 @@
 /** Reads and changes the directory of spaces, on any node, for authorized clients. */
 import { ByteWriter } from "../../lib/byte_writer.ts";
+import { decodeStart } from "../../lib/codec.ts";
 import { invalidRequest, ProaError } from "../../lib/errors.ts";
 import { isSpaceName, spaceNameError } from "../../lib/space_name.ts";
 import type { GroupId, NodeId } from "../../raft/mod.ts";
 import {
   type CommandResult,
+  createdSpace,
   defaultSpace,
   featureLevels,
   readResult,
-  readSpaceId,
-  readSpaceRejection,
   type Space,
   type SpaceChange,
+  spaceRejection,
   writeSpaceChange,
 } from "../../wire/mod.ts";
 import { spacesEvent } from "../access/audit_events.ts";
@@ -43,7 +44,7 @@ export async function createSpace(call: Call, name: string, options: SpaceOption
     voters,
     quotaBytes: options.quotaBytes ?? 0,
   });
-  return readSpaceId(result.body ?? new Uint8Array(4));
+  return decodeStart(createdSpace, result.body ?? new Uint8Array(4)).id;
 }
 
 /** Waits until the space has committed its new voters. Returns false if it is still moving at the deadline. */
@@ -138,7 +139,7 @@ const writeDirectory = operation<{ readonly name: string; readonly what: SpaceCh
 });
 
 function spaceChangeError({ body }: CommandResult, name: string, action: SpaceChange["kind"]): ProaError {
-  const violation = readSpaceRejection(body ?? new Uint8Array(0));
+  const violation = decodeStart(spaceRejection, body);
   switch (violation.reason) {
     case "exists":
       return new ProaError("ALREADY_EXISTS", `Cannot create the space ${name}: it already exists`, {

@@ -170,7 +170,7 @@ export class Reference {
       case "space":
         return this.spaces.change(decodeSpaceChange(cursor.body()), index);
       case "compact":
-        return this.compact(decodeCompact(cursor.body()));
+        return this.compact(decodeCompact(cursor.body()).revision);
       case "lease":
         return this.applyLease(decodeLease(cursor.body()), permissions);
       default:

@@ -1,22 +1,18 @@
 /** The lease commands of clients, and their encoding. */
 import { ByteReader } from "../../lib/byte_reader.ts";
-import { ByteWriter } from "../../lib/byte_writer.ts";
+import type { ByteWriter } from "../../lib/byte_writer.ts";
+import { encode } from "../../lib/codec.ts";
 import {
   type CommandResult,
   decodeLease,
   type GrantedLease,
   readGrantedLease,
   writeBodyCommand,
-  writeLease,
-  type EtcdGrant,
-  leaseAlias,
+  type LeaseCommand,
+  leaseCommand,
 } from "../../wire/mod.ts";
 
-export type LeaseRequest =
-  /** Id 0: the store chooses. */
-  | { readonly kind: "grant"; readonly id: number; readonly ttlMs: number; readonly etcd?: EtcdGrant }
-  | { readonly kind: "renew"; readonly id: number }
-  | { readonly kind: "revoke"; readonly id: number };
+export type LeaseRequest = Exclude<LeaseCommand, { kind: "expire" | "checkpoint" }>;
 
 export interface LeaseRequestCommand {
   readonly kind: "lease";
@@ -30,16 +26,7 @@ export type LeaseResponse =
 
 /** TTLs may be shorter than users can request, so that many leases expire within a run. */
 export function writeLeaseRequest(writer: ByteWriter, { request }: LeaseRequestCommand): void {
-  if (request.kind !== "grant") {
-    writeLease(writer, request);
-    return;
-  }
-  const body = new ByteWriter(32);
-  body.u8(request.etcd === undefined ? 1 : 6);
-  body.u53(request.id);
-  body.u53(request.ttlMs);
-  if (request.etcd !== undefined) leaseAlias.write(body, request.etcd.alias);
-  writeBodyCommand(writer, "lease", body.peek());
+  writeBodyCommand(writer, "lease", encode(leaseCommand, request));
 }
 
 /** The inverse of {@link writeLeaseRequest}; null for commands that only leaders generate. */

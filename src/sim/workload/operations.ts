@@ -96,22 +96,8 @@ export function simpleCommandAt(cursor: CommandCursor): SimpleCommand | null {
       return { kind: "delete", key: cursor.keyText(), ifRevision: cursor.ifRevision };
     case "deleteRange":
       return { kind: "deleteRange", start: cursor.keyText(), end: cursor.endText() ?? openEnd };
-    case "compact":
-    case "set":
-    case "txn":
-    case "query":
-    case "once":
-    case "lease":
-    case "level":
-    case "rules":
-    case "as":
-    case "space":
-    case "records":
-    case "time":
-    case "within":
-      return null;
     default:
-      return unreachable(cursor.kind);
+      return null;
   }
 }
 

@@ -106,7 +106,7 @@ export class Compactor {
     if (revision <= store.compactedRevision) return;
     this.isInFlight = true;
     const command = new ByteWriter(16);
-    writeCompact(command, revision, { retain: store.level >= featureLevels.etcd });
+    writeCompact(command, { revision, retain: store.level >= featureLevels.etcd });
     this.ports.propose({ commands: command.take(), count: 1 }, () => (this.isInFlight = false));
   }
 

@@ -30,7 +30,7 @@ function firstCompaction(pressure: Partial<HistoryPressure>, { autoCompaction = 
     store,
     { ...defaultLimits, autoCompaction },
     {
-      propose: ({ commands }) => void targets.push(decodeCompact(commands.subarray(-8))),
+      propose: ({ commands }) => void targets.push(decodeCompact(commands.subarray(-8)).revision),
       wallTime: () => 0,
     },
   );
