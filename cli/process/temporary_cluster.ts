@@ -73,8 +73,7 @@ export class TemporaryCluster {
     const servers = this.file.servers.filter(({ id }) => ids.includes(id) && stopped.includes(id));
     return this.track(async (deadline) => {
       for (const { id } of servers) await this.local.startNode(id, this.file);
-      const failures = await Promise.all(servers.map((server) => this.local.waitUntilServing(server, deadline)));
-      return failures.find((failure) => failure !== null) ?? null;
+      return this.local.waitUntilServing(servers, deadline);
     });
   }
 

@@ -6,7 +6,6 @@ import { accessSync, constants, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { plainHttp, type Security } from "../client/security.ts";
 import { clusterView } from "../api/cluster_view.ts";
-import { assert } from "../lib/assert.ts";
 import { ProaError } from "../lib/errors.ts";
 import type { Runtime } from "../runtime/runtime.ts";
 import { directoryInUse, type DirectoryLock, tryLockDirectory } from "../storage/mod.ts";
@@ -170,28 +169,18 @@ export class LocalCluster {
   /** Waits until all nodes can serve linearizable requests; at `deadline` a majority is enough. Null when they can. */
   async waitUntilReady(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
     if (this.hasFaults()) return this.waitReadyWithFaults(servers, deadline);
-    const waiting = new Map(servers.map((server) => [server.id, server]));
-    const isSettled = async (): Promise<boolean> => {
-      if (servers.some(({ id }) => this.ended(id) !== null)) return true;
-      const checks = [...waiting.values()].map(async (server) => ({ ...server, isReady: await this.isReady(server) }));
-      for (const { id, isReady } of await Promise.all(checks)) if (isReady) waiting.delete(id);
-      return waiting.size === 0;
-    };
-    await waitUntil(deadline, isSettled);
-    const failure = this.firstExited(servers);
-    if (failure !== null) return failure;
-    const [late] = waiting.keys();
-    if (late === undefined || waiting.size < servers.length / 2) return null;
-    return this.failure(late, "was not ready in time");
+    const late = await this.poll(servers, deadline, (server) => this.isReady(server));
+    return this.firstFailure(servers, late.length < servers.length / 2 ? [] : late, "was not ready in time");
   }
 
-  /** Whether node `id` is ready. Checks the cluster too, because another cluster may have taken the port first. */
-  private async isReady({ id, service }: ServerAddress): Promise<boolean> {
-    const endpoint = formatHostPort(service);
-    const { security } = this;
-    if (!(await nodeIsSettled(endpoint, security))) return false;
+  private async isReady(server: ServerAddress): Promise<boolean> {
+    return (await nodeIsSettled(formatHostPort(server.service), this.security)) && this.isServing(server);
+  }
+
+  /** Checks the process id, because another cluster may have taken the port first. */
+  private async isServing({ id, service }: ServerAddress): Promise<boolean> {
     const pid = this.children.get(id)?.pid ?? this.process(id)?.pid;
-    return pid !== undefined && (await nodeView(endpoint, security))?.pid === pid;
+    return pid !== undefined && (await nodeView(formatHostPort(service), this.security))?.pid === pid;
   }
 
   /** Starts a stopped node, with `flags` in addition to the common ones. The caller must hold the lock. */
@@ -219,15 +208,10 @@ export class LocalCluster {
     return child;
   }
 
-  /** Waits until a node from {@link startNode} responds, with or without a leader. Returns null on success. */
-  async waitUntilServing({ id, service }: ServerAddress, deadline: number): Promise<StartFailure | null> {
-    const child = this.children.get(id);
-    assert(child !== undefined, "waiting for a process that is no child");
-    const { security } = this;
-    const serves = async (): Promise<boolean> => (await nodeView(formatHostPort(service), security))?.pid === child.pid;
-    const isSettled = await waitUntil(deadline, async () => this.ended(id) !== null || (await serves()));
-    const reason = this.ended(id) ?? (isSettled ? null : "did not respond in time");
-    return reason === null ? null : this.failure(id, reason);
+  /** Waits until the nodes respond, with or without a leader. Returns null on success. */
+  async waitUntilServing(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
+    const late = await this.poll(servers, deadline, (server) => this.isServing(server));
+    return this.firstFailure(servers, late, "did not respond in time");
   }
 
   /** Describes a failure of node `id` with its last log lines, only those of this run if this process started it. */
@@ -277,18 +261,13 @@ export class LocalCluster {
 
   /** Faults may keep nodes from becoming ready. Waits until the unpaused nodes respond, then briefly for a majority. */
   private async waitReadyWithFaults(servers: readonly ServerAddress[], deadline: number): Promise<StartFailure | null> {
-    const waiting = new Map(servers.map((server) => [server.id, formatHostPort(server.service)]));
-    const { security } = this;
-    for (const { id, pid } of this.running()) if (processIsPaused(pid)) waiting.delete(id);
-    await waitUntil(deadline, async () => {
-      if (servers.some(({ id }) => this.ended(id) !== null)) return true;
-      for (const [id, service] of waiting) if ((await nodeView(service, security)) !== null) waiting.delete(id);
-      return waiting.size === 0;
-    });
-    const failure = this.firstExited(servers);
+    const paused = this.running().filter(({ pid }) => processIsPaused(pid));
+    const failure = await this.waitUntilServing(
+      servers.filter(({ id }) => !paused.some((node) => node.id === id)),
+      deadline,
+    );
     if (failure !== null) return failure;
-    const [late] = waiting.keys();
-    if (late !== undefined) return this.failure(late, "did not respond in time");
+    const { security } = this;
     await waitUntil(Math.min(deadline, performance.now() + faultyQuorumTimeoutMs), async () => {
       const ready = await Promise.all(servers.map(({ service }) => nodeIsSettled(formatHostPort(service), security)));
       return ready.filter(Boolean).length > servers.length / 2;
@@ -296,12 +275,33 @@ export class LocalCluster {
     return null;
   }
 
-  private firstExited(servers: readonly ServerAddress[]): StartFailure | null {
+  /** Polls each node until `holds` for it, or until a node exits. Returns the nodes for which it never held. */
+  private async poll(
+    servers: readonly ServerAddress[],
+    deadline: number,
+    holds: (server: ServerAddress) => Promise<boolean>,
+  ): Promise<readonly ServerAddress[]> {
+    let waiting = servers;
+    await waitUntil(deadline, async () => {
+      if (servers.some(({ id }) => this.ended(id) !== null)) return true;
+      const results = await Promise.all(waiting.map(holds));
+      waiting = waiting.filter((_, at) => results[at] !== true);
+      return waiting.length === 0;
+    });
+    return waiting;
+  }
+
+  /** The failure of a node that has exited, or else of the first `late` node. */
+  private firstFailure(
+    servers: readonly ServerAddress[],
+    [late]: readonly ServerAddress[],
+    lateReason: string,
+  ): StartFailure | null {
     for (const { id } of servers) {
       const reason = this.ended(id);
       if (reason !== null) return this.failure(id, reason);
     }
-    return null;
+    return late === undefined ? null : this.failure(late.id, lateReason);
   }
 
   private publishEndpoints({ servers, secure = false }: ClusterFile): void {

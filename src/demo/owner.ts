@@ -68,7 +68,7 @@ export class Owner {
     if (child !== null) this.reported.add(child);
     if (this.stopping) return;
     await this.cluster.startNode(id, this.file);
-    const failure = await this.cluster.waitUntilServing(server, performance.now() + restartMs);
+    const failure = await this.cluster.waitUntilServing([server], performance.now() + restartMs);
     if (failure === null) this.events.onNodeStarted(id);
     else this.events.onStartFailed(failure);
   }

@@ -162,7 +162,7 @@ async function restartLocked(
     const running = cluster.process(server.id);
     if (running !== null) await cluster.stop([running]);
     await cluster.startNode(server.id, file);
-    return await cluster.waitUntilServing(server, deadline);
+    return await cluster.waitUntilServing([server], deadline);
   } finally {
     lock.release();
   }
