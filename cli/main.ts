@@ -1,19 +1,15 @@
 /** Parses and runs one command line, and ends the process with its exit status. */
 import { commands } from "./commands/index.ts";
-import { withGrantForCommand } from "./commands/role/denial_hint.ts";
 import { version } from "./commands/version.ts";
 import { createContext, type Environment } from "./context.ts";
 import { resolveGlobals } from "./parser/global_options.ts";
-import { globalsInContext, usesContext, withContextHint } from "./client/contexts.ts";
+import { globalsInContext, usesContext } from "./client/contexts.ts";
 import { errorReport } from "./output/error_report.ts";
 import { asksForJson, fullPath, helpCommand, parseCommandLine, type Invocation } from "./parser/command_line.ts";
 import { firstSteps, helpPage } from "./parser/help.ts";
 import { err, out, warnings } from "./output/output.ts";
-import { withEndpointSourceHint } from "./client/endpoints.ts";
 import { warnOfShadowedNode } from "./client/demo_notice.ts";
-import { withConnectionHint } from "./client/suggested_commands.ts";
 import { configureTls } from "./client/security.ts";
-import { withPortDiagnosis } from "./client/replicate_ports.ts";
 import { exitOfSignal } from "./process/stop_signals.ts";
 import { unreachable } from "../src/lib/assert.ts";
 import { ProaError } from "../src/lib/errors.ts";
@@ -37,7 +33,7 @@ export async function main(runtime: Runtime): Promise<never> {
   try {
     await runInvocation(parseCommandLine(argv, commands), { runtime, env, startedAt: performance.now(), wantsJson });
   } catch (error) {
-    fail(await withPortDiagnosis(error));
+    fail(error);
   }
   process.exit(0);
 }
@@ -89,22 +85,19 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
       }
       if (isInContext) await warnOfShadowedNode(context);
       const hasUser = context.globals.user !== null || resolved.token !== undefined || context.env["PROA_TOKEN"];
-      // A node has its own certificates, and acts for its clients.
-      if (!isNode) await configureTls(context);
-      const authorization = hasUser
-        ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
-        : undefined;
-      if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
       try {
+        // A node has its own certificates, and acts for its clients.
+        if (!isNode) await configureTls(context);
+        const authorization = hasUser
+          ? await (await import("./client/sign_in.ts")).signIn(context, command.path)
+          : undefined;
+        if (!isNode && authorization !== undefined) setProcessAuthorization(authorization);
         return await command.run(input, { ...context, authorization });
-      } catch (thrown) {
-        const widened = withGrantForCommand(thrown, command.path, input.options);
-        const hinted = isInContext ? withConnectionHint(widened, context, input.args) : widened;
-        const named = withContextHint(hinted, context);
-        const error =
-          globals.endpoints === undefined ? withEndpointSourceHint(named, processContext.env, resolved.context) : named;
-        if (!isInContext || !(error instanceof ProaError) || !mayConcernTls(error)) throw error;
-        throw await (await import("./client/connection_hints.ts")).withTlsDiagnosis(error, context);
+      } catch (error) {
+        if (!(error instanceof ProaError)) throw error;
+        const { explain } = await import("./client/error_hints.ts");
+        const hasTypedEndpoints = globals.endpoints !== undefined;
+        throw await explain(error, { ...input, path: command.path, context, isClient: isInContext, hasTypedEndpoints });
       }
     }
     case "version":
@@ -125,11 +118,6 @@ async function runInvocation(invocation: Invocation, processContext: ProcessCont
     default:
       return unreachable(invocation);
   }
-}
-
-/** Other errors do not pay for loading the diagnosis. */
-function mayConcernTls({ code, reason, tried }: ProaError): boolean {
-  return code === "TLS_FAILED" || reason === "tls_required" || tried.length > 0;
 }
 
 function spaceNotSupportedError(path: readonly string[]): ProaError {

@@ -10,24 +10,25 @@ export function connectionVariables({ globals, env }: Context): Readonly<Record<
   return Object.fromEntries([...options].map(([name, value]) => [environmentVariableOf(name) ?? name, value]));
 }
 
+type Flag = readonly [name: string, value: string];
+
 /** As flags, for a printed command. Omits what the environment or the context provides. */
-export function connectionFlags({ globals, env }: Context): readonly string[] {
+export function connectionFlags({ globals, env }: Context): readonly Flag[] {
   const { context, isContextTyped } = globals;
   const saved = publicOptions(readContexts(env).contexts.get(context ?? "") ?? {});
-  const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]) => {
+  const flags = [...publicOptions(connectionSettings(globals, env))].flatMap(([name, value]): Flag[] => {
     const inherited = env[environmentVariableOf(name) ?? name] || saved.get(name);
-    return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [`--${name}`, value];
+    return value === (name === "user" ? inherited?.split(":")[0] : inherited) ? [] : [[`--${name}`, value]];
   });
-  return context !== undefined && isContextTyped === true ? ["--context", context, ...flags] : flags;
+  return context !== undefined && isContextTyped === true ? [["--context", context], ...flags] : flags;
 }
 
 /** As flags for another user, who has other contexts and credentials. The endpoints replace `--context`. */
-export function connectionFlagsForOthers(context: Context): readonly string[] {
-  const own = connectionFlags(context);
-  const flags = own.filter((_, at) => ["--endpoints", "--ca", "--space"].includes(own[at - (at % 2)] ?? ""));
+export function connectionFlagsForOthers(context: Context): readonly Flag[] {
+  const flags = connectionFlags(context).filter(([name]) => ["--endpoints", "--ca", "--space"].includes(name));
   const { endpoints, isContextTyped } = context.globals;
-  const needsEndpoints = isContextTyped === true && endpoints !== null && !flags.includes("--endpoints");
-  return needsEndpoints ? ["--endpoints", endpoints.join(","), ...flags] : flags;
+  const needsEndpoints = isContextTyped === true && endpoints !== null && flags[0]?.[0] !== "--endpoints";
+  return needsEndpoints ? [["--endpoints", endpoints.join(",")], ...flags] : flags;
 }
 
 function publicOptions({ endpoints, ca, cert, key, user, space }: ConnectionSettings): ReadonlyMap<string, string> {

@@ -1,7 +1,7 @@
 /** Detects a command that was sent to a node's peer port or etcd port instead of its client port. */
 import { defaultEndpoints } from "../../src/api/endpoints.ts";
 import { etcdPortError, exchange } from "../../src/client/http/exchange.ts";
-import { ProaError } from "../../src/lib/errors.ts";
+import type { ProaError } from "../../src/lib/errors.ts";
 import { stallAwareTimeout } from "../../src/lib/stall_aware_timeout.ts";
 import { servicePortOffset } from "../../src/api/server_list.ts";
 import { parseNodeReport } from "../../src/api/node_status.ts";
@@ -16,9 +16,8 @@ const probeTimeoutMsMax = 5000;
  * Returns `error`, or a more specific error if no endpoint responded and the node at the corresponding default service
  * port reports that endpoint as its replicate port.
  */
-export async function withPortDiagnosis(error: unknown): Promise<unknown> {
-  if (!(error instanceof ProaError) || !["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code))
-    return error;
+export async function withPortDiagnosis(error: ProaError): Promise<ProaError> {
+  if (!["UNREACHABLE", "WAIT_TIMEOUT", "READ_TIMEOUT"].includes(error.code)) return error;
   const etcdPort = error.attempts.find(({ cause }) => cause === "etcd_port");
   if (etcdPort !== undefined) return error.with({ reason: undefined, hint: etcdPortError(etcdPort.endpoint).hint });
   const endpoints = new Set(error.attempts.map(({ endpoint }) => endpoint));

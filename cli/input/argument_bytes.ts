@@ -1,5 +1,5 @@
 /** Converts arguments to bytes. Invalid UTF-8 is rejected, because the runtime has discarded the original bytes. */
-import { ProaError } from "../../src/lib/errors.ts";
+import { type Hint, ProaError } from "../../src/lib/errors.ts";
 
 const utf8 = new TextEncoder();
 
@@ -9,14 +9,12 @@ const utf8 = new TextEncoder();
  */
 export function argumentBytes(
   text: string,
-  errorText: { readonly action: string; readonly hint: string },
+  errorText: { readonly action: string; readonly hint: Hint },
 ): Uint8Array<ArrayBuffer> {
   if (!text.includes("\uFFFD")) return utf8.encode(text);
   throw new ProaError(
     "USAGE",
     `Cannot ${errorText.action}: it is not valid UTF-8, or holds the replacement character U+FFFD`,
-    {
-      hint: errorText.hint,
-    },
+    { hint: errorText.hint },
   );
 }

@@ -4,7 +4,7 @@
  */
 import { alarmCauses } from "./alarms.ts";
 import { isRecord } from "./json.ts";
-import { releasedReason } from "./released_texts.ts";
+import { releasedHintParts, releasedReason } from "./released_texts.ts";
 import { quoteLine } from "./shell_quote.ts";
 
 /** Corrupt data. Corrupt network messages are dropped and counted; corruption on the node's own disk is fatal. */
@@ -338,7 +338,7 @@ export function errorFromJson(
       Array.isArray(hint_parts) && hint_parts.every(isHintPart)
         ? hint_parts
         : typeof hint === "string"
-          ? hint
+          ? releasedHintParts(hint)
           : undefined,
     permission: isPermission(permission) ? permission : undefined,
     attempts: Array.isArray(attempts) ? attempts.filter(isAttempt) : [],

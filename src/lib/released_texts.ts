@@ -27,6 +27,28 @@ export function withWaitedTime(message: string, waitedMs: number | null): string
   return message.replace(/ within \d+ ms/, waitedMs === null ? "" : ` within ${waitedMs} ms`);
 }
 
+/** Formats the UTC times in the message of a node. Compatibility (0.3.0): released commands rewrite them too. */
+export function withTimesAs(message: string, format: (timeMs: number) => string): string {
+  return message.replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/g, (utc) => format(Date.parse(utc)));
+}
+
+/** A word that is quoted for a shell, or that needs no quotes. */
+const word = /(?:'[^']*'|\\'|[\w@%+=:,./-])+/g;
+/** A change to users or roles with all its arguments, or else the name of a command with its placeholder. */
+const command = new RegExp(
+  `(?<=^|[ (])(proa (?:role|user) (?:grant|add)(?: ${word.source})+(?=$| &&)|` +
+    "proa (?:doctor|(?:auth|cluster|kv|leader|lease|role|space|token|user|wait) [a-z-]+)(?:(?: --json| --user)? (?:KEY|NAME)$)?)",
+);
+
+/** Compatibility (0.3.0): hints have no parts. Returns the prose and the commands of `hint`. */
+export function releasedHintParts(hint: string): readonly (string | { readonly command: readonly string[] })[] {
+  const unquote = (text: string): string => text.replaceAll(/'([^']*)'|\\(')/g, "$1$2");
+  const parts = hint
+    .split(command)
+    .map((text, at) => (at % 2 === 0 ? text : { command: text.match(word)?.map(unquote) ?? [] }));
+  return parts.filter((part) => part !== "");
+}
+
 /** Compatibility (0.3.0): alarms have no cause. */
 const causesOfAlarms = [
   [/ is low on disk space: /, "disk_low"],

@@ -15,7 +15,7 @@ import {
 } from "../storage/mod.ts";
 import { type ClusterAccess, clusterSource } from "./cluster_source.ts";
 import type { NodeReport } from "../api/node_status.ts";
-import { ProaError } from "../lib/errors.ts";
+import { type Hint, proa, ProaError } from "../lib/errors.ts";
 import { defaultSpace } from "../wire/mod.ts";
 import { assessHealth, memberIds, spareVoters } from "../api/cluster_view.ts";
 import { checkStartupFiles, resetStartupFiles } from "./startup_files.ts";
@@ -132,7 +132,7 @@ async function sourceOf(job: RepairJob, space: string): Promise<RepairSource | "
     if (leader !== null && unresponsiveVoters(job, leader, others).length === 0)
       return { leader, term: Math.max(...others.map(({ term }) => term)) };
   }
-  throw repairError(`space ${space} has no leader, or one of its voters does not respond`, "run proa doctor");
+  throw repairError(`space ${space} has no leader, or one of its voters does not respond`, ["run ", proa`doctor`]);
 }
 
 async function download(
@@ -156,7 +156,7 @@ async function download(
       file.close();
     }
   }
-  throw repairError(`space ${space} does not commit its log`, "run proa doctor");
+  throw repairError(`space ${space} does not commit its log`, ["run ", proa`doctor`]);
 }
 
 async function peerReports(job: RepairJob, space: string): Promise<readonly NodeReport[]> {
@@ -181,6 +181,6 @@ function noQuorumError(space: string): ProaError {
   return repairError(`space ${space} has no quorum without it`, "run proa node recover on the healthy node");
 }
 
-function repairError(reason: string, hint: string): ProaError {
+function repairError(reason: string, hint: Hint): ProaError {
   return new ProaError("NO_QUORUM", `Cannot repair the node: ${reason}`, { hint });
 }

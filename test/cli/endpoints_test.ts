@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { withTlsDiagnosis } from "../../cli/client/connection_hints.ts";
+import { explain } from "../../cli/client/error_hints.ts";
 import type { Context } from "../../cli/context.ts";
 import { ProaError } from "../../src/lib/errors.ts";
 import { demoServices } from "../../cli/client/endpoints.ts";
@@ -27,8 +27,18 @@ test("the hint names PROA_ENDPOINTS as the source of the endpoints, unless the f
 });
 
 test("the hint for a refused port 443 names the default client port", async () => {
-  const error = new ProaError("UNREACHABLE", "no endpoint responds", { tried: ["host-a:443: connection refused"] });
-  const { hint } = await withTlsDiagnosis(error, { globals: {}, env: {} } as Context);
+  const error = new ProaError("NO_LEADER", "no leader is reachable", {
+    attempts: [{ endpoint: "host-a:443", cause: "connection_refused", message: "connection refused" }],
+  });
+  const context = { globals: {}, env: {} } as Context;
+  const { hint } = await explain(error, {
+    path: ["kv", "get"],
+    args: {},
+    options: {},
+    context,
+    isClient: true,
+    hasTypedEndpoints: true,
+  });
   expect(hint).toContain("--endpoints https://host-a:5001");
   expect(hint).toContain("proa context import");
 });

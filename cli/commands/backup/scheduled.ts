@@ -2,7 +2,6 @@
 import type { Context } from "../../context.ts";
 import { fieldLines, table } from "../../output/table.ts";
 import type { Store } from "../../../src/store/mod.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { openTarget } from "../../../src/service/backup/open_target.ts";
 import { scheduleIn } from "../../../src/service/backup/schedule.ts";
@@ -12,7 +11,7 @@ import type { BackupAccess } from "../../../src/recovery/backup_location.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { listBackups } from "../../../src/service/backup/listing.ts";
 import { readText } from "../../input/text_file.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { hintText, proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeText } from "../../../src/lib/size.ts";
 
 export async function showStatus(context: Context): Promise<void> {
@@ -37,7 +36,7 @@ export async function showStatus(context: Context): Promise<void> {
   };
   context.output.result(status, () => fieldLines(Object.entries(rows), 8));
   if (state === "off" || state === "paused")
-    noteCommand(`to start backups: proa cluster set ${quoteWord(`backup_to=${to ?? "ADDRESS"}`)}`, context);
+    noteCommand(["to start backups: ", proa`cluster set ${`backup_to=${to ?? "ADDRESS"}`}`], context);
 }
 
 /** Tells the operator of a new cluster that its inherited schedule is paused. Returns the same as JSON fields. */
@@ -45,7 +44,7 @@ export function notePausedBackups({ records }: Store, output: Context["output"])
   const schedule = scheduleIn(records);
   if (schedule === null) return {};
   output.note(
-    `scheduled backups are paused; resume them with: proa cluster set ${quoteWord(`backup_to=${schedule.to}`)}`,
+    hintText(["scheduled backups are paused; resume them with: ", proa`cluster set ${`backup_to=${schedule.to}`}`]),
   );
   return { backups_paused: true };
 }

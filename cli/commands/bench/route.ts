@@ -5,7 +5,7 @@ import { sleep } from "../../../src/lib/sleep.ts";
 import { HttpClient } from "../../../src/client/http/client.ts";
 import type { RpcOutcome } from "../../../src/client/rpc/connection.ts";
 import { assert } from "../../../src/lib/assert.ts";
-import { type Attempt, ProaError } from "../../../src/lib/errors.ts";
+import { type Attempt, proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** The timeout of a discovery, and its interval during failures. Milliseconds. */
 const discoveryTimeoutMs = 1000;
@@ -100,6 +100,6 @@ function noLeaderError(attempts: readonly Attempt[]): ProaError {
 
 function connectionLostError(reason: string): ProaError {
   return new ProaError("UNREACHABLE", `Lost the connection to the cluster: ${reason}`, {
-    hint: "see proa cluster status",
+    hint: ["see ", proa`cluster status`],
   });
 }

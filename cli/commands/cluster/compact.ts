@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { confirmAtTerminal, failAs } from "../../input/confirmation.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import { listKeys } from "../../../src/client/http/kv_requests.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function compact(
   { revision, yes }: { readonly revision: number | undefined; readonly yes: boolean },
@@ -20,7 +20,7 @@ export async function compact(
     context.output.confirmation(result, `ok the history starts at revision ${result.compacted_revision}`);
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "FUTURE_REVISION") throw error;
-    throw error.with({ hint: "to keep only the current values: proa cluster compact" });
+    throw error.with({ hint: ["to keep only the current values: ", proa`cluster compact`] });
   }
 }
 

@@ -10,8 +10,7 @@ import {
   settingsJson,
   settingText,
 } from "../../../src/lib/cluster_settings.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteWord } from "../../../src/lib/shell_quote.ts";
+import { type Hint, proa, ProaError } from "../../../src/lib/errors.ts";
 import { sizeBytes, sizeText } from "../../../src/lib/size.ts";
 import { nearest } from "../../../src/lib/suggestion.ts";
 import { adminOf } from "../../client/client.ts";
@@ -59,22 +58,21 @@ export async function set(
     !("backup_to" in { ...changes, ...settings }) &&
     Object.keys(changes).some((name) => settingRows.get(name)?.field)
   )
-    noteCommand("no backups are scheduled; to start them: proa cluster set backup_to=ADDRESS", context);
+    noteCommand(["no backups are scheduled; to start them: ", proa`cluster set backup_to=ADDRESS`], context);
   if ("backup_to" in changes && "backup_to" in settings)
-    noteCommand("the first backup starts now; see its result with proa backup status", context);
+    noteCommand(["the first backup starts now; see its result with ", proa`backup status`], context);
 }
 
 /** Throws USAGE. An unknown name with a number is left to the node, which may be newer, unless it looks mistyped. */
 function parseAssignment(text: string): readonly [string, number | string] {
   const [, name = "", typed] = /^([^=]*)(?:=(.*))?$/s.exec(text) ?? [];
-  const invalid = (reason: string, hint = "the settings are described in: proa cluster set --help"): ProaError =>
+  const invalid = (reason: string, hint: Hint = "the settings are described in: proa cluster set --help"): ProaError =>
     new ProaError("USAGE", `Cannot set ${JSON.stringify(text)}: ${reason}`, { hint });
   if (typed === undefined) throw invalid("expected NAME=VALUE, such as history_bytes=64MiB");
   const row = settingRows.get(name);
   const unknown = `there is no setting ${JSON.stringify(name)}`;
   const intended = nearest(name.toLowerCase().replaceAll("-", "_"), [...settingRows.keys()]);
-  if (row === undefined && intended !== null)
-    throw invalid(unknown, `proa cluster set ${quoteWord(`${intended}=${typed}`)}`);
+  if (row === undefined && intended !== null) throw invalid(unknown, proa`cluster set ${`${intended}=${typed}`}`);
   const value = row === undefined ? sizeBytes(typed) : readSetting(typed, row, warn);
   if (value !== null && /^[a-z_]+$/.test(name)) return [name, value];
   throw invalid((row && settingProblem(null, row, typed)) ?? unknown);

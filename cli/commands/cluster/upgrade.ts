@@ -5,7 +5,7 @@ import { adminOf, clientOf } from "../../client/client.ts";
 import { survey } from "../../client/survey.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { featuresBetween, supportedLevel } from "../../../src/wire/mod.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 export async function upgrade(
   { dryRun: plan, yes }: { readonly dryRun: boolean; readonly yes: boolean },
@@ -26,7 +26,7 @@ export async function upgrade(
   if ((plan || wouldAsk) && after > before && blocking.length > 0) {
     const nodes = blocking.map(({ id }) => `node ${id}`).join(", ");
     throw new ProaError("UPGRADE_NEEDED", `Cannot raise the feature level: an older build or no response at ${nodes}`, {
-      hint: "upgrade and start all members first: proa cluster status",
+      hint: ["upgrade and start all members first: ", proa`cluster status`],
     });
   }
   if (changed) {

@@ -1,10 +1,10 @@
 /** `proa doctor`: examines the cluster, runs each check, and prints the findings. */
 import type { Context } from "../../context.ts";
-import { withConnection } from "../../client/suggested_commands.ts";
+import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
 import { type Finding, type Severity, nodesText } from "../../../src/doctor/finding.ts";
-import type { Output, Style } from "../../output/output.ts";
+import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** Throws CHECK_FAILED when something is wrong. */
@@ -22,7 +22,7 @@ export async function runDoctor(context: Context): Promise<void> {
     answered: reports.map(({ node_id }) => node_id),
     findings,
   };
-  output.result(json, () => findings.map((finding) => withConnection(lineOf(finding, output), context)).join(""));
+  output.result(json, () => findings.map((finding) => lineOf(finding, context)).join(""));
   const machines = [...examination.machines.values()];
   if (examination.hasUsers === true && machines.length > 0 && machines.every(({ start }) => start === null))
     output.note("disks, certificates and settings of the nodes were not checked: that needs the role root");
@@ -46,6 +46,7 @@ export async function runDoctor(context: Context): Promise<void> {
 
 const styles: Record<Severity, Style> = { critical: "red", warning: "yellow", advice: "dim" };
 
-function lineOf({ severity, message, command }: Finding, output: Pick<Output, "paint">): string {
-  return `${output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${command}\n`;
+function lineOf({ severity, message, command }: Finding, context: Context): string {
+  const fix = connectedText(commandsInLine(command, context), context);
+  return `${context.output.paint(styles[severity], severity.padEnd(8))}  ${message} → ${fix}\n`;
 }

@@ -5,7 +5,7 @@ import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { callKeyRoute } from "../../../src/client/http/kv_requests.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { type Hint, ProaError } from "../../../src/lib/errors.ts";
 import { rangeFromOptions } from "./range.ts";
 import { kvCommand } from "./hints.ts";
 import { prefixWithKeys } from "./missing_key.ts";
@@ -57,12 +57,12 @@ export async function del(request: DelRequest, context: Context): Promise<void> 
   if (bytesBefore !== null) await warnIfUndoExpires({ bytesBefore, deleted }, context);
 }
 
-async function nothingDeletedHint(target: DeletionTarget, request: DelRequest, context: Context): Promise<string> {
+async function nothingDeletedHint(target: DeletionTarget, request: DelRequest, context: Context): Promise<Hint> {
   const { key: text = "", keyEncoding } = request;
   const prefix = target.kind === "key" ? await prefixWithKeys(target.key, { text, keyEncoding }, context) : null;
   return prefix === null
-    ? `to treat this as success: ${kvCommand("del", request, ["--ignore-missing"])}`
-    : `keys exist under this prefix; to delete them all: ${kvCommand("del", { prefix, keyEncoding })}`;
+    ? ["to treat this as success: ", kvCommand("del", request, ["--ignore-missing"])]
+    : ["keys exist under this prefix; to delete them all: ", kvCommand("del", { prefix, keyEncoding })];
 }
 
 async function preview(target: DeletionTarget, { ifRev }: DelRequest, context: Context): Promise<void> {

@@ -2,15 +2,14 @@
 import { spawn } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { connectionFlags } from "../../client/connection_options.ts";
+import { kvCommand } from "./hints.ts";
 import { libraryClient } from "../../client/library.ts";
 import type { Context } from "../../context.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { exitStatusOf, shellLine, startedPid } from "../../process/process_group.ts";
 import { replace } from "../../../src/client/keys/update.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { createTemporaryDirectory } from "../../process/temporary_directory.ts";
 import { jsonLine } from "../../output/output.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
@@ -47,19 +46,17 @@ export async function edit(
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     writeFileSync(path, value);
-    const encoding = request.keyEncoding === "text" ? [] : ["--key-encoding", request.keyEncoding];
-    const put = quoteLine([...connectionFlags(context), ...encoding, "--", request.key, `@${path}`]);
-    let hint = `your text is kept in ${path} and can overwrite the key: proa kv put ${put}`;
+    const put = kvCommand("put", request, [], [`@${path}`]);
+    let hint = [`your text is kept in ${path} and can overwrite the key: `, put];
     if (isLargeValue(value) && (error.code === "TOO_LARGE" || value.length > commandHardLimits.valueBytesMax)) {
-      hint = `your text is kept in ${path}; shorten it to 1 MiB, and overwrite the key: proa kv put ${put}`;
+      hint = [`your text is kept in ${path}; shorten it to 1 MiB, and overwrite the key: `, put];
     } else if (isLargeValue(value)) {
       const record = join(directory, "record.jsonl"); // an import accepts larger values than a put
       writeFileSync(record, jsonLine({ ...jsonBytes("key", key), ...jsonBytes("value", value) }), { mode: 0o600 });
-      const command = `proa kv import ${quoteLine([...connectionFlags(context), record])}`;
-      hint = `your text is kept in ${path}, and a copy of it can overwrite the key: ${command}`;
+      hint = [`your text is kept in ${path}, and a copy of it can overwrite the key: `, proa`kv import ${record}`];
     }
     throw error.with({
-      hint: error.code === "FORBIDDEN" ? `${hint}; before that, ${error.hint}` : hint,
+      hint: error.code === "FORBIDDEN" ? [...hint, "; before that, ", ...error.hintParts] : hint,
       reason: undefined,
     });
   }

@@ -9,7 +9,7 @@ import { argumentBytes } from "../../input/argument_bytes.ts";
 import { jsonBytes, utf8Text } from "../../../src/lib/key_text.ts";
 import { getKey } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { kvCommand } from "./hints.ts";
 import { ls } from "./ls.ts";
 import { prefixWithKeys } from "./missing_key.ts";
@@ -42,7 +42,7 @@ export async function get(request: GetRequest, context: Context): Promise<void> 
   if (request.key === undefined) throw usageError("kv get", "specify a key, or --prefix");
   const key = parseKey({ text: request.key, encoding: request.keyEncoding, verb: "get" });
   const { key: text, consistency, keyEncoding } = request;
-  const readAt = (options: readonly (string | number)[]): string => kvCommand("get", request, options);
+  const readAt = (options: readonly (string | number)[]): SuggestedCommand => kvCommand("get", request, options);
   const { revision } = await chosenRevision(request, { subcommand: "get", readAt }, context);
   const { value, facts } = await getKey(clientOf(context), { key, consistency, revision })
     .catch(defaultIfNotFound(request.default))
@@ -79,11 +79,11 @@ async function missingKeyError(
   const message = `Cannot get ${escapeBytes(key)}: there is no such key${when}`;
   const prefix = await prefixWithKeys(key, typed, context);
   if (prefix !== null) {
-    const hint = `keys exist under this prefix: ${kvCommand("get", { prefix, keyEncoding }, options)}`;
+    const hint = ["keys exist under this prefix: ", kvCommand("get", { prefix, keyEncoding }, options)];
     return error.with({ message, hint });
   }
   const parent = keyEncoding === "text" ? /^.*\/(?=.)/s.exec(text)?.[0] : undefined;
-  return error.with({ message, hint: `list the keys: ${kvCommand("ls", { key: parent }, options)}` });
+  return error.with({ message, hint: ["list the keys: ", kvCommand("ls", { key: parent }, options)] });
 }
 
 /** Whether `value` is text without control characters that a terminal would interpret. */

@@ -2,7 +2,7 @@
 import type { KeyEncoding } from "../../input/key_encoding.ts";
 import { escapeText } from "../../output/escape.ts";
 import { percentEncode, utf8Text } from "../../../src/lib/key_text.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
+import { proa, type SuggestedCommand } from "../../../src/lib/errors.ts";
 
 /** A key or a range, as it was typed. */
 export interface TypedKeys {
@@ -19,7 +19,7 @@ export function kvCommand(
   { key, prefix, start, end, keyEncoding = "text" }: TypedKeys,
   options: readonly (string | number)[] = [],
   values: readonly string[] = [],
-): string {
+): SuggestedCommand {
   const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) => {
     if (text === undefined) return [];
     return text.startsWith("-") ? [`--${name}=${text}`] : [`--${name}`, text];
@@ -27,7 +27,7 @@ export function kvCommand(
   const flags = [...range, ...options.map(String), ...(keyEncoding === "text" ? [] : ["--key-encoding", keyEncoding])];
   const args = key === undefined ? [] : [key, ...values];
   const words = key?.startsWith("-") === true ? [...flags, "--", ...args] : [...args, ...flags];
-  return escapeControls(quoteLine(["proa", "kv", subcommand, ...words]));
+  return proa`kv ${subcommand} ${words.map(escapeControls)}`;
 }
 
 /** A way to type any key. */
@@ -36,6 +36,6 @@ export function typedKey(key: Uint8Array): TypedKeys {
   return text === null || /\p{Cc}/u.test(text) ? { key: percentEncode(key), keyEncoding: "percent" } : { key: text };
 }
 
-function escapeControls(line: string): string {
-  return line.replace(/\p{Cc}/gu, (character) => escapeText(character));
+function escapeControls(word: string): string {
+  return word.replace(/\p{Cc}/gu, (character) => escapeText(character));
 }

@@ -9,7 +9,7 @@ import { table } from "../../output/table.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { keyHistory } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { joinPages, pagesOf } from "../../../src/lib/pages.ts";
 
 export interface HistoryRequest {
@@ -30,7 +30,10 @@ export async function history(request: HistoryRequest, context: Context): Promis
   const { items: versions, revision, compacted_revision, more, below } = await joinPages(pages);
   if (versions.length === 0) {
     throw new ProaError("NOT_FOUND", `Cannot show the history: ${escapeBytes(key)} has no retained versions`, {
-      hint: `the history starts at revision ${compacted_revision}; to see the retention settings: proa cluster set`,
+      hint: [
+        `the history starts at revision ${compacted_revision}; to see the retention settings: `,
+        proa`cluster set`,
+      ],
     });
   }
   if (context.output.mode === "jsonl") return out(versions.map((version) => jsonLine(version)).join(""));

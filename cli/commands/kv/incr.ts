@@ -90,7 +90,7 @@ function sum({
   const shown = escapeBytes(counter.value.subarray(0, 40)) + (counter.value.length > 40 ? "…" : "");
   const reason = isNumber ? `${String(next)} has more than 64 bits` : `its value is not an integer: "${shown}"`;
   return new ProaError("PRECONDITION_FAILED", `Cannot add to ${displayKey(key)}: ${reason}`, {
-    hint: `write a number first, without spaces or a newline: ${kvCommand("put", typedKey(key), [], ["0"])}`,
+    hint: ["write a number first, without spaces or a newline: ", kvCommand("put", typedKey(key), [], ["0"])],
     revision: counter.modRevision,
   });
 }

@@ -1,4 +1,5 @@
 /** Implements `proa kv ls`: lists keys and values page by page, or counts the keys. */
+import type { SuggestedCommand } from "../../../src/lib/errors.ts";
 import { clientOf } from "../../client/client.ts";
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
@@ -30,7 +31,7 @@ export interface LsRequest extends RevisionChoice {
 
 export async function ls(typed: LsRequest, context: Context): Promise<void> {
   if (typed.values && typed.keysOnly) throw usageError("kv ls", "--values and --keys-only are mutually exclusive");
-  const readAt = (options: readonly (string | number)[]): string =>
+  const readAt = (options: readonly (string | number)[]): SuggestedCommand =>
     kvCommand("ls", typed, typed.values ? ["--values", ...options] : options);
   const request = { ...typed, rev: (await chosenRevision(typed, { subcommand: "ls", readAt }, context)).revision };
   if (request.count) return count(request, context);

@@ -9,7 +9,7 @@ import { kvCommand, type TypedKeys } from "./hints.ts";
 import { fileBytes } from "../../input/file_bytes.ts";
 import { readFully } from "../../process/descriptors.ts";
 import { argumentBytes } from "../../input/argument_bytes.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { hintText, ProaError } from "../../../src/lib/errors.ts";
 import { defaultCommandLimits } from "../../../src/wire/limits.ts";
 
 export interface PutRequest {
@@ -47,13 +47,13 @@ const { valueBytesMax } = defaultCommandLimits;
 export function readValueArgument(text: string, keys: TypedKeys): Uint8Array<ArrayBuffer> {
   const fromStdin = kvCommand("put", keys, [], ["-"]);
   const shown = text.length > 200 || /\p{Cc}/u.test(text) ? "" : `printf %s ${quoteWord(text)} | `;
-  const unreadableHint = `@FILE reads a file; to store the text itself, use stdin: ${shown}${fromStdin}`;
-  const notTextMessage = { action: "read the value argument", hint: `pass the bytes through stdin: ${fromStdin}` };
+  const unreadableHint = [`@FILE reads a file; to store the text itself, use stdin: ${shown}`, fromStdin];
+  const notTextMessage = { action: "read the value argument", hint: ["pass the bytes through stdin: ", fromStdin] };
   const value =
     text === "-"
       ? readFully(stdin, valueBytesMax)
       : text.startsWith("@")
-        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: unreadableHint })
+        ? fileBytes(text.slice(1), { what: "the value", bytesMax: valueBytesMax, hint: hintText(unreadableHint) })
         : argumentBytes(text, notTextMessage);
   if (value !== null && value.length <= valueBytesMax) return value;
   throw new ProaError("TOO_LARGE", `Cannot put: the value has more than ${valueBytesMax} bytes`, {

@@ -15,7 +15,7 @@ import { confirmEveryKey, printUndo } from "./undo.ts";
 import type { Client } from "../../../src/client/client.ts";
 import { jsonBytes } from "../../../src/lib/key_text.ts";
 import { differences, revert } from "../../../src/client/keys/revert.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { successor } from "../../../src/lib/key_order.ts";
 
 interface SpanRequest extends RangeOptions, RevisionChoice {
@@ -84,8 +84,8 @@ export async function revertKeys(
   } catch (error) {
     if (!(error instanceof ProaError)) throw error;
     if (error.code === "FORBIDDEN" && (await client.revision()) === before) throw error; // keeps its hint
-    const hint = `some keys may be reverted already; to continue: ${kvCommand("revert", request, spanOptions)}`;
-    throw new ProaError(error.code, error.message, { hint, applied: "unknown", tried: error.tried, cause: error });
+    const hint = ["some keys may be reverted already; to continue: ", kvCommand("revert", request, spanOptions)];
+    throw error.with({ hint, applied: "unknown" });
   }
   const revision = await client.revision();
   const isChanged = counts.restored + counts.deleted > 0;
@@ -96,7 +96,7 @@ export async function revertKeys(
   if (isChanged) printUndo(request, { from: before, until: revision }, context);
   if (skipped.length === 0) return;
   throw new ProaError("PRECONDITION_FAILED", `${skipped.length} keys were not reverted`, {
-    hint: `to see the remaining differences: ${kvCommand("diff", request, ["--rev", span.from])}`,
+    hint: ["to see the remaining differences: ", kvCommand("diff", request, ["--rev", span.from])],
     applied: isChanged ? "yes" : "no",
   });
 }
@@ -116,7 +116,10 @@ async function beforeFirstWriteError(client: Client, time: string, request: Span
     ...(dryRun ? ["--dry-run"] : []),
   ];
   return new ProaError("TIME_UNKNOWN", `Cannot revert to ${time}: ${reason}`, {
-    hint: `give a later time; to revert to the empty state, which deletes the keys: ${kvCommand("revert", request, options)}`,
+    hint: [
+      "give a later time; to revert to the empty state, which deletes the keys: ",
+      kvCommand("revert", request, options),
+    ],
   });
 }
 
@@ -144,9 +147,9 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
     throw usageError(`kv ${subcommand}`, "give one of a key, --prefix, or --start and --end");
   if (range.end?.length === 0) throw usageError(`kv ${subcommand}`, "--end is empty");
   // Hints never suggest a revert to a state that the user has not seen.
-  const readAt = (options: readonly (string | number)[]): string => kvCommand("diff", request, options);
+  const readAt = (options: readonly (string | number)[]): SuggestedCommand => kvCommand("diff", request, options);
   if (key === null && request.rev === undefined && request.at === undefined) {
-    const hint = `to see the changes of the last ten minutes: ${readAt(["--at", "10m"])}`;
+    const hint = ["to see the changes of the last ten minutes: ", readAt(["--at", "10m"])];
     throw usageError(`kv ${subcommand}`, "a range needs --at or --rev", hint);
   }
   const { revision: older, time: fromTime } = await chosenRevision(request, { subcommand, readAt }, context);
@@ -163,7 +166,7 @@ async function spanOf(client: Client, request: SpanRequest, subcommand: string, 
         ? kvCommand("diff", prefix, ["--at", "10m"])
         : kvCommand(request.dryRun === true ? "diff" : subcommand, prefix, span.map(String));
     throw new ProaError("NOT_FOUND", `${escapeBytes(key)} is a prefix, not a key`, {
-      hint: `add --prefix: ${command}`,
+      hint: ["add --prefix: ", command],
     });
   }
   const from = older ?? (await latestChange(client, range.start, until)) - 1;

@@ -5,7 +5,8 @@ import { localTimeText } from "../../output/local_time.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { revisionAt } from "../../../src/client/http/kv_requests.ts";
 import type { Consistency } from "../../../src/client/operation.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { withTimesAs } from "../../../src/lib/released_texts.ts";
+import { ProaError, type SuggestedCommand } from "../../../src/lib/errors.ts";
 import { instantOf, type Moment } from "../../../src/lib/moment.ts";
 import type { TypedMoment } from "./time_options.ts";
 
@@ -27,7 +28,10 @@ interface ChosenRevision {
  */
 export async function chosenRevision(
   { rev, at, consistency = "linearizable" }: RevisionChoice,
-  command: { readonly subcommand: string; readonly readAt: (options: readonly (string | number)[]) => string },
+  command: {
+    readonly subcommand: string;
+    readonly readAt: (options: readonly (string | number)[]) => SuggestedCommand;
+  },
   context: Context,
 ): Promise<ChosenRevision> {
   if (at === undefined) return { revision: rev };
@@ -38,16 +42,15 @@ export async function chosenRevision(
   } catch (error) {
     if (!(error instanceof ProaError) || error.code !== "TIME_UNKNOWN") throw error;
     const { revision, reason } = error;
-    // The node formats times in UTC.
-    const message = error.message.replace(/\d{4}-\d\d-\d\dT[\d:]{8}Z/g, (utc) => localTimeText(Date.parse(utc)));
+    const message = withTimesAs(error.message, localTimeText);
     if (reason === "future_time")
-      throw error.with({ message, hint: `give a time in the past, such as: ${command.readAt(["--at", "1m"])}` });
+      throw error.with({ message, hint: ["give a time in the past, such as: ", command.readAt(["--at", "1m"])] });
     if (revision === undefined) throw error.with({ message });
     const advice =
       reason === "unreliable_time"
         ? "the recorded times suggest this revision, which may be too old"
         : "use the nearest readable revision";
-    throw error.with({ message, hint: `${advice}: ${command.readAt(["--rev", revision])}` });
+    throw error.with({ message, hint: [`${advice}: `, command.readAt(["--rev", revision])] });
   }
 }
 

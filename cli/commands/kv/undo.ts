@@ -1,12 +1,11 @@
 /** Safeguards for bulk changes at a terminal: a confirmation prompt, and the command that undoes the change. */
 import { clientOf } from "../../client/client.ts";
-import { connectionFlags } from "../../client/connection_options.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import type { Context } from "../../context.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
-import type { RangeOptions } from "./range.ts";
+import { kvCommand, type TypedKeys } from "./hints.ts";
 import { ProaError } from "../../../src/lib/errors.ts";
-import { quoteLine } from "../../../src/lib/shell_quote.ts";
 import { Admin } from "../../../src/client/admin.ts";
 
 /** Asks at a terminal, and throws USAGE unless the reply is yes. Scripts are not asked. */
@@ -18,19 +17,12 @@ export async function confirmEveryKey(action: string, context: Context): Promise
 
 /** Prints the command that undoes the changes after revision `from`, up to `until`. */
 export function printUndo(
-  { key, prefix, start, end, keyEncoding = "text" }: Partial<RangeOptions> & { readonly key?: string | undefined },
+  keys: TypedKeys,
   { from, until }: { readonly from: number; readonly until: number },
   context: Context,
 ): void {
-  if (!stdoutIsTerminal()) return;
-  const range = Object.entries({ prefix, start, end }).flatMap(([name, text]) => {
-    if (text === undefined) return [];
-    return text.startsWith("-") ? [`--${name}=${text}`] : [`--${name}`, text];
-  });
-  const words = [...range, "--rev", String(from), "--until", String(until), ...connectionFlags(context)];
-  if (keyEncoding !== "text") words.push("--key-encoding", keyEncoding);
-  if (key !== undefined) words.push("--", key);
-  context.output.note(`undo: proa kv revert ${quoteLine(words)}`);
+  if (stdoutIsTerminal())
+    noteCommand(["undo: ", kvCommand("revert", keys, ["--rev", from, "--until", until])], context);
 }
 
 /** The approximate size of a version in the history, in addition to its key and value. Bytes. */

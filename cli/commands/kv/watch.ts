@@ -2,7 +2,7 @@
 import type { Context } from "../../context.ts";
 import { escapeBytes } from "../../output/escape.ts";
 import { parseKey, type KeyEncoding } from "../../input/key_encoding.ts";
-import { withConnection } from "../../client/suggested_commands.ts";
+import { noteCommand } from "../../client/suggested_commands.ts";
 import { libraryClient } from "../../client/library.ts";
 import { limitBlocking } from "../../process/descriptors.ts";
 import { usageError } from "../../parser/usage_error.ts";
@@ -42,8 +42,8 @@ export async function watch(request: WatchRequest, context: Context): Promise<vo
     throw usageError("kv watch", "--initial and --from are mutually exclusive");
   const { key, keyEncoding } = request;
   if (key?.endsWith("/") === true && (keyEncoding === "text" || keyEncoding === "percent")) {
-    const command = withConnection(kvCommand("watch", { prefix: key, keyEncoding }), context);
-    context.output.note(`this watches one key; to watch all keys under the prefix: ${command}`);
+    const command = kvCommand("watch", { prefix: key, keyEncoding });
+    noteCommand(["this watches one key; to watch all keys under the prefix: ", command], context);
   }
   const { timeoutMs } = context.globals;
   const cursor = request.cursor === undefined ? null : new Cursor(request.cursor);

@@ -11,7 +11,7 @@ import { endpointsOf } from "../../client/endpoints.ts";
 import { attemptsOf, clusterView } from "../../../src/api/cluster_view.ts";
 import { queryAll, survey } from "../../client/survey.ts";
 import type { NodeReport } from "../../../src/api/node_status.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 
 /** Prints the leader if it is the tested node. Throws CHECK_FAILED if not, and UNREACHABLE if that node is down. */
 export async function checkLeader(node: number | undefined, context: Context): Promise<void> {
@@ -40,7 +40,7 @@ export async function checkLeader(node: number | undefined, context: Context): P
   }
   const reason = isOtherLeader ? `node ${leader} leads` : "no leader is confirmed by a majority";
   throw new ProaError("CHECK_FAILED", `Cannot confirm that ${subject} leads: ${reason}`, {
-    hint: "see all nodes: proa cluster status",
+    hint: ["see all nodes: ", proa`cluster status`],
   });
 }
 

@@ -21,7 +21,7 @@ export async function show({ check, node }: ShowRequest, context: Context): Prom
     return (await import("./check.ts")).checkLeader(id, context);
   }
   if (node !== undefined) {
-    const hint = `see whether it leads: proa leader show --check --node ${node}`;
+    const hint = ["see whether it leads: ", proa`leader show --check --node ${node}`];
     throw usageError("leader show", "--node needs --check", hint);
   }
   const { reports, silent } = await pollForLeader(context);

@@ -5,7 +5,7 @@ import { libraryClient } from "../../client/library.ts";
 import { jsonLine, out } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import type { KeptLease } from "../../../src/client/leases/leases.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import type { GrantedLease } from "../../../src/wire/mod.ts";
 
@@ -43,7 +43,7 @@ async function renew({ id, once }: KeepaliveRequest, context: Context): Promise<
 
 function renewalTimeoutError(id: number): ProaError {
   return new ProaError("UNREACHABLE", `Cannot renew lease ${id}: no node responded within --timeout`, {
-    hint: "see which nodes are available: proa cluster status",
+    hint: ["see which nodes are available: ", proa`cluster status`],
     applied: "unknown",
   });
 }

@@ -10,7 +10,7 @@ import { libraryClient } from "../../client/library.ts";
 import { exitOfSignal } from "../../process/stop_signals.ts";
 import type { Lock } from "../../../src/client/leases/lock.ts";
 import { describeHolders, type LockState } from "../../../src/client/leases/lock_entries.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { quoteWord } from "../../../src/lib/shell_quote.ts";
 import { requirePosix } from "../../../src/host/processes.ts";
 import { isOtherHistory } from "../../../src/client/history_pin.ts";
@@ -30,7 +30,7 @@ export async function runLocked(request: LockRequest, context: Context): Promise
   const [program, ...programArguments] = cmd;
   if (program === undefined) {
     const hint = ["ls", "list", "show", "status", "info"].includes(name)
-      ? "to list the locks: proa locks"
+      ? ["to list the locks: ", proa`locks`]
       : `name it after --, as in proa lock ${quoteWord(name)} -- ./backup.sh`;
     throw usageError("lock", "the program is missing", hint);
   }

@@ -5,7 +5,7 @@ import { jsonLine, out } from "../../output/output.ts";
 import { StopCondition } from "../../process/stop_condition.ts";
 import { sleep } from "../../../src/lib/sleep.ts";
 import { putKey } from "../../../src/client/http/kv_requests.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { parseKey } from "../../input/key_encoding.ts";
 import { type ProbedPut, ProbeRecord, putJson, putText, summaryText } from "./record.ts";
 
@@ -71,7 +71,7 @@ function printPut(put: ProbedPut, { output }: Context): void {
 
 function noAcknowledgementError(reason: string): ProaError {
   return new ProaError("UNREACHABLE", `The probe failed: no put was acknowledged: ${reason}`, {
-    hint: "see proa cluster status",
+    hint: ["see ", proa`cluster status`],
     applied: "unknown",
   });
 }

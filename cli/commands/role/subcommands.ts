@@ -6,7 +6,7 @@ import { table } from "../../output/table.ts";
 import { usageError } from "../../parser/usage_error.ts";
 import { permissionCells } from "./permission_text.ts";
 import { lockKeyPrefix } from "../../../src/client/leases/lock.ts";
-import { ProaError } from "../../../src/lib/errors.ts";
+import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { bytesOfJson, jsonBytes } from "../../../src/lib/key_text.ts";
 import { adminOf, clientOf } from "../../client/client.ts";
 import type { Json } from "../../../src/api/types.ts";
@@ -75,7 +75,7 @@ async function leaseKeys(
   if (keys.length === 0 || more) {
     const reason = more ? `more than ${leaseKeysMax} keys` : "no keys";
     throw new ProaError("USAGE", `Cannot change the role ${role}: lease ${id} has ${reason}`, {
-      hint: `specify a key or a prefix; to list the keys: proa lease ttl ${id} --keys`,
+      hint: ["specify a key or a prefix; to list the keys: ", proa`lease ttl ${id} --keys`],
     });
   }
   const { rights } = await adminOf(context).role(role);

@@ -5,7 +5,7 @@
 import { requestOf } from "../../api/build_request.ts";
 import type { keyRoutes } from "../../api/key_routes.ts";
 import type { Json, QueryInput, ResponseBody, RouteInput } from "../../api/types.ts";
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { displayKey, percentDecode } from "../../lib/key_text.ts";
 import { type Moment, momentText } from "../../lib/moment.ts";
 import type { Consistency } from "../operation.ts";
@@ -107,7 +107,7 @@ export async function revisionAt(
   } catch (error) {
     if (!(error instanceof ProaError) || error.reason !== "times_unsupported") throw error;
     throw new ProaError("UPGRADE_NEEDED", "Cannot read at a time: the node runs proa 0.2.0 or older", {
-      hint: "upgrade every node to 0.3.0 or later, then run: proa cluster upgrade",
+      hint: ["upgrade every node to 0.3.0 or later, then run: ", proa`cluster upgrade`],
       cause: error,
     });
   }

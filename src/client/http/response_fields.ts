@@ -1,5 +1,5 @@
 /** Reads the JSON of HTTP responses. Errors name what is missing. */
-import { ProaError } from "../../lib/errors.ts";
+import { proa, ProaError } from "../../lib/errors.ts";
 import { isRecord, parseJson } from "../../lib/json.ts";
 import type { HttpResponse } from "./exchange.ts";
 
@@ -13,7 +13,7 @@ export function jsonBody(response: HttpResponse): Readonly<Record<string, unknow
 /** The error for a request that succeeded, but whose response is missing a field that this version expects. */
 export function malformedResponse(response: HttpResponse, missing: string): ProaError {
   return new ProaError("INTERNAL", `Cannot read the response of ${response.endpoint}: ${missing} is missing`, {
-    hint: "compare proa version with the version that proa cluster status --json shows",
+    hint: ["compare proa version with the version that ", proa`cluster status --json`, " shows"],
     applied: "yes",
   });
 }

@@ -1,6 +1,6 @@
 /** The cluster settings whose names begin with `backup_`. */
 import { isAbsolute } from "node:path";
-import { invalidRequest, invalidRequestTo } from "../../lib/errors.ts";
+import { invalidRequest, invalidRequestTo, proa } from "../../lib/errors.ts";
 import type { Call } from "../call.ts";
 import { changeRecords, newestRecords } from "../cluster/records.ts";
 import { groupZero } from "../group.ts";
@@ -31,7 +31,7 @@ import {
 const action = "change settings";
 const invalid = invalidRequestTo(
   action,
-  "proa cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24",
+  proa`cluster set backup_to=/var/backups/proa backup_interval=1h backup_keep=24`,
 );
 
 /** The settings that are fields of the schedule. */

@@ -144,7 +144,7 @@ describe("kv", () => {
       expect([status, stdout, stderr]).toEqual([
         5,
         "",
-        "proa: error: Cannot get a: there is no such key\nhint: list the keys: proa kv ls\n",
+        `proa: error: Cannot get a: there is no such key\nhint: list the keys: proa kv ls --endpoints ${endpoint}\n`,
       ]);
     });
   });

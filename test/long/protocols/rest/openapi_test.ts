@@ -32,9 +32,11 @@ test("real responses match the OpenAPI document and cover everything in it", () 
   expect(api.problems).toEqual([]);
   // What stands behind the name of a space is described by the same words, and served by the same code.
   // These nodes have no certificates, names or shared peer ports. The tests of the doctor and of etcd's members cover those fields.
-  const elsewhere = /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service/;
+  // Only a failed backup has a reason.
+  const elsewhere =
+    /\/v1\/spaces\/\{space\}\/|\$\.certificates\[\]|\$\.servers\[\]\.name|stored_service|GET \/v1\/backup 200: \$\.reason/;
   // These nodes have no users, and forward every request. The tests of hints cover those facts of an error.
-  const errorFacts = /\$\.error\.(?:attempts|permission)/;
+  const errorFacts = /\.error\.(?:attempts|permission)/;
   expect(api.unseen().filter((missing) => !elsewhere.test(missing) && !errorFacts.test(missing))).toEqual([]);
 });
 

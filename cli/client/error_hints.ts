@@ -1,0 +1,176 @@
+/**
+ * Writes the hint of a failed command from the facts of its error, and from what only the CLI knows: the command, its
+ * flags and its context. It never reads a message, and never changes a code. Only a failure loads this file.
+ */
+import { readFileSync } from "node:fs";
+import type { Context } from "../context.ts";
+import { stderrIsTerminal } from "../output/output.ts";
+import { connectionFlags, connectionFlagsForOthers } from "./connection_options.ts";
+import { connectionSettings } from "./contexts.ts";
+import { withPortDiagnosis } from "./replicate_ports.ts";
+import { withConnection } from "./suggested_commands.ts";
+import { readContexts, type SavedContext } from "../../src/client/contexts.ts";
+import { processSecurity } from "../../src/client/security.ts";
+import { type Hint, type HintPart, proa, type ProaError, type SuggestedCommand } from "../../src/lib/errors.ts";
+import { quoteLine } from "../../src/lib/shell_quote.ts";
+import { errorCode } from "../../src/lib/system_errors.ts";
+
+export interface FailedCommand {
+  readonly path: readonly string[];
+  readonly args: Readonly<Record<string, unknown>>;
+  readonly options: Readonly<Record<string, unknown>>;
+  readonly context: Context;
+  /** Whether the command is a client of the cluster that the global options select. */
+  readonly isClient: boolean;
+  readonly hasTypedEndpoints: boolean;
+}
+
+const explainTimeoutMs = 1500;
+const importHint = "run proa context export on a host of the cluster, and proa context import on this machine";
+/** Commands that read keys and then write them. */
+const readsThenWrites = ["kv incr", "kv edit", "kv revert", "kv import"];
+/** Commands that send one request for each of many keys. */
+const writesManyKeys = ["kv import", "kv batch"];
+
+/** The error as the user sees it: with the cause that its attempts show, and with commands that work as printed. */
+export async function explain(thrown: ProaError, failed: FailedCommand): Promise<ProaError> {
+  const error = await withPortDiagnosis(await withCertificateCause(thrown, failed.context));
+  if (!failed.isClient) return error;
+  const parts = [(await hintForCause(error, failed)) ?? error.hintParts].flat();
+  if (parts.length === 0) return error;
+  return error.with({ hint: parts.flatMap((part) => (typeof part === "string" ? part : render(part, error, failed))) });
+}
+
+/** A refused certificate is not an outage, even if a command reports only that no node has responded. */
+async function withCertificateCause(error: ProaError, { globals, env }: Context): Promise<ProaError> {
+  const { code, reason, subject, attempts, tried } = error;
+  if (reason === "unreadable_file" && globals.context !== undefined) {
+    const { ca, cert, key } = readContexts(env).contexts.get(globals.context) ?? {};
+    if (subject === undefined || ![ca, cert, key].some((path) => path === subject)) return error;
+    const message = `${error.message} (required by the context ${globals.context})`;
+    return error.with({ message, hint: contextFileHint(error, { globals, env }) });
+  }
+  const refused = attempts.find(({ cause }) => cause === "certificate");
+  const hasResponse =
+    tried.length > attempts.length || attempts.some(({ cause }) => cause === "rejected" || cause === "no_leader");
+  if (refused === undefined || hasResponse || error.exit === 8 || code === "OUTCOME_UNKNOWN") return error;
+  const refusal = await processSecurity().explain(refused.endpoint, explainTimeoutMs);
+  return refusal === null
+    ? error
+    : error.with({ message: refusal.message, reason: "certificate_refused", hint: refusal.hint });
+}
+
+function contextFileHint(error: ProaError, { globals, env }: Pick<Context, "globals" | "env">): Hint {
+  const fix = errorCode(error.cause) === "EACCES" ? error.hintParts : ["restore the file"];
+  const isNamedByVariable = (env["PROA_CONTEXT"]?.trim() ?? "") !== "";
+  const leave =
+    globals.isContextTyped === true
+      ? "omit --context"
+      : isNamedByVariable
+        ? "unset PROA_CONTEXT"
+        : proa`context use --none`;
+  return [...fix, "; to leave the context: ", leave, "; to delete it: ", proa`context rm ${globals.context ?? ""}`];
+}
+
+/** A hint that depends on where the connection settings come from; null if the error's own hint is right. */
+async function hintForCause(error: ProaError, { context, hasTypedEndpoints }: FailedCommand): Promise<Hint | null> {
+  const { code, reason, attempts } = error;
+  const { globals, env } = context;
+  if (reason === "tls_required") return tlsRequiredHint(context);
+  if (reason === "certificate_refused" || (code === "TLS_FAILED" && reason !== "unreadable_file"))
+    return renewalHint(context);
+  const [only, other] = attempts;
+  if (other === undefined && only?.cause === "connection_refused" && only.endpoint.endsWith(":443")) {
+    const port = `https:// defaults to port 443, but a node to port 5001: use --endpoints https://${only.endpoint.slice(0, -4)}:5001`;
+    return globals.tls === undefined ? `${port}; to get credentials, ${importHint}` : port;
+  }
+  // The error suggests a demo, which these endpoints would not reach.
+  if (reason !== "no_endpoint" || hasTypedEndpoints) return null;
+  const variable = env["PROA_ENDPOINTS"]?.trim() ?? "";
+  if (variable !== "")
+    return `the endpoints come from PROA_ENDPOINTS=${quoteLine([variable])}: start these nodes, or run: unset PROA_ENDPOINTS`;
+  if (globals.context === undefined) return null;
+  return [`the context ${globals.context} sets these endpoints; to see the others: `, proa`context ls`];
+}
+
+function tlsRequiredHint({ globals, env }: Context): string {
+  const { current, contexts } = readContexts(env);
+  const saved = globals.context === undefined ? contexts.get(current ?? "") : undefined;
+  if (current === null || saved === undefined || (saved.ca ?? saved.cert) === undefined)
+    return `${importHint}; or specify the cluster's CA with --ca ca.crt`;
+  const reason = `the credentials of the context ${current} were not used, because it does not list these endpoints`;
+  return `${reason}; to use them, add ${quoteLine(["--context", current])}; for another cluster, ${importHint}`;
+}
+
+/** The commands that replace an imported context with one for the same user; null if no such context is in use. */
+async function renewalHint({ globals, env }: Context): Promise<Hint | null> {
+  const { context: name } = globals;
+  const saved = name === undefined ? undefined : readContexts(env).contexts.get(name);
+  if (name === undefined || saved === undefined) return null;
+  const { usesImportedFiles } = await import("./context_store.ts");
+  if (!usesImportedFiles(env, name, connectionSettings(globals, env))) return null;
+  const user = await userOf(saved);
+  const file = `${user.replaceAll(/[^\w@.]/g, "_")}.json`;
+  const options = [...(user === "root" ? [] : ["--for", user]), ...(saved.space ? ["--space", saved.space] : [])];
+  return [
+    `the context ${name} was imported; if the CA was rotated or the certificate has expired, run on a host: `,
+    `proa context export ${quoteLine([file, ...options])}; copy the file, and run here: `,
+    proa`context import ${file} --replace --name ${name}`,
+  ];
+}
+
+async function userOf({ user, cert }: SavedContext): Promise<string> {
+  if (user !== undefined || cert === undefined) return user ?? "USER";
+  const { certificateDetails, parseCertificate } = await import("../../src/net/tls/inspect.ts");
+  try {
+    return certificateDetails(parseCertificate(readFileSync(cert, "utf8"), cert)).name;
+  } catch {
+    return "USER"; // the file is missing or corrupt
+  }
+}
+
+/** Completes a suggested command. Changes to users and roles after a denial are for an administrator to run. */
+function render({ command }: SuggestedCommand, { code }: ProaError, failed: FailedCommand): readonly HintPart[] {
+  const { context } = failed;
+  const isForOthers = (code === "FORBIDDEN" || code === "UNAUTHORIZED") && ["user", "role"].includes(command[1] ?? "");
+  const ownFlags = connectionFlags(context).filter(([flag]) => flag !== "--user" || code !== "UNAUTHORIZED");
+  const words = code === "FORBIDDEN" ? widenGrant(command, failed) : fillPlaceholders(command, failed);
+  const connected = withConnection(
+    { command: words },
+    context,
+    isForOthers ? connectionFlagsForOthers(context) : ownFlags,
+  );
+  // Otherwise the command would send this user's PROA_PASSWORD, instead of asking for the right password.
+  const ownUser = context.globals.user?.split(":")[0];
+  const isOtherUser = ownUser !== undefined && words.at(-2) === "--user" && words.at(-1) !== ownUser;
+  const hidesPassword = isOtherUser && context.env["PROA_PASSWORD"] !== undefined && stderrIsTerminal();
+  return hidesPassword && context.output.mode === "table" ? ["env -u PROA_PASSWORD ", connected] : [connected];
+}
+
+/** A node suggests the grant for the one request that it has denied. The command may need more. */
+function widenGrant(command: readonly string[], { path, options }: FailedCommand): readonly string[] {
+  const [, group, verb, role = "", access = "", key = "-", ...rest] = command;
+  if (group !== "role" || verb !== "grant" || !["read", "write", "readwrite"].includes(access)) return command;
+  const isOneKey = !key.startsWith("-") && [undefined, "--space", "--user"].includes(rest[0]);
+  const { prefix = key.slice(0, key.lastIndexOf("/") + 1), dryRun } = options;
+  if (writesManyKeys.includes(path.join(" ")) && isOneKey && typeof prefix === "string" && prefix !== "")
+    return proa`role grant ${role} readwrite --prefix ${prefix} ${rest}`.command;
+  return readsThenWrites.includes(path.join(" ")) && dryRun !== true ? command.with(4, "readwrite") : command;
+}
+
+/** A node writes its hints for all clients, so a command may end in a placeholder for a name that this command knows. */
+function fillPlaceholders(command: readonly string[], { context, args, options }: FailedCommand): readonly string[] {
+  const { space, user } = context.globals;
+  const userName = user?.split(":")[0];
+  const names: Readonly<Record<string, unknown>> = {
+    "space create NAME": space,
+    "user passwd NAME": userName,
+    "auth token --user NAME": userName,
+    "kv get --json KEY": args["key"],
+  };
+  const name = names[command.slice(1).join(" ")];
+  if (typeof name !== "string") return command;
+  const { keyEncoding = "text" } = command.at(-1) === "KEY" ? options : {};
+  const encoding = typeof keyEncoding !== "string" || keyEncoding === "text" ? [] : ["--key-encoding", keyEncoding];
+  return [...command.slice(0, -1), ...encoding, ...(name.startsWith("-") ? ["--", name] : [name])];
+}
