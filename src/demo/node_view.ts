@@ -1,5 +1,5 @@
 /** Queries the status of a local node. A node that does not respond in time yields null, not an error. */
-import { exchange, type HttpResponse } from "../client/http/exchange.ts";
+import { type HttpResponse, probe } from "../client/http/exchange.ts";
 import type { Security } from "../client/security.ts";
 import { isCount, isRecord, parseJson } from "../lib/json.ts";
 import { type NodeReport, parseNodeReport } from "../api/node_status.ts";
@@ -42,8 +42,6 @@ export async function nodeIsSettled(service: string, security?: Security): Promi
   return response.status === 200 || (isRecord(body) && Array.isArray(body["elsewhere"]));
 }
 
-async function get(service: string, path: string, security?: Security): Promise<HttpResponse | null> {
-  const limits = { headersTimeoutMs: responseTimeoutMs, totalTimeoutMs: responseTimeoutMs };
-  const result = await exchange(service, { method: "GET", path }, limits, { security });
-  return result.kind === "answered" ? result.response : null;
+function get(service: string, path: string, security?: Security): Promise<HttpResponse | null> {
+  return probe(service, path, responseTimeoutMs, { security });
 }

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { type ServiceTls, tlsHeader } from "../service/access/tls.ts";
-import { exchange } from "../client/http/exchange.ts";
+import { probe } from "../client/http/exchange.ts";
 import { plainHttp } from "../client/security.ts";
 import type { Logger } from "../lib/logger.ts";
 import { NodeTls, type NodeTlsSettings } from "../net/tls/node_tls.ts";
@@ -62,9 +62,7 @@ export function secureNode(
 }
 
 async function probeTls(endpoint: string): Promise<boolean | null> {
-  const limits = { headersTimeoutMs: probeTimeoutMs, totalTimeoutMs: probeTimeoutMs };
-  const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, { security: plainHttp });
-  return result.kind === "failed" ? null : result.response.headers.has(tlsHeader);
+  return (await probe(endpoint, "/livez", probeTimeoutMs, { security: plainHttp }))?.headers.has(tlsHeader) ?? null;
 }
 
 /** Queries a node over plain HTTP whether it supports TLS; null if it does not respond. */

@@ -70,6 +70,7 @@ function checkChildren({ path, ast, imports }: Source): readonly Violation[] {
 function problemOf(path: string, node: ts.Node): string | null {
   return (
     problemOfTypes(node) ??
+    ownRename(path, node) ??
     spreadArguments(path, node) ??
     (runtimeFiles.test(path) ? null : runtimeName(node)) ??
     (pure.test(path) ? impurity(node) : null) ??
@@ -98,6 +99,14 @@ function spreadArguments(path: string, node: ts.Node): string | null {
     /^(push|unshift|splice|fromCharCode|fromCodePoint)$/.test(name) ||
     (/^(max|min|of)$/.test(name) && listsUserData.test(path));
   return isUnbounded ? `a long list spread into ${name}() overflows the stack; use a loop` : null;
+}
+
+/** The store moves its own files, and a backup keeps those of its predecessor. */
+const renamesFiles = /^src\/(lib\/atomic_file\.ts|storage\/|recovery\/backup\.ts)/;
+
+function ownRename(path: string, node: ts.Node): string | null {
+  const isRename = ts.isImportSpecifier(node) && /^rename(Sync)?$/.test((node.propertyName ?? node.name).text);
+  return isRename && !renamesFiles.test(path) ? "files are replaced through src/lib/atomic_file.ts" : null;
 }
 
 function runtimeName(node: ts.Node): string | null {

@@ -3,7 +3,7 @@ import type { Context } from "../../context.ts";
 import { endpointsOf } from "../../client/endpoints.ts";
 import { clusterIn } from "../demo/cluster.ts";
 import { dashboardUrl, demoDashboardUrl } from "./address.ts";
-import { exchange } from "../../../src/client/http/exchange.ts";
+import { probe } from "../../../src/client/http/exchange.ts";
 import { processSecurity, type Security } from "../../../src/client/security.ts";
 import { ensureSecret } from "../../../src/demo/fault_files.ts";
 import { stdoutIsTerminal } from "../../output/output.ts";
@@ -68,11 +68,8 @@ async function firstResponding(
   security: Security,
   timeoutMs: number,
 ): Promise<string | null> {
-  const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
-  const results = await Promise.all(
-    endpoints.map((at) => exchange(at, { method: "GET", path: "/livez" }, limits, { security })),
-  );
-  return endpoints.find((_, at) => results[at]?.kind === "answered") ?? null;
+  const responses = await Promise.all(endpoints.map((at) => probe(at, "/livez", timeoutMs, { security })));
+  return endpoints.find((_, at) => responses[at] !== null) ?? null;
 }
 
 /** Milliseconds. */

@@ -128,6 +128,18 @@ export async function exchange(
   }
 }
 
+/** The response to one GET of `path`; null if no node responds in time. */
+export async function probe(
+  endpoint: string,
+  path: string,
+  timeoutMs: number,
+  sender?: Sender,
+): Promise<HttpResponse | null> {
+  const limits = { headersTimeoutMs: timeoutMs, totalTimeoutMs: timeoutMs };
+  const result = await exchange(endpoint, { method: "GET", path }, limits, sender);
+  return result.kind === "answered" ? result.response : null;
+}
+
 /** The error for an endpoint of etcd, or the `--etcd-port` of a node. Waiting does not help, so a call fails at once. */
 export function etcdPortError(endpoint: string): ProaError {
   const host = endpoint.replace(/:\d+(?:\/.*)?$/, "");

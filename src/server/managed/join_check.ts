@@ -1,25 +1,20 @@
 /** A node with data ignores `--join`. This reports if the operator expects it to join a cluster that is not its own. */
 import { clusterHeader } from "../../client/cluster_choice.ts";
-import { exchange } from "../../client/http/exchange.ts";
+import { probe } from "../../client/http/exchange.ts";
 import type { Security } from "../../client/security.ts";
 import type { Logger } from "../../lib/logger.ts";
 import type { BackgroundTask } from "../background_task.ts";
 import type { NodeSettings } from "../settings.ts";
 
-const limits = { headersTimeoutMs: 5000, totalTimeoutMs: 5000 };
+const timeoutMs = 5000;
 /** Nodes of an old cluster may elect a leader among themselves, so a leader does not end the check at once. */
 const roundsWithLeaderMax = 30;
 
 export function joinCheckTask({ join = [], data }: NodeSettings, security: Security, logger: Logger): BackgroundTask {
   let unconfirmed = join;
   let roundsWithLeader = 0;
-  const clusterAt = async (endpoint: string): Promise<string | null> => {
-    const result = await exchange(endpoint, { method: "GET", path: "/livez" }, limits, {
-      security,
-      authorization: null,
-    });
-    return result.kind === "answered" ? result.response.headers.get(clusterHeader) : null;
-  };
+  const clusterAt = async (endpoint: string): Promise<string | null> =>
+    (await probe(endpoint, "/livez", timeoutMs, { security, authorization: null }))?.headers.get(clusterHeader) ?? null;
   return {
     failure: "cannot check the hosts in --join",
     intervalMs: 2000,
