@@ -28,10 +28,3 @@ const ranks: Record<Severity, number> = { critical: 0, warning: 1, advice: 2 };
 export function sortBySeverity(findings: readonly Finding[]): readonly Finding[] {
   return findings.toSorted((a, b) => ranks[a.severity] - ranks[b.severity]);
 }
-
-/** `node 2`, `nodes 1, 2 and 3`. */
-export function nodesText(ids: readonly number[]): string {
-  const last = ids.at(-1);
-  if (ids.length < 2) return `node ${last ?? "?"}`;
-  return `nodes ${ids.slice(0, -1).join(", ")} and ${last}`;
-}

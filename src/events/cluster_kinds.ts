@@ -1,7 +1,8 @@
 /** The events about nodes and the cluster that they form: starts, members, silent peers, faults. */
 import { flag, integer, integers, kind, millis, string } from "./facts.ts";
-import { listText, logEndText, nodesText } from "./phrases.ts";
+import { logEndText } from "./phrases.ts";
 import { durationText } from "../lib/duration.ts";
+import { listText, nodesText } from "../lib/phrases.ts";
 
 const peer = integer("the other node");
 

@@ -1,7 +1,8 @@
 /** The events of log replication (§5.3) and snapshots (§7). */
 import { integer, integerOrNull, integers, kind } from "./facts.ts";
-import { entriesText, listText } from "./phrases.ts";
+import { entriesText } from "./phrases.ts";
 import { sizeText } from "../lib/size.ts";
+import { listText } from "../lib/phrases.ts";
 
 const first = integer("the index of the first entry");
 const last = integer("the index of the last entry");

@@ -110,7 +110,7 @@ const exceptions: readonly { readonly from: RegExp; readonly to: RegExp; readonl
   },
   {
     from: /^src\/ui\/page\//,
-    to: /^src\/(client\/leases\/lock_entries|net\/tls\/instant)\.ts$/,
+    to: /^src\/client\/leases\/lock_entries\.ts$/,
     because: "pure helpers that the commands use too",
   },
   {

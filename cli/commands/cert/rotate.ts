@@ -7,8 +7,8 @@ import { confirmAtTerminal } from "../../input/confirmation.ts";
 import { durationText } from "../../../src/lib/duration.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
 import { splitPem } from "../../../src/net/tls/pem.ts";
-import { nodesText } from "../../../src/doctor/finding.ts";
 import { Admin } from "../../../src/client/admin.ts";
+import { nodesText } from "../../../src/lib/phrases.ts";
 
 type CaStatus = Json<"caStatus">;
 

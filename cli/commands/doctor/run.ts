@@ -3,9 +3,10 @@ import type { Context } from "../../context.ts";
 import { commandsInLine, connectedText } from "../../client/suggested_commands.ts";
 import { examine } from "./examination.ts";
 import { diagnose } from "../../../src/doctor/diagnose.ts";
-import { type Finding, type Severity, nodesText } from "../../../src/doctor/finding.ts";
+import type { Finding, Severity } from "../../../src/doctor/finding.ts";
 import type { Style } from "../../output/output.ts";
 import { proa, ProaError } from "../../../src/lib/errors.ts";
+import { nodesText } from "../../../src/lib/phrases.ts";
 
 /** Throws CHECK_FAILED when something is wrong. */
 export async function runDoctor(context: Context): Promise<void> {

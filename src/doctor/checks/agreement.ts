@@ -1,9 +1,10 @@
 /** Settings and versions that differ between nodes. */
 import { type NodeReport, keyOf } from "../../api/node_status.ts";
 import type { Examination } from "../examination.ts";
-import { type Finding, nodesText, type Severity } from "../finding.ts";
+import type { Finding, Severity } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { featuresBetween } from "../../wire/level.ts";
+import { nodesText } from "../../lib/phrases.ts";
 
 interface SharedSetting {
   readonly check: string;

@@ -1,8 +1,9 @@
 /** Certificates that expire soon: those of the nodes, and the doctor's own client certificate. Also unfinished CA rotations. */
 import type { Examination } from "../examination.ts";
-import { nodesText, type Finding, type Severity } from "../finding.ts";
+import type { Finding, Severity } from "../finding.ts";
 import { backdateMs, isMemberName } from "../../net/tls/member_certificate.ts";
 import { formatInstant } from "../../lib/moment.ts";
+import { nodesText } from "../../lib/phrases.ts";
 
 const dayMs = 86_400_000;
 /** Leaves enough time to issue new certificates and distribute them to all machines. */

@@ -1,6 +1,7 @@
 /** Compares the states of `proa/raft` replicas. The nodes of the store compare theirs continuously, and raise an alarm. */
 import { type Examination, isReplica } from "../examination.ts";
-import { type Finding, nodesText } from "../finding.ts";
+import type { Finding } from "../finding.ts";
+import { nodesText } from "../../lib/phrases.ts";
 
 export function replicaStateFindings({ reports, replicaHashes: hashes }: Examination): readonly Finding[] {
   const ids = reports.filter((report) => isReplica(report) && !report.removed).map(({ node_id }) => node_id);

@@ -1,9 +1,10 @@
 /** Slow disks, low disk space, and too few file descriptors. */
 import { syncMsMax, type Examination, type MachineReport } from "../examination.ts";
-import { nodesText, type Finding } from "../finding.ts";
+import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { quoteLine } from "../../lib/shell_quote.ts";
 import { sizeText } from "../../lib/size.ts";
+import { nodesText } from "../../lib/phrases.ts";
 
 /** A node needs twice its data plus this much, for a second snapshot and for log growth meanwhile. Bytes. */
 const headroomBytesMin = 256 * 1024 * 1024;

@@ -1,8 +1,9 @@
 /** Settings that can lose or expose data. Local demos are exempt. */
 import type { Examination, MachineReport } from "../examination.ts";
-import { nodesText, type Finding } from "../finding.ts";
+import type { Finding } from "../finding.ts";
 import { restartCommandWith } from "../fixes.ts";
 import { isLoopbackName, parseHost } from "../../lib/hosts.ts";
+import { nodesText } from "../../lib/phrases.ts";
 
 /** File systems that lose all data when the machine stops. */
 const memoryFileSystems = new Set(["tmpfs", "ramfs"]);

@@ -3,6 +3,7 @@ import type { Alarm, AlarmCause } from "../../lib/alarms.ts";
 import type { Node } from "../../store/groups/mod.ts";
 import type { GroupId } from "../../raft/mod.ts";
 import type { DiskSpace } from "../../storage/mod.ts";
+import { sizeText } from "../../lib/size.ts";
 
 export interface Resources {
   readonly disk: Pick<DiskSpace, "measure" | "usage" | "ensureReserve" | "shrinkReserveIfFull">;
@@ -117,7 +118,10 @@ export class Capacity {
     if (this.spareBytes < 0) this.spareBytes += disk.usage().partialSnapshots;
     if (this.spareBytes >= (this.diskAlarm === null ? 0 : this.marginBytes / 8)) return null;
     disk.shrinkReserveIfFull();
-    return this.alarm("disk_low", `is low on disk space: ${mib(space.available)} free, ${mib(needed)} needed`);
+    return this.alarm(
+      "disk_low",
+      `is low on disk space: ${sizeText(space.available)} free, ${sizeText(needed)} needed`,
+    );
   }
 
   /** For the keys and the history of all groups. Bytes. */
@@ -130,19 +134,19 @@ export class Capacity {
     const { memoryLimitBytes: limit, memoryBudget: budget } = this;
     const hysteresis = this.memoryAlarm === null ? 1 : clearingShare;
     const used = this.bytesOf(this.node.hostedGroups, keyMemoryBytes);
-    const low = `is low on memory (limit ${mib(limit)})`;
+    const low = `is low on memory (limit ${sizeText(limit)})`;
     if (used > hysteresis * budget) {
-      const usage = `keys and history take ${mib(used)} of the ${mib(budget)} allowed`;
-      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${mib(clearingShare * budget)}`);
+      const usage = `keys and history take ${sizeText(used)} of the ${sizeText(budget)} allowed`;
+      return this.alarm("data_too_large", `${low}: ${usage}, and must fall to ${sizeText(clearingShare * budget)}`);
     }
     if (this.node.hostedGroups.some((group) => this.node.storeOf(group).memory.names > hysteresis * namesBytesMax))
       return this.alarm(
         "key_names_too_large",
-        `has reached the limit of ${mib(namesBytesMax)} for the key names of one space`,
+        `has reached the limit of ${sizeText(namesBytesMax)} for the key names of one space`,
       );
     const resident = this.measureResident();
     if (resident <= hysteresis * residentShares.alarm * limit) return null;
-    return this.alarm("process_too_large", `${low}: the process uses ${mib(resident)}`);
+    return this.alarm("process_too_large", `${low}: the process uses ${sizeText(resident)}`);
   }
 
   /** The runtime lets garbage grow to a fifth of the data, which must not raise the alarm. */
@@ -170,8 +174,4 @@ export class Capacity {
     const { id: node } = this.node;
     return { kind: cause === "disk_low" ? "NOSPACE" : "NOMEMORY", node, message: `node ${node} ${text}`, cause };
   }
-}
-
-function mib(bytes: number): string {
-  return `${Math.round(bytes / mebibyte)} MiB`;
 }

@@ -3,6 +3,8 @@ import { occurrencesOf, timeText, zonedTimeText } from "../../lib/moment.ts";
 import { runtimeZone } from "../../lib/time_zone.ts";
 import { durationText } from "../../lib/duration.ts";
 
+export { listText as list, nodesText as nodes } from "../../lib/phrases.ts";
+
 const integerFormat = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const compactFormat = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
@@ -27,16 +29,6 @@ export function clock(at: number, { millis = true } = {}): string {
   const twoDigits = (value: number): string => String(value).padStart(2, "0");
   const time = `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}:${twoDigits(date.getSeconds())}`;
   return millis ? `${time}.${String(date.getMilliseconds()).padStart(3, "0")}` : time;
-}
-
-/** `1`, `1 and 3`, `1, 2 and 3`. */
-export function list(ids: readonly (number | string)[], word = "and"): string {
-  return ids.length < 2 ? String(ids[0] ?? "none") : `${ids.slice(0, -1).join(", ")} ${word} ${String(ids.at(-1))}`;
-}
-
-/** `node 2`, `nodes 1 and 3`, `node 1 or 3`. */
-export function nodes(ids: readonly number[], word = "and"): string {
-  return `${ids.length === 1 || word === "or" ? "node" : "nodes"} ${list(ids, word)}`;
 }
 
 export function capitalize(text: string): string {
